@@ -60,6 +60,7 @@ export class Frame implements CallContext {
   /** Whether the program ran `abort`, in which case nothing is written. */
   hasAborted = false
   readonly #view: ProgramView
+  readonly #onDiscarded: RunOptions['onDiscarded']
   readonly #uuid: (() => string) | undefined
   readonly #guard: Guard | undefined
   /** Caches the entries read from the view, so that each key is looked up only once. */
@@ -105,6 +106,7 @@ export class Frame implements CallContext {
     this.nowMs = options.nowMs ?? 0
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
     this.caller = options.caller
+    this.#onDiscarded = options.onDiscarded
     this.#uuid = options.uuid
     this.#guard = options.guard
     this.#costMax = options.costMax ?? limits.costMax
@@ -347,7 +349,7 @@ export class Frame implements CallContext {
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
     if (value === null && before === undefined && !isLost) {
-      this.writes.delete(key)
+      if (this.writes.delete(key)) this.#onDiscarded?.(key)
       return
     }
     const bytes = valueBytes(value, limits.valueBytesMax)

@@ -111,6 +111,8 @@ export interface Guard {
 }
 
 export interface RunOptions {
+  /** Called when the program deletes a key that it has created itself, so that neither write is recorded. */
+  readonly onDiscarded?: (key: string) => void
   /** Restricts which keys the program may access. Default: no restrictions. */
   readonly guard?: Guard
   /** The limit on the program's execution cost. Default: `limits.costMax`. */

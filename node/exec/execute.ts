@@ -414,6 +414,7 @@ function runCall(
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax
+  if (context.onDiscarded !== undefined) given.onDiscarded = context.onDiscarded
   if (guard !== undefined) {
     given.guard = guard
     layers.metadata.resetBudget(options.metadataBytesMax)

@@ -81,6 +81,8 @@ export interface ExecutorHost {
 
 /** What the leader needs to execute a request. */
 export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
+  /** See `RunOptions.onDiscarded`. */
+  readonly onDiscarded?: (key: string) => void
   readonly stored: StoredPrograms
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean

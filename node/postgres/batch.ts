@@ -29,7 +29,7 @@ import { failureKindOf } from './failures.ts'
 import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
-import { REVISIONS_PER_TRANSACTION, type Statement } from './statements.ts'
+import { STRIPED_REVISIONS, type Statement } from './statements.ts'
 import { blockAbove, blockOf, blocksOf, revisionAfter, type Stripe, TURN_STRIPE } from './stripes.ts'
 
 /** The outcome of a committed batch. */
@@ -110,6 +110,8 @@ export class RevisionCounterBehind extends Error {
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_RETENTION_MS = 600_000
+/** The prefix of the hidden tombstones that `Batch.#orderBy` writes. */
+const ORDER_PREFIX = '\0order '
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
@@ -171,6 +173,7 @@ class Batch {
    */
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
+  readonly #orderKeys = new Set<string>()
   readonly #ids = new RepeatableIds()
   /** The id of the session that records the progress of the current restore, or null if no restore is under way. */
   #restoring: unknown = null
@@ -249,7 +252,7 @@ class Batch {
   }
 
   #useBlockAbove(block: number): void {
-    this.#view.revision = blockAbove(block, this.#stripe) * REVISIONS_PER_TRANSACTION
+    this.#view.revision = blockAbove(block, this.#stripe) * STRIPED_REVISIONS
   }
 
   #checkRevisions(): void {
@@ -319,6 +322,15 @@ class Batch {
     predictReads(program, layers, request.kind.parameters, options)
   }
 
+  /**
+   * A program can learn its revision by creating and deleting a key, as locks do to number their queue. Such programs
+   * must commit in revision order, although they write no common key. So we read and write a tombstone on their behalf.
+   */
+  #orderBy(key: string): void {
+    this.#view.get(ORDER_PREFIX + key)
+    this.#orderKeys.add(ORDER_PREFIX + key)
+  }
+
   #context(): ExecutionContext {
     const deliver = (respond: Respond, response: Response): void =>
       void this.#immediateResponses.push({ respond, response })
@@ -330,6 +342,7 @@ class Batch {
       respondToRead: deliver,
       timeMs: (lastMs) => lastMs,
       uuid: () => this.#ids.next(),
+      onDiscarded: (key) => this.#orderBy(key),
       shortage: null,
       memberBelow,
       isStorageSlow: () => false,
@@ -447,16 +460,21 @@ class Batch {
     }
   }
 
-  async #writeAndCommit({ layers: { building }, restore }: LeaderState): Promise<void> {
+  async #writeAndCommit({ layers, restore }: LeaderState): Promise<void> {
+    const { building } = layers
     const { statements } = this.#connection
+    const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
+    // The lane splits a batch that fails like this. The last revision of a block is reserved (see `Horizons.knownAt`).
+    if (statements.stripes && !hasRestored && building.revision - this.#view.revision >= STRIPED_REVISIONS - 1) {
+      throw new Error('the transaction needs more revisions than its block contains')
+    }
     const stripeParameter = statements.stripes ? [this.#stripe] : []
     const sent: Promise<unknown>[] = []
     // The stripe comes first. Otherwise we could lock an entry that the holder of all stripes needs, and deadlock.
-    if (statements.stripes)
+    if (statements.stripes && this.#options.mayWrite)
       sent.push(this.#connection.run(statements.stripes.raise, [this.#stripe, blockOf(this.#view.revision)]))
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
-    const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
     // Restored entries keep their original revisions, so watches would not see them as changes. When a restore starts
     // or finishes, force all watches to reload, and advance the revision counter past the restored revisions.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
@@ -464,6 +482,7 @@ class Batch {
     }
     if (building.entries.size > 0) {
       const { timeMs } = this.#view
+      for (const key of this.#orderKeys) layers.put(key, { revision: building.revision, version: 0, value: null })
       const entries = sortedByKey(building.entries)
       if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
       if (building.entries.has(TYPES_KEY)) sent.push(this.#connection.run(statements.useTypesFormat))

@@ -13,7 +13,13 @@ import {
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
-import { APPLICATION_NAME, REVISIONS_PER_TRANSACTION, statementsFor, storeIdOf } from './statements.ts'
+import {
+  APPLICATION_NAME,
+  REVISIONS_PER_TRANSACTION,
+  STRIPED_REVISIONS,
+  statementsFor,
+  storeIdOf,
+} from './statements.ts'
 import { type Statements, stripedStatementsFor } from './striped-statements.ts'
 
 export interface ConnectorOptions {
@@ -59,6 +65,8 @@ const CREATE_RETRY_DELAY_MS_MAX = 200
  * apply the change.
  */
 const SCHEMA_CHANGE_MS_MAX = 60_000
+/** The timeout for each step of adding the stripes to an older store, which indexes all entries. */
+const UPGRADE_MS_MAX = 6 * 3_600_000
 
 /** Opens connections to the database schema that holds the data. */
 export class Connector {
@@ -164,6 +172,8 @@ export class Connector {
         ? statementsFor(engine, this.#schema, revisions)
         : stripedStatementsFor(engine, this.#schema)
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
+    await Promise.all(statements.settings.map((setting) => connection.run(setting)))
+    if (statements.stripes) this.horizons.blockRevisions = STRIPED_REVISIONS
     const store = await this.#ensureTables(connection, statements)
     await this.#rejectIfDistributed(connection)
     if (this.#store === null) await this.#warnIfHashed(connection)
@@ -173,7 +183,6 @@ export class Connector {
       await this.raise(connection)
       server.isRaised = true
     }
-    for (const setting of statements.settings) await connection.run(setting)
     return connection
   }
 
@@ -282,7 +291,8 @@ export class Connector {
         throw new PostgresRejection('closed', `the tables in ${this.address} are gone. Restore them, or reconnect.`)
       }
       try {
-        for (const text of changes) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
+        const timeoutMs = changes === statements.create ? SCHEMA_CHANGE_MS_MAX : UPGRADE_MS_MAX
+        for (const text of changes) await connection.run({ text, query_timeout: timeoutMs })
       } catch (error) {
         // Another process may be creating the tables at the same time. Such a race can cause many different errors, so
         // retry unless permission was denied.

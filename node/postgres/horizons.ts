@@ -27,8 +27,8 @@ export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
-/** Raising a stripe aborts any batch that is using it, so a stripe must first be idle for about a second. */
-const IDLE_SAMPLES = 3
+/** Raising a stripe aborts any batch that is using it, so a stripe must first be idle for this long. */
+export const STRIPE_IDLE_MS = 1_000
 
 /** Returns the range that covers `revision` and all later revisions. */
 export function allFrom(revision: number): Range {
@@ -37,7 +37,9 @@ export function allFrom(revision: number): Range {
 
 /** Tracks the order in which transactions have finished. */
 export class Horizons {
-  readonly #horizons: Horizon[] = []
+  /** The number of revisions that each transaction reserves. */
+  blockRevisions = REVISIONS_PER_TRANSACTION
+  readonly #horizons: (Horizon & { readonly atMs: number })[] = []
   #floor = 0
   #highest = 0
   #since = 0
@@ -96,7 +98,7 @@ export class Horizons {
     this.#highest = Math.max(this.#highest, next - 1)
     const own = running
       .filter((first) => first >= floor)
-      .map((first): Range => [first, first + REVISIONS_PER_TRANSACTION - 1])
+      .map((first): Range => [first, first + this.blockRevisions - 1])
     const ended = Math.max(Number(row?.revision), floor) - 1
     return { ended, next, unassigned: Number(row?.unassigned), unseen: [...own, allFrom(next)] }
   }
@@ -107,14 +109,15 @@ export class Horizons {
    */
   add(horizon: Horizon): boolean {
     const last = this.#horizons.at(-1)
-    this.#horizons.push(horizon)
+    this.#horizons.push({ ...horizon, atMs: performance.now() })
     if (this.#horizons.length > HORIZONS_MAX) this.#horizons.shift()
     return horizon.ended + 1 < Math.min(horizon.next, last?.next ?? horizon.next)
   }
 
-  /** Returns the stripes that hold back the horizon and have not changed in the last `IDLE_SAMPLES` samples. */
+  /** Returns the stripes that hold back the horizon and have not changed for `STRIPE_IDLE_MS`. */
   idleStripes(): readonly number[] {
-    const [before, now] = [this.#horizons.at(-IDLE_SAMPLES), this.#horizons.at(-1)]
+    const before = this.#horizons.findLast(({ atMs }) => atMs <= performance.now() - STRIPE_IDLE_MS)
+    const now = this.#horizons.at(-1)
     if (before === undefined || now === undefined) return []
     return now.unseen.flatMap(([first], id) => (first < now.next && first === before.unseen[id]?.[0] ? [id] : []))
   }
@@ -125,10 +128,10 @@ export class Horizons {
 
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
-    const first = revision - (revision % REVISIONS_PER_TRANSACTION)
+    const first = revision - (revision % this.blockRevisions)
     // Each transaction reserves a block of revisions, but never uses the last one for a write. That revision is a
     // marker: a client that resumes from it has seen every earlier change.
-    if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
+    if (revision === first + this.blockRevisions - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
     // `revision` comes from a write, so we need a sample that is older than that write's snapshot. The sample at
     // `index` is the last one before the write reserved its revisions. A write takes its snapshot slightly before it

@@ -22,8 +22,8 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
 import { describeDatabaseError, failureKindOf, PostgresRejection } from './failures.ts'
+import { STRIPE_IDLE_MS } from './horizons.ts'
 import { lazyConnection } from './lazy-connection.ts'
-import { REVISIONS_PER_TRANSACTION } from './statements.ts'
 import { blocksOf, Stripe } from './stripes.ts'
 
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
@@ -47,8 +47,8 @@ interface Attempt {
   readonly mayBeCommitted: boolean
 }
 
-/** The most requests in a batch. The other half of the batch's revisions is for deleting expired keys. */
-const BATCH_MAX = REVISIONS_PER_TRANSACTION / 2
+/** With stripes, reads that still conflict after this many retries move to the write lane, which can take locks. */
+const READ_RETRIES_MAX = 4
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
@@ -63,12 +63,20 @@ export type Lane = ReturnType<typeof openLane>
 
 /**
  * Creates a `Lane`. `first` is its initial connection, or null to connect on demand. Only tests override `batchMax`.
+ * By default, half of a batch's revisions are for requests, and half for deleting expired keys.
  */
-export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | null, batchMax = BATCH_MAX) {
+export function openLane(
+  host: LaneHost,
+  mayWrite: boolean,
+  first: Connection | null,
+  batchMax = host.connector.horizons.blockRevisions / 2,
+) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
   const queue = new WorkQueue(host.room)
   const contention = new Contention()
   const stripe = new Stripe()
+  /** Requests that returned to the queue after an attempt that may have committed them. */
+  const uncertain = new WeakSet<Work['request']>()
   let waiting: Task[] = []
   /** The running loop that processes batches; null while the lane is idle. */
   let working: Promise<void> | null = null
@@ -98,7 +106,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
       }
       const tasks = waiting
       waiting = []
-      await settle({ works, tasks, mayBeCommitted: false })
+      await settle({ works, tasks, mayBeCommitted: works.some(({ request }) => uncertain.has(request)) })
     }
   }
 
@@ -110,6 +118,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
       const inTurn: boolean = mayWrite && (needsTurn || contention.isHigh)
+      const beganMs = performance.now()
       let isCommitting = false
       let connection: Connection | null = null
       try {
@@ -129,6 +138,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
           },
         })
         if (tasks.some(({ restores }) => restores)) await host.connector.raise(connection)
+        if (mayBeCommitted) for (const { request } of done.left) uncertain.add(request)
         for (const left of [...done.left].reverse()) queue.putBack(queued(left))
         if (!done.wasOvertaken) contention.committed()
         host.committed(done)
@@ -140,14 +150,19 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         const isContended = failure === 'conflict' && !hasMoved
         if (isContended && !needsTurn) contention.conflicted()
         hasConflicted ||= isContended && (inTurn || !mayWrite)
+        // A batch this slow would lose any stripe, because the stripe appears idle.
+        hasConflicted ||= hasMoved && tries > 0 && performance.now() - beganMs > STRIPE_IDLE_MS
         needsTurn = !hasMoved || tries > 0
-        if (error instanceof WriteRequired) return host.onNeedsWrite(works)
+        const hasStripes = connection?.statements.stripes !== undefined
+        const isStarving = hasStripes && !mayWrite && isContended && tries >= READ_RETRIES_MAX
+        if (error instanceof WriteRequired || isStarving) return host.onNeedsWrite(works)
         reason = describeDatabaseError(error)
         if (error instanceof RevisionCounterBehind && connection !== null) {
           if (await succeeds(host.connector.raise(connection))) continue
         }
+        // A distributed commit can fail in more ways than we know, so only a conflict proves that it had no effect.
+        if (failure === 'lost' || (hasStripes && failure === 'failed')) mayBeCommitted ||= isCommitting
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
-        if (failure === 'lost') mayBeCommitted ||= isCommitting
         const pauseMsMax = Math.min(
           2 ** (tries + 1),
           failure === 'lost' ? RECONNECT_BACKOFF_MS_MAX : CONFLICT_BACKOFF_MS_MAX,
@@ -248,7 +263,8 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
      */
     tick: (): void => {
       lazy.keepAlive()
-      for (const { respond } of queue.takeExpired(performance.now())) host.respond({ respond, response: timeout() })
+      for (const { request, respond } of queue.takeExpired(performance.now()))
+        host.respond({ respond, response: uncertain.has(request) ? RETRY_RESPONSE : timeout() })
     },
     /** Waits until all requests have been answered, then closes the connection. */
     close: async (): Promise<void> => {

@@ -10,6 +10,8 @@ export interface Statement {
 
 /** The number of rows in the table `stripes`, and so the number of batches that can commit concurrently. */
 export const STRIPES = 16
+/** The size of a block with stripes. It is small because each batch can skip a block of every other stripe. */
+export const STRIPED_REVISIONS = 256
 
 /** Added to the format of a store with stripes, so that versions up to 0.3.0 do not open the store. */
 export const STRIPED_FORMAT = 100

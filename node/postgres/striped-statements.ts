@@ -6,6 +6,7 @@ import {
   REVISIONS_PER_TRANSACTION,
   STRIPED_FORMAT,
   STRIPED_PREFIX,
+  STRIPED_REVISIONS,
   STRIPES,
   statementsFor,
 } from './statements.ts'
@@ -16,7 +17,7 @@ export type Statements = ReturnType<typeof statementsFor> &
 
 /** Builds the SQL statements for a distributed database. See `statementsFor` and docs/internals/stripes.md. */
 export function stripedStatementsFor(engine: Engine, schema: string) {
-  const common = statementsFor(engine, schema, REVISIONS_PER_TRANSACTION)
+  const common = statementsFor(engine, schema, STRIPED_REVISIONS)
   const { dialect } = common
   const { name, tables, ms } = common.parts
   const [meta, entries, stripes, collected] = [name('meta'), name('entries'), name('stripes'), name('collected')]
@@ -54,8 +55,16 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
       `INSERT INTO ${meta} VALUES (1, ${STRIPED_FORMAT + FEATURES.base.postgres}, '${STRIPED_PREFIX}${randomUUID()}', 0, NULL)
         ON CONFLICT DO NOTHING`,
     ],
-    // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
-    settings: [...common.settings, turnOff('default_transaction_use_follower_reads'), turnOff('distsql')],
+    settings: [
+      ...common.settings,
+      // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
+      turnOff('default_transaction_use_follower_reads'),
+      turnOff('distsql'),
+      // Our updates serve as locks, so they must take effect before the commit.
+      turnOff('kv_transaction_buffered_writes_enabled'),
+      // On YugabyteDB, this would make the barrier lock the stripes.
+      ...(engine === 'yugabyte' ? [] : [`SET default_transaction_isolation = 'serializable'`]),
+    ],
     beginBackup: [barrier.text, ...common.beginBackup],
     takeTurn,
     /** Returns `ms`, `store`, `restoring`, and the `block` of stripe `$1`. */
@@ -66,7 +75,7 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     // On CockroachDB, `/` returns a decimal.
     continueAbove: prepared(`WITH told AS (
         UPDATE ${collected} SET revision = greatest(revision, $1::int8) WHERE id = 1 RETURNING id)
-      UPDATE ${stripes} SET block = greatest(block, div($1::int8, ${REVISIONS_PER_TRANSACTION})::int8)
+      UPDATE ${stripes} SET block = greatest(block, div($1::int8, ${STRIPED_REVISIONS})::int8)
       WHERE EXISTS (SELECT id FROM told)`),
     /** `$6` is the writer's stripe. */
     writeEntries: prepared(`INSERT INTO ${entries} (key, value, version, revision, expires, stripe)
@@ -90,9 +99,10 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
         ...addStripes,
         `${common.begin};
         UPDATE ${meta} SET format = format + ${STRIPED_FORMAT}, store = '${STRIPED_PREFIX}' || store,
-          base = greatest(base, (SELECT last_value FROM ${name('revisions')})) + 1 WHERE format < ${STRIPED_FORMAT};
+          base = (greatest(base, (SELECT last_value FROM ${name('revisions')})) + 1) * ${REVISIONS_PER_TRANSACTION / STRIPED_REVISIONS}
+          WHERE format < ${STRIPED_FORMAT};
         UPDATE ${stripes} SET block = greatest(block, (SELECT base FROM ${meta}));
-        UPDATE ${collected} SET revision = greatest(revision, (SELECT base FROM ${meta}) * ${REVISIONS_PER_TRANSACTION});
+        UPDATE ${collected} SET revision = greatest(revision, (SELECT base FROM ${meta}) * ${STRIPED_REVISIONS});
         COMMIT`,
       ],
       range: withHorizon(common.range.text, 'key'),

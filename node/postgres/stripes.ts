@@ -1,5 +1,5 @@
 import type { Row } from './connection.ts'
-import { REVISIONS_PER_TRANSACTION, STRIPES } from './statements.ts'
+import { STRIPED_REVISIONS, STRIPES } from './statements.ts'
 
 // Distributed databases order their transactions with a table of counters, the stripes. Each stripe contains the number
 // of a block of revisions. docs/internals/stripes.md explains why this is correct.
@@ -13,12 +13,12 @@ export function blocksOf(row: Row | undefined): readonly number[] {
 
 /** Returns the block that contains `revision`. */
 export function blockOf(revision: number): number {
-  return Math.floor(revision / REVISIONS_PER_TRANSACTION)
+  return Math.floor(revision / STRIPED_REVISIONS)
 }
 
 /** Returns the first revision after `block`. */
 export function revisionAfter(block: number): number {
-  return (block + 1) * REVISIONS_PER_TRANSACTION
+  return (block + 1) * STRIPED_REVISIONS
 }
 
 /** Returns the first block of `stripe` above `block`. No two stripes have a block in common. */

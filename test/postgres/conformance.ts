@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectSession } from '../../client/connect.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
 import type { Database } from '../../client/index.ts'
+import { LOCK } from '../../client/lock/programs.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
@@ -103,22 +104,6 @@ export function describeConformance(
       }
     })
 
-    it('delete expired keys, and later their tombstones and old sessions', async () => {
-      const connection = await connect()
-      try {
-        const { entries, dropTombstones, dropSessions } = connection.statements
-        const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
-        await both[0].put('brief', 1, { ttlMs: 1 })
-        await waitFor('the tombstone', async () => (await stored())?.value === null)
-        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
-        await connection.run(dropTombstones, [100])
-        await connection.run(dropSessions, [3_600_000, 3_600_000])
-        expect(await stored()).toBeUndefined()
-      } finally {
-        await connection.close()
-      }
-    })
-
     it('deliver several pages of changes to a resumed watch, each change once', async () => {
       const { revision } = await both[0].put('page/start', 0, PATIENT)
       const fill = 'for n in range(600) { put ("page/" + str($from + n)) n; }'
@@ -150,6 +135,33 @@ export function describeConformance(
       }
       await using held = await second
       expect(held.token).toBeGreaterThan(first.token)
+    })
+
+    it('never both get a free lock, and get increasing tokens', async () => {
+      for (let round = 0; round < 5; round += 1) {
+        const parameters = { name: `raced ${round}`, owner: '', ms: 600_000 }
+        const results = await Promise.all(
+          both.map((db) => db.run<{ token: number; ahead: string[] }>(LOCK, parameters, PATIENT)),
+        )
+        const places = results.map(({ value }) => value).sort((a, b) => a.token - b.token)
+        expect(places.map(({ ahead }) => ahead.length)).toEqual([0, 1])
+      }
+    })
+
+    it('delete expired keys, and later their tombstones and old sessions', async () => {
+      const connection = await connect()
+      try {
+        const { entries, dropTombstones, dropSessions } = connection.statements
+        const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
+        await both[0].put('brief', 1, { ttlMs: 1 })
+        await waitFor('the tombstone', async () => (await stored())?.value === null)
+        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
+        await connection.run(dropTombstones, [100])
+        await connection.run(dropSessions, [3_600_000, 3_600_000])
+        expect(await stored()).toBeUndefined()
+      } finally {
+        await connection.close()
+      }
     })
 
     it('both have their writes included in a backup', async () => {

@@ -1,5 +1,5 @@
 import { Client } from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { restoreBackup } from '../../client/admin/backup/restore.ts'
 import { createThrottledRequest } from '../../client/admin/prefix/programs.ts'
 import { writeOwned } from '../../client/admin/prefix/writes.ts'
@@ -379,6 +379,30 @@ async function openAs(kind: Engine, schema: string, more: Partial<EngineOptions>
   open.push(db)
   return db
 }
+
+test.each(['postgres', 'cockroach'] as const)(
+  'on %s, programs that create and delete the same key commit in revision order',
+  async (kind) => {
+    const schema = `ordered_${kind}`
+    const [slow, fast] = [await openAs(kind, schema), await openAs(kind, schema)]
+    const draw = (db: Database, own: string) =>
+      db.run<number>('put "q" 1; put $own revision "q"; delete "q"; return get $own;', { own }, LONG_TIMEOUT)
+    await slow.put('slow', 0)
+    // Hold back the results of the slow program's first fetch, when its barrier or transaction id is already fixed.
+    const query = Client.prototype.query as (sent: unknown) => Promise<unknown>
+    let overtaking: ReturnType<typeof draw> | undefined
+    const spy = vi.spyOn(Client.prototype, 'query').mockImplementation(async function (this: Client, sent: unknown) {
+      const result = await query.call(this, sent)
+      if (overtaking === undefined && String((sent as { values?: unknown }).values).includes('slow')) {
+        overtaking = draw(fast, 'fast').then(() => draw(fast, 'fast'))
+        await overtaking
+      }
+      return result
+    })
+    onTestFinished(() => spy.mockRestore())
+    expect((await draw(slow, 'slow')).value).toBeGreaterThan((await overtaking!).value)
+  },
+)
 
 test('finding expired keys and dropping tombstones reads only the rows that are due', async () => {
   await (await PostgresEngine.open({ url: server.url(), schema: 'expiry' })).stop()

@@ -142,7 +142,8 @@ export async function restorePrefix(
   const hasOwners = await supportsOwners(request)
   const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
   const mustMatch = exact && !check
-  const began = mustMatch ? stateOf(await request(programOf('', {}))).at : undefined
+  // Use a program that may write, because in a database the revision of a read can lag behind finished writes.
+  const began = mustMatch ? stateOf(await request(programOf('if false { delete "k"; }', {}))).at : undefined
   const [concurrent, blockedKeys] = [new Set<string>(), new Set<string>()]
   const missingOwners: string[] = []
   let compared = 0
