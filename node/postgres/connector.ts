@@ -167,7 +167,7 @@ export class Connector {
     const engine =
       this.#options.engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
     const acceptsWrites = engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
-    const statements =
+    const statements: Statements =
       engine === 'postgres'
         ? statementsFor(engine, this.#schema, revisions)
         : stripedStatementsFor(engine, this.#schema)

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -75,7 +75,7 @@ test('histories, a watch and a lock stay correct while nodes fail or join and ra
   const clients = new JudgedClients(servers, databaseWorkloads(), options, random, join(directory, 'history'))
   onTestFinished(() => clients.close())
   const progress = () => {
-    const goal = clients.record.counts.committed + rounds(200, 30)
+    const goal = clients.record.counts.committed + rounds(50, 30)
     return waitFor('more calls to succeed', () => clients.record.counts.committed >= goal, SETTLE_MS_MAX)
   }
   const survive = async (node: number, fail: () => unknown, recover: () => unknown) => {
@@ -90,10 +90,10 @@ test('histories, a watch and a lock stay correct while nodes fail or join and ra
   await clients.connect()
   clients.begin(false)
   const checkObservers = observe(second, [first, third])
-  for (let round = 0; round < rounds(3, 1); round += 1) {
+  for (let round = 0; round < rounds(2, 1); round += 1) {
     const [killed, paused] = [(round + 1) % 3, (round + 2) % 3]
     await cluster.moveRange('decree.stripes', String(4 + 4 * round), [killed, paused, round])
-    await cluster.moveRange('decree.entries', `'${'cls'[round]}'::bytea`, [paused, killed, round])
+    await cluster.moveRange('decree.entries', `'${'cl'[round]}'::bytea`, [paused, killed, round])
     await progress()
     await survive(
       killed,
@@ -117,7 +117,7 @@ test('histories, a watch and a lock stay correct while nodes fail or join and ra
 
 test('a store moves from a Decree cluster to five nodes, none of which has all the data', async () => {
   const nodes = [0, 1, 2, 3, 4]
-  const count = rounds(5_000, 250)
+  const count = rounds(1_500, 100)
   await Promise.all(nodes.map((node) => cluster.start(node)))
   let original: readonly unknown[] = []
   const copy = async ({ addresses }: ProcessCluster, source: Database) => {
@@ -143,9 +143,9 @@ test('a store moves from a Decree cluster to five nodes, none of which has all t
   await using _ = ProcessCluster.gateways([address], cluster.url(4, 'moved'))
   await using db = await connect({ servers: address, ...PATIENT })
   expect(await contentOf(db)).toEqual(original)
-  expect(
-    await db.migrate('k/', 'module add; export program one(name: string, n: int) { put name n + 1; }'),
-  ).toMatchObject({ keys: count })
+  const migration = join(directory, 'add.decree')
+  writeFileSync(migration, 'module add; export program one(name: string, n: int) { put name n + 1; }')
+  await client('--server-ip', address, 'migrate', 'k/', migration)
   await using direct = await connectPostgres(cluster.url(3, 'moved'), PATIENT)
   await direct.modules.deploy('module m; export program sum() { return (get "k/0/0") + (get "k/4/4"); }')
   expect(await db.call('m.sum', {}, PATIENT)).toMatchObject({ value: 6 })

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -19,6 +19,9 @@ const ENVIRONMENT = {
   COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING: 'true',
   COCKROACH_SKIP_UPDATE_CHECK: 'true',
   COCKROACH_CRASH_REPORTS: '',
+  // Do not exit when a busy machine makes the disk seem stalled.
+  COCKROACH_ENGINE_MAX_SYNC_DURATION: '1h',
+  COCKROACH_LOG_MAX_SYNC_DURATION: '1h',
   // Replicate new ranges sooner.
   COCKROACH_SCAN_MAX_IDLE_TIME: '100ms',
 }
@@ -91,6 +94,12 @@ export class CockroachCluster {
     this.#processes[node] = spawn(this.#program, ['start', '--insecure', ...options], {
       env: ENVIRONMENT,
       stdio: 'ignore',
+    })
+    this.#processes[node].on('exit', (status, signal) => {
+      if (signal === 'SIGKILL') return
+      const log = readFileSync(join(this.#directory, String(node), 'logs/cockroach.log'), 'utf8')
+      const reason = /^(F\d{6} |panic|fatal).{0,3000}/ms.exec(log)?.[0] ?? log.slice(-3_000)
+      process.stderr.write(`CockroachDB node ${node} exited with ${signal ?? status}:\n${reason}\n`)
     })
     await waitFor(`CockroachDB node ${node}`, () => this.query('SELECT 1', node), SETTLE_MS_MAX)
   }
