@@ -128,7 +128,7 @@ test('a store moves from a Decree cluster to five nodes, none of which has all t
   }
   await withCluster([], copy, rounds(3, 1))
 
-  // CockroachDB splits and moves only large or busy ranges by itself.
+  // CockroachDB would not split so small a table.
   await cluster.query(`ALTER TABLE moved.entries SPLIT AT VALUES ${nodes.map((n) => `('k/${n}')`)}`)
   for (const n of nodes) await cluster.moveRange('moved.entries', `'k/${n}'::bytea`, [n, (n + 1) % 5, (n + 2) % 5])
   const ranges = await cluster.query(

@@ -26,6 +26,13 @@ const ENVIRONMENT = {
   COCKROACH_SCAN_MAX_IDLE_TIME: '100ms',
 }
 
+/** Only the tests move ranges, because this build can fail an assertion when its rebalancer moves a replica. */
+const SETTINGS = [
+  'kv.allocator.range_rebalance_threshold = 1000.0',
+  "kv.allocator.load_based_rebalancing = 'off'",
+  'kv.range_merge.queue_enabled = false',
+]
+
 /** Returns the URL of the CockroachDB node, or of a proxy for it, at `address`. */
 export function cockroachUrl(address: string, schema = 'decree'): string {
   return `postgres://root@${address}/defaultdb?schema=${schema}`
@@ -46,6 +53,7 @@ export class CockroachCluster {
       const init = [program, 'init', '--insecure', '--host', cluster.#address(0)]
       const initialize = async () => (await runCommand(init, { env: ENVIRONMENT })).status === 0
       await Promise.all([cluster.start(0), waitFor('cockroach init', initialize, SETTLE_MS_MAX)])
+      for (const setting of SETTINGS) await cluster.query(`SET CLUSTER SETTING ${setting}`)
       for (const node of [1, 2]) await cluster.start(node)
       const lacking = 'SELECT 1 FROM crdb_internal.ranges_no_leases WHERE array_length(replicas, 1) < 3'
       await waitFor('three replicas', async () => (await cluster.query(lacking)).length === 0, SETTLE_MS_MAX)
