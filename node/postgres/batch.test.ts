@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import { expect, it } from 'vitest'
 import { ProgramCache } from '../../lang/index.ts'
+import { compile } from '../../lang/program.ts'
 import { Compiler, StoredPrograms } from '../exec/index.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
@@ -13,8 +14,10 @@ const { prepareValue }: { prepareValue(value: unknown): string } = createRequire
 /** The default of CockroachDB's `sql.conn.max_read_buffer_message_size`. */
 const MESSAGE_BYTES_MAX = 16 * 2 ** 20
 
-it('sends the keys, entries and sessions of a large batch in messages that CockroachDB accepts', async () => {
-  const statements = statementsFor('postgres', 'decree', REVISIONS_PER_TRANSACTION)
+const statements = statementsFor('postgres', 'decree', REVISIONS_PER_TRANSACTION)
+
+/** Runs a batch on an empty mock database. Returns the responses, and the statements that were sent. */
+async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly Task[]) {
   const sent: { readonly statement: Statement; readonly values: readonly unknown[] }[] = []
   const run = async (statement: Statement, values: readonly unknown[] = []) => {
     sent.push({ statement, values })
@@ -23,6 +26,21 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
   const succeed = async () => undefined
   const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
 
+  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed }
+  const { responses } = await transact(connection, works, tasks, {
+    ...calls,
+    mayWrite: true,
+    inTurn: false,
+    stripe: new Stripe(),
+    hasConflicted: false,
+    ended: 0,
+    nowMs: 0,
+    committing: succeed,
+  })
+  return { responses, sent }
+}
+
+it('sends the keys, entries and sessions of a large batch in messages that CockroachDB accepts', async () => {
   const keys = Array.from({ length: 9_000 }, (_, n) => String(n).padStart(1_000, '0'))
   const sessions = ['s1', 's2', 's3', 's4', 's5']
   const task: Task = {
@@ -35,17 +53,7 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
       for (const id of sessions) layers.building.sessions.set(id, { dropped: false, acked: 1, results, bytes: 0 })
     },
   }
-  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed }
-  await transact(connection, [], [task], {
-    ...calls,
-    mayWrite: true,
-    inTurn: false,
-    stripe: new Stripe(),
-    hasConflicted: false,
-    ended: 0,
-    nowMs: 0,
-    committing: succeed,
-  })
+  const { sent } = await runBatch([], [task])
 
   const sizes = sent.map(({ values }) => values.reduce<number>((sum, value) => sum + prepareValue(value).length, 0))
   expect(Math.max(...sizes)).toBeLessThan(MESSAGE_BYTES_MAX)
@@ -55,4 +63,13 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
   expect(namesOf(statements.entries).slice(1)).toEqual(keys)
   expect(namesOf(statements.writeEntries)).toEqual(keys)
   expect(namesOf(statements.writeSessions)).toEqual(sessions)
+})
+
+it('fetches the tombstones for all temporary keys of a program in one round trip', async () => {
+  const text = 'for n in range(50) { put str(n) 1; delete str(n); }'
+  const kind = { type: 'program', text, parameters: new Map() } as const
+  const request = { session: 'lone', number: 1, acked: 1, deadlineMs: 1, kind }
+  const { responses, sent } = await runBatch([{ request, respond: () => undefined, program: compile(text) }], [])
+  expect(responses).toMatchObject([{ response: { type: 'committed' } }])
+  expect(sent.filter(({ statement }) => statement === statements.entries).length).toBeLessThanOrEqual(2)
 })

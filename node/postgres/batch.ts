@@ -196,7 +196,8 @@ class Batch {
     try {
       if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
     } catch (error) {
-      if (failureKindOf(error) === 'lost')
+      const failure = failureKindOf(error)
+      if (failure === 'lost' || (failure === 'failed' && this.#connection.statements.stripes !== undefined))
         for (const { respond } of leaderState.layers.building.responses) auditUnknownOutcome(respond)
       throw error
     }
@@ -318,7 +319,8 @@ class Batch {
     if (program === null || !('parameters' in request.kind)) return
     this.#ids.begin(work)
     const caller = request.caller && tokens?.of(request.caller)?.name
-    const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next(), caller }
+    const onDiscarded = (key: string) => this.#view.want(ORDER_PREFIX + key)
+    const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next(), caller, onDiscarded }
     predictReads(program, layers, request.kind.parameters, options)
   }
 

@@ -138,6 +138,11 @@ export class FetchedView implements ReadView {
     return this.#entries.get(key)
   }
 
+  /** Adds a key to the next fetch, unless it has been fetched already. */
+  want(key: string): void {
+    if (!this.#entries.has(key)) this.#wanted.keys.add(key)
+  }
+
   *scan(...[prefix, from, to = '', isReverse = false]: ScanRange): IterableIterator<readonly [string, Entry]> {
     const pages = this.#pages.get(prefix) ?? []
     let first = maxKey(prefix, from)

@@ -115,10 +115,10 @@ export function openLane(
     let hasConflicted = false
     let needsTurn = false
     for (let tries = 0; ; tries += 1) {
+      const beganMs = performance.now()
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
       const inTurn: boolean = mayWrite && (needsTurn || contention.isHigh)
-      const beganMs = performance.now()
       let isCommitting = false
       let connection: Connection | null = null
       try {
@@ -132,7 +132,8 @@ export function openLane(
           stripe,
           hasConflicted,
           ended: host.connector.horizons.floor - 1,
-          nowMs: performance.now(),
+          // If a deadline passed while we reconnected, the executor would report that the request has never run.
+          nowMs: mayBeCommitted ? beganMs : performance.now(),
           committing: () => {
             isCommitting = true
           },
