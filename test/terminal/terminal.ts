@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -25,7 +26,8 @@ export async function openTerminal(command: string, variables: Readonly<Record<s
   await tmux('new-session', '-d', '-x', '80', '-y', '24', `trap : INT; ${command}; echo "exit status $?"; cat`)
   onTestFinished(async () => {
     await tmux('kill-server')
-    rmSync(home, { recursive: true, force: true, maxRetries: 10 })
+    // An exiting shell may still write its history. Unlike `rmSync`, `rm` lists the directory again when it retries.
+    await rm(home, { recursive: true, force: true, maxRetries: 10 })
   })
   const text = async () => (await tmux('capture-pane', '-p', '-S', '-')).trimEnd()
   const until = (check: () => Promise<void>) => vi.waitFor(check, { timeout: 30_000, interval: 20 })
