@@ -7,6 +7,7 @@ import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.
 import type { Value } from '../value.ts'
 import { compareKeys, type Spend, spendBytes, tooDeep } from '../values.ts'
 import { checkRead, checkScan, checkWrite } from './guard.ts'
+import { LOST, orLost } from './lost.ts'
 import { NullJoins } from './null-joins.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
 import { Ownership } from './ownership.ts'
@@ -339,8 +340,8 @@ export class Frame implements CallContext {
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
     const own = this.writes.get(key)
     if (own === undefined && !this.#keys.has(key)) this.#charge(costs.untouched)
-    const isLost = this.#view.isLost?.(key) === true
-    const before = isLost ? undefined : this.#lookUp(key).before
+    const replaced = orLost(() => this.#lookUp(key).before)
+    const before = replaced === LOST ? undefined : replaced
     const { keysMax, entryBytes } = this.#writeLimit
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
@@ -348,7 +349,7 @@ export class Frame implements CallContext {
       this.#patchBytes -= Buffer.byteLength(key) + entryBytes + bytes
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
-    if (value === null && before === undefined && !isLost) {
+    if (value === null && replaced === undefined) {
       if (this.writes.delete(key)) this.#onDiscarded?.(key)
       return
     }

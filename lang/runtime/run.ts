@@ -33,11 +33,9 @@ export interface ProgramView {
   readonly revision: number
   /**
    * Returns the key's entry, or undefined if the key was never written. The entry may be a tombstone, whose value is
-   * null.
+   * null. Throws if the entry is unreadable; see `orLost`.
    */
   get(key: string): ViewEntry | undefined
-  /** Whether the key's entry is permanently unreadable. `get` then throws, but a program may overwrite or delete the key. */
-  isLost?(key: string): boolean
   /** Lazily iterates over the entries in the range. The implementation must skip tombstones, and must do so cheaply. */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**

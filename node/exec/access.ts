@@ -1,3 +1,4 @@
+import { LOST, orLost } from '../../lang/index.ts'
 import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ACCESS_KEY, type Caller, isValid, type TokenGuard, Tokens } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
@@ -20,8 +21,8 @@ export const LOST_TOKENS = new Tokens([])
  * so access is unrestricted.
  */
 export function latestTokens(layers: Layers): Tokens | null {
-  if (layers.isLost(ACCESS_KEY)) return LOST_TOKENS
-  const value = layers.get(ACCESS_KEY)?.value ?? null
+  const value = orLost(() => layers.get(ACCESS_KEY)?.value ?? null)
+  if (value === LOST) return LOST_TOKENS
   return value === null ? null : Tokens.decode(value)
 }
 

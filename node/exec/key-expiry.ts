@@ -1,3 +1,4 @@
+import { orLost } from '../../lang/index.ts'
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
 import type { Layers } from './layers.ts'
@@ -148,8 +149,7 @@ function ownedBy(owner: string, layers: Layers, limit: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {
     // A lost key must not keep its owner alive, along with the owner's other keys.
-    if (layers.isLost(key)) continue
-    if (layers.head(key)?.owner === owner) owned.add(key)
+    if (orLost(() => layers.head(key)?.owner) === owner) owned.add(key)
     if (owned.size > limit) break
   }
   return owned

@@ -1,4 +1,4 @@
-import { compareKeys, type Guard, type ProgramView, type ScanRange } from '../../lang/index.ts'
+import { compareKeys, type Guard, LOST, orLost, type ProgramView, type ScanRange } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
@@ -282,11 +282,8 @@ export class Layers implements ProgramView {
 
   /** Returns the entry that a write to the key replaces. Unlike `get`, treats a lost entry as absent. */
   replacedEntry(key: string): PatchEntry | undefined {
-    return this.isLost(key) ? undefined : this.get(key)
-  }
-
-  isLost(key: string): boolean {
-    return this.view.isLost?.(key) === true && this.changed(key) === undefined
+    const entry = orLost(() => this.get(key))
+    return entry === LOST ? undefined : entry
   }
 
   /** Like `get`, for a caller that does not need the value. See `MetadataCache`. */
@@ -317,7 +314,6 @@ export class Layers implements ProgramView {
       revision: this.revision,
       get: (key) => (guard.mayRead(key) ? this.get(key) : this.head(key)),
       scan: (...range) => this.scan(...range),
-      isLost: (key) => this.isLost(key),
       owned: this.owned,
     }
   }

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { limits, type Value } from '../../lang/index.ts'
+import { LOST, limits, orLost, type Value } from '../../lang/index.ts'
 import { opened } from '../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
@@ -120,8 +120,8 @@ function deploy(
 }
 
 function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {
-  if (layers.isLost(SUMMARY_PREFIX + name)) return { type: 'change', name, summary: null, whole: null }
-  const current = currentSummary(layers, name)
+  const current = orLost(() => currentSummary(layers, name))
+  if (current === LOST) return { type: 'change', name, summary: null, whole: null }
   if (current === null) return listing(layers, [])
   const rejection = checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash)
   return rejection ?? { type: 'change', name, summary: null, whole: null }

@@ -37,7 +37,6 @@ export function blockingOnOwners(owners: ReadonlySet<string>, view: ProgramView)
   return {
     revision: view.revision,
     owned: view.owned,
-    isLost: (key) => view.isLost?.(key) === true,
     get(key) {
       const entry = view.get(key)
       check(key, entry)

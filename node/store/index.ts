@@ -1,8 +1,8 @@
 export type { Backend, OpenBackend, Pair } from './backend.ts'
 export { createStorage } from './backend-storage.ts'
+export type { ComparisonResult, UnequalRow } from './checked/compare-rows.ts'
+export { mergeCopies, withoutSlotsUpTo } from './checked/damage.ts'
 export type { ChunkRead } from './chunk.ts'
-export type { ComparisonResult, UnequalRow } from './compare-rows.ts'
-export { mergeCopies, withoutSlotsUpTo } from './damage.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,

@@ -4,6 +4,7 @@ import type { Marks } from '../core/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
+import { ABSENT_SLOT, UNKNOWN_SLOT } from './checked/row-states.ts'
 import type { KeyRange } from './cursor.ts'
 import { DamagedRowError, StoreError } from './errors.ts'
 import { type Frozen, Overlay } from './overlay.ts'
@@ -27,11 +28,6 @@ export interface RowKind<T> {
 }
 
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 'integrity'>
-
-/** The slot of a row or tombstone whose content is unknown because of damage. */
-export const UNKNOWN_SLOT = -1
-/** The slot of a placeholder that deletes a damaged row from the disk without leaving a tombstone. */
-const ABSENT_SLOT = -2
 
 /**
  * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes are
@@ -87,7 +83,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
   get(key: string, decode = this.kind.decode): T | undefined {
     const held = this.#overlay.get(key) ?? this.#load(key, false, decode)
-    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
+    if (held?.slot === UNKNOWN_SLOT || (this.lost.size > 0 && this.lost.has(key))) throw this.damageAt(key)
     return held === undefined || this.kind.isDead(held) ? undefined : held
   }
 

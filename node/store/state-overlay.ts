@@ -6,10 +6,10 @@ import { assert } from '../core/assert.ts'
 import type { Config, Write } from '../core/index.ts'
 import { assertMarks, assertPromise, assertVote, voteOf } from '../core/invariants.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { Damage } from './checked/damage.ts'
 import { type Chunk, decodeChunk } from './chunk.ts'
 import { CollectedRevision } from './collected.ts'
 import { coveredBy, rangesOf } from './cursor.ts'
-import { Damage } from './damage.ts'
 import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
 import type { MergeObserver } from './merge-observer.ts'
@@ -137,7 +137,6 @@ export class StateOverlay {
         return this.#entries.get(key)
       },
       isDamaged: (key) => entries.damaged.has(key),
-      isLost: (key) => entries.lost.size > 0 && settled().#entries.lost.has(key),
       scan: (prefix, from, to = '', isReverse = false, isReplaced) =>
         settled().#entries.scanLiving([prefix, from, to, isReverse], isReplaced),
       session: (id) => {

@@ -13,8 +13,6 @@ export interface ReadView {
   get(key: string): Entry | undefined
   /** Whether the key's entry is known to be damaged on this node. It is then uncertain whether the key exists. */
   isDamaged?(key: string): boolean
-  /** Whether the key's entry is damaged on every member. */
-  isLost?(key: string): boolean
   /**
    * Lazily yields the entries whose keys start with `prefix`, in code point order or in reverse. `from` is the
    * inclusive lower bound and `to` is the exclusive upper bound. An empty bound is ignored.

@@ -44,7 +44,7 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   // A repair restores the current content of a row.
   mutant('row replaced by an older write', 'node/store/entries.ts', 'if (isNewest) return', 'return'),
   mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),
-  mutant('any copy counts as exact', 'node/store/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
+  mutant('any copy counts as exact', 'node/store/checked/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -37,6 +37,15 @@ export interface RowFile extends RowReader {
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void
 }
 
+/**
+ * The reason for the current pass over all rows.
+ *
+ * - `routine`: no damage is known. A finding has the file mended, and starts a pass `afterDamage`.
+ * - `afterDamage`: the pass establishes the extent of the damage.
+ * - `foundMore`: such a pass has found more damage since the file was mended. It is mended again when the pass ends.
+ */
+type ScrubPass = 'routine' | 'afterDamage' | 'foundMore'
+
 const NOTHING = new Uint8Array()
 /** The work of looking up a row, expressed as a number of bytes to read. */
 const LOOKUP_BYTES = 64
@@ -61,14 +70,14 @@ export class CheckedTables implements Tables, Integrity {
   readonly #waiting: ((failure: unknown) => void)[] = []
   /** Commits that arrived while the file was being mended, during which the manifest must not change. */
   readonly #postponed: Parameters<Tables['commit']>[] = []
+  /** Whether the file is being written or mended. */
   #isBusy = false
+  /** Whether the file must be mended before the next write. */
   #mustMend = false
-  /** Whether more damage was found after the file was last mended. */
-  #hasFoundMore = false
+  #pass: ScrubPass
   /** The expected checksums of the rows that are known to be damaged. Each of them triggers only one `mend`. */
   readonly #damaged = new Set<number>()
   #scrubbing = this.#scrubAll()
-  isSuspect: boolean
 
   /** `failed` is called if a write fails while no commit is waiting for it. */
   constructor(
@@ -82,11 +91,15 @@ export class CheckedTables implements Tables, Integrity {
     this.#manifest = manifest
     this.#unwritten = changes
     this.#failed = failed
-    this.isSuspect = isSuspect
+    this.#pass = isSuspect ? 'afterDamage' : 'routine'
+  }
+
+  get isSuspect(): boolean {
+    return this.#pass !== 'routine'
   }
 
   get isMending(): boolean {
-    return this.#mustMend || this.#hasFoundMore
+    return this.#mustMend || this.#pass === 'foundMore'
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
@@ -180,10 +193,9 @@ export class CheckedTables implements Tables, Integrity {
 
   /** Schedules a check of the file's structure and of all rows, because damage rarely stops at one row. */
   #suspectFile(): void {
-    // During a pass, one more check at its end covers all further findings.
-    this.#hasFoundMore = this.isSuspect && !this.#mustMend
-    if (this.isSuspect) return
-    this.isSuspect = true
+    const wasSuspect = this.isSuspect
+    this.#pass = wasSuspect && !this.#mustMend ? 'foundMore' : 'afterDamage'
+    if (wasSuspect) return
     this.#mustMend = true
     this.#scrubbing = this.#scrubAll()
   }
@@ -195,9 +207,8 @@ export class CheckedTables implements Tables, Integrity {
       bytes += step.value ?? bytesMax
       if (step.done !== true || pass !== this.#scrubbing) continue
       this.#scrubbing = this.#scrubAll()
-      this.isSuspect = false
-      this.#mustMend ||= this.#hasFoundMore
-      this.#hasFoundMore = false
+      this.#mustMend ||= this.#pass === 'foundMore'
+      this.#pass = 'routine'
     }
     this.#writeNext()
   }

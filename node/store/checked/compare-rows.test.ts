@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { openMemoryStore, type Store } from '../index.ts'
+import { describeStores, marks, merge, type PatchParts, result } from '../testing/conformance.ts'
 import { COMPARED_ROWS_MAX } from './compare-rows.ts'
-import { openMemoryStore, type Store } from './index.ts'
-import { describeStores, marks, merge, type PatchParts, result } from './testing/conformance.ts'
 
 /** Compares `store` with a second store that is built from the patches in `parts`. */
 async function compare(store: Store, parts: readonly PatchParts[], bytesMax = 1_000_000) {
