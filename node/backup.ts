@@ -1,9 +1,10 @@
 import { BackupEntryTag, BackupPieceTag } from '../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece, type BackupRequest, type BackupState } from '../proto/gen/decree/v1/store.ts'
+import { Pacer } from '../proto/util/pacer.ts'
 import { encoded, encodedBy } from '../proto/wire/encode.ts'
 import { ACCESS_KEY } from './access/index.ts'
 import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
-import { after, restMs } from './shared/event-loop.ts'
+import { after, rest } from './shared/event-loop.ts'
 import {
   DamagedRowError,
   decodeEntryMetadata,
@@ -31,9 +32,9 @@ type ReadEntries = (onDamaged: (key: string) => void) => Iterable<readonly Row[]
 export async function* readBackup(store: Store, cluster: string, request: BackupRequest): AsyncGenerator<Uint8Array> {
   const snapshot = await waitForSnapshot(store, request.revision)
   try {
-    const { count, features, ...rest } = snapshot.state()
+    const { count, features, ...head } = snapshot.state()
     const state = {
-      ...rest,
+      ...head,
       cluster,
       entries: count,
       expires: features.has('expiry'),
@@ -44,11 +45,12 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
     const chunks = request.skipDamaged
       ? readableChunks(state, snapshot.entries, [])
       : allChunks(state, snapshot, request)
+    const pacer = new Pacer()
     let startedMs = performance.now()
     for (const chunk of chunks) {
-      const pauseMs = restMs(performance.now() - startedMs)
+      const pauseMs = pacer.restMs(performance.now() - startedMs, store.activity)
       if (chunk.length > 0 || request.verifyFirst || request.skipDamaged) yield chunk
-      await after(pauseMs)
+      await rest(pauseMs)
       startedMs = performance.now()
     }
   } catch (error) {

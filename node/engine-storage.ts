@@ -1,5 +1,6 @@
+import { Pacer } from '../proto/util/pacer.ts'
 import type { EngineHost } from './engine/engine.ts'
-import { after, EVENT_LOOP, type EventLoop, restMs } from './shared/event-loop.ts'
+import { EVENT_LOOP, rest } from './shared/event-loop.ts'
 import { type Store, StoreError, TooManySnapshotsError } from './store/index.ts'
 
 /** What the engine's storage needs from its node. */
@@ -37,6 +38,13 @@ export function storageOf(
   const failReading = (why: string, error: unknown): void => {
     if (!owner.isStopping()) owner.fail(why, error)
   }
+  const pacer = new Pacer()
+  const paced = async <T>(read: () => Promise<T>): Promise<T> => {
+    const startedMs = loop.nowMs()
+    const result = await read()
+    await rest(pacer.restMs(loop.nowMs() - startedMs, store.activity), loop)
+    return result
+  }
   return {
     write: (writes, durable, isDeferred) => {
       store.write(writes, isDeferred).then(durable, (error: unknown) => owner.fail('the disk failed', error))
@@ -55,7 +63,7 @@ export function storageOf(
       const isLate = () => loop.nowMs() > deadlineMs
       const chunk = isUrgent
         ? store.chunk(above, cursor, sizes.urgentBytes, isLate)
-        : throttled(loop, () => store.chunk(above, cursor, sizes.bytes, isLate))
+        : paced(() => store.chunk(above, cursor, sizes.bytes, isLate))
       chunk.then(done, (error: unknown) =>
         isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
       )
@@ -83,12 +91,4 @@ async function storedChunk(store: Store, cursor: string, slotMin: number, bytesM
   } finally {
     snapshot.release()
   }
-}
-
-/** Runs `read`, then pauses to leave CPU time for clients. The pause is proportional to the duration of the read. */
-async function throttled<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
-  const startedMs = loop.nowMs()
-  const result = await read()
-  await after(restMs(loop.nowMs() - startedMs), loop)
-  return result
 }

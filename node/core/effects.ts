@@ -161,6 +161,8 @@ export type Notice =
       readonly after: number
       readonly cursor: string
       readonly upTo: number
+      /** Further chunks may follow until the reply has reached this size. If absent, the reply is one chunk. */
+      readonly seriesBytes?: number
     }
 
 /**

@@ -127,6 +127,8 @@ export type MessageBody =
        * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
+      /** Whether the response may be a series of consecutive chunks. Releases up to 0.3.0 send and take only one. */
+      readonly takesSeries?: boolean | undefined
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }
@@ -145,6 +147,10 @@ export type MessageBody =
        */
       readonly floor: number
       readonly chunk: Uint8Array
+      /** The cursor at which this chunk starts. Releases up to 0.3.0 omit it, and start at the request's cursor. */
+      readonly behind?: string | undefined
+      /** Whether the next chunk follows without a request. */
+      readonly continues?: boolean | undefined
     }
 
 /** The variant of `MessageBody` whose `type` is `T`. */

@@ -23,7 +23,7 @@ export interface CoreOptions {
   readonly recentSlotsMax: number
   /** Maximum total size of the retained decree bodies, in bytes. Default 32 MiB. */
   readonly recentBytesMax: number
-  /** Maximum total size of the decree bodies sent in response to one sync request, in bytes. Default 4 MiB. */
+  /** Maximum total size of the decrees or chunks sent in response to one sync request, in bytes. Default 4 MiB. */
   readonly syncBytesMax: number
 }
 

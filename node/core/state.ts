@@ -253,8 +253,10 @@ export interface Sync {
   readonly whole: boolean
   /** The sync fetches rows written after this slot. The value is 0 for a full snapshot. */
   readonly after: number
-  /** The pagination cursor that was sent in the latest sync request. */
+  /** The cursor at which the next chunk must start. */
   readonly cursor: string
+  /** The latest request is sent only once the write with this token is durable. */
+  readonly token: number
   /** Tick of the latest response. */
   progressAt: number
 }

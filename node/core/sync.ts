@@ -16,6 +16,7 @@ const SYNC_TIMEOUT_FACTOR = 3
 export function tickSync(step: Step): void {
   const { state, options, rules } = step
   if (state.sync !== null) {
+    if (state.durableToken < state.sync.token) state.sync.progressAt = state.tick
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
@@ -59,7 +60,19 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
   sendSyncRequest(step, source, everything ? '' : (state.syncMark?.cursor ?? ''), everything)
 }
 
-function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything: boolean): void {
+/**
+ * Sends a request. The occasion determines how:
+ *
+ * - `afterSeries`: only once this step's chunk is durable, so that a fast source cannot fill this node's memory.
+ * - `afterGap`: for a single chunk, so that the sync makes progress even if every series is reordered.
+ */
+function sendSyncRequest(
+  step: Step,
+  source: NodeId,
+  cursor: string,
+  everything: boolean,
+  occasion?: 'afterSeries' | 'afterGap',
+): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
   // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
@@ -67,8 +80,13 @@ function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything:
   const whole = !everything && rules.isBelowFloor(complete, state.highestPeerFloor)
   const after = whole ? 0 : complete
   state.nonce += 1
-  state.sync = { nonce: state.nonce, source, everything, whole, after, cursor, progressAt: state.tick }
-  step.send(source, { type: 'syncRequest', nonce: state.nonce, after, cursor, everything, whole })
+  const token = occasion === 'afterSeries' ? state.token + 1 : 0
+  state.sync = { nonce: state.nonce, source, everything, whole, after, cursor, token, progressAt: state.tick }
+  // A new leader must send heartbeats between chunks, so it takes them one at a time.
+  const takesSeries = occasion !== 'afterGap' && state.phase.type !== 'leading'
+  const request = { type: 'syncRequest', nonce: state.nonce, after, cursor, everything, whole, takesSeries } as const
+  if (occasion === 'afterSeries') step.sendWhenDurable(source, request)
+  else step.send(source, request)
 }
 
 /**
@@ -91,7 +109,8 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
       return step.send(from, { type: 'syncEnd', nonce, complete: Math.min(slot - 1, complete) })
     }
   }
-  step.notice({ type: 'serve', to: from, nonce, after, cursor, upTo: complete })
+  const series = request.takesSeries === true && { seriesBytes: options.syncBytesMax }
+  step.notice({ type: 'serve', to: from, ...series, nonce, after, cursor, upTo: complete })
 }
 
 /**
@@ -127,6 +146,8 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   const { state, rules } = step
   const { sync } = state
   if (sync === null || sync.nonce !== message.nonce || sync.source !== from || sync.after !== message.after) return
+  if ((message.behind ?? sync.cursor) !== sync.cursor)
+    return sendSyncRequest(step, from, sync.cursor, sync.everything, 'afterGap')
   if (state.phase.type === 'leading') state.phase.since = state.tick
   state.highestPeerFloor = Math.max(state.highestPeerFloor, message.floor)
   if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
@@ -177,7 +198,7 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   state.syncMark = isLast ? null : { cursor, upTo, floor }
   const whole = startCursor === null ? null : { behind: startCursor, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
-  if (!isLast) return sendSyncRequest(step, from, cursor, false)
+  if (!isLast) return awaitNextChunk(step, from, message)
   // Keys can be deleted while the snapshot is being copied, and we rely on the next sync to fetch their tombstones.
   // Start over unless those tombstones are known to be available. Otherwise, we could keep a deleted key forever.
   if (startCursor !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
@@ -185,6 +206,12 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   const hasHelped = upTo > rules.completeThrough(state.marks)
   completeUpTo(step, upTo, startCursor === null ? 0 : floor)
   if (!hasHelped) fallBackToLeader(step, from)
+}
+
+function awaitNextChunk(step: Step, from: NodeId, { cursor, continues }: Body<'syncChunk'>): void {
+  const { state } = step
+  if (continues === true && state.sync !== null) state.sync = { ...state.sync, cursor, progressAt: state.tick }
+  else sendSyncRequest(step, from, cursor, false, continues === false ? 'afterSeries' : undefined)
 }
 
 export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): void {

@@ -36,6 +36,9 @@ export interface EngineParts {
   leave(config: Config): void
 }
 
+/** Ends a series of nearly empty chunks, which could otherwise scan the whole store for a node that has stopped. */
+const SERIES_CHUNKS_MAX = 64
+
 /** Runs the consensus core of a member: passes events to the core, and carries out their effects. */
 export class Replica {
   readonly core: Core
@@ -44,6 +47,8 @@ export class Replica {
   readonly #parts: EngineParts
   readonly #repair: Repair
   readonly #events: Event[] = []
+  /** The latest chunk that was read for each node. A new request ends the node's previous series. */
+  readonly #serving = new Map<NodeId, ChunkRequestNotice>()
   #config: Config
   /** The tick at which the deferred merge must be persisted, or null if there is none. See `isDeferrable`. */
   #flushAtTick: number | null = null
@@ -214,20 +219,27 @@ export class Replica {
     return id === null || address === undefined ? null : { id, address }
   }
 
-  #serve(request: ChunkRequestNotice): void {
-    const isUrgent = request.to === this.core.state.leader || this.core.role === 'candidate'
+  /** Sends the requested chunk, and continues with the following ones while the series has space. */
+  #serve(request: ChunkRequestNotice, sentBytes = 0): void {
+    const { to, nonce, after, upTo, cursor: behind, seriesBytes = 0 } = request
+    const isUrgent = to === this.core.state.leader || this.core.role === 'candidate'
+    this.#serving.set(to, request)
     this.#host.serve(request, isUrgent, (served) => {
       if (this.#isStopped) return
       if (served === null) {
-        this.#repair.noteUnserved(request.to, request.cursor, this.core.state.tick)
-        return this.step({ type: 'unserved', node: request.to })
+        this.#repair.noteUnserved(to, behind, this.core.state.tick)
+        return this.step({ type: 'unserved', node: to })
       }
       const { chunk, cursor } = served
-      const { to, nonce, after, upTo } = request
+      const bytes = sentBytes + Math.max(chunk.length, seriesBytes / SERIES_CHUNKS_MAX)
+      const continues = cursor !== '' && bytes < seriesBytes && this.#serving.get(to) === request
       // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
       // Send the latest `floor`, because it may have advanced while we were reading the chunk.
       const { floor } = this.core.state.marks
-      this.#parts.guarded(() => this.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
+      this.#parts.guarded(() => {
+        this.send(to, { type: 'syncChunk', nonce, after, behind, cursor, continues, upTo, floor, chunk })
+        if (continues) this.#serve({ ...request, cursor }, bytes)
+      })
     })
   }
 

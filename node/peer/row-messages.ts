@@ -43,9 +43,9 @@ export function decodeSyncRequest({ compares, rows, ...request }: SyncRequest): 
 }
 
 /** Determines which of the three protocols a response belongs to. */
-export function decodeSyncChunk({ nonce, after, cursor, upTo, floor, chunk }: SyncChunk): MemberBody {
+export function decodeSyncChunk({ nonce, after, cursor, upTo, floor, chunk, ...series }: SyncChunk): MemberBody {
   const rows = { upTo, floor, chunk: asBytes(chunk) }
   if (nonce >= REPAIR_NONCE_MIN) return { type: 'repairCopies', version: nonce - REPAIR_NONCE_MIN, after, ...rows }
   if (nonce >= COMPARISON_NONCE_MIN) return { type: 'compareChunk', id: nonce - COMPARISON_NONCE_MIN, cursor, ...rows }
-  return { type: 'syncChunk', nonce, after, cursor, ...rows }
+  return { type: 'syncChunk', nonce, after, cursor, ...rows, ...series }
 }

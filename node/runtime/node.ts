@@ -191,6 +191,7 @@ export class Node implements ApiHandler {
   }
 
   submit(request: Request, respond: Respond): void {
+    this.#store.noteRequest()
     this.engine.submit(request, this.#calls.submitted(request, respond))
   }
 

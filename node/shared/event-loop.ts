@@ -25,15 +25,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** The pause after reading a snapshot or backup chunk, as a multiple of the read time. */
-const CHUNK_PAUSE_FACTOR = 5
-/** The maximum pause between chunks. After a longer pause, the receiver might give up and switch to another node. */
-const CHUNK_PAUSE_MS_MAX = 250
-
-/**
- * Returns how long to pause between the chunks of a snapshot or backup, so that the node has time to serve clients.
- * `tookMs` is the time spent reading the last chunk.
- */
-export function restMs(tookMs: number): number {
-  return Math.min(CHUNK_PAUSE_MS_MAX, CHUNK_PAUSE_FACTOR * tookMs)
+/** Waits for the time that a `Pacer` has returned. If that is 0, waits only for the next turn of the event loop. */
+export function rest(ms: number, loop: EventLoop = EVENT_LOOP): Promise<void> {
+  return ms === 0 ? new Promise((resolve) => loop.soon(resolve)) : after(ms, loop)
 }

@@ -103,6 +103,8 @@ export class Checkpointer {
   readonly overlay: StateOverlay
   /** The state that was recovered from disk at startup. */
   readonly recovered: Recovered
+  /** The number of client requests that the node has received. */
+  requests = 0
   readonly #tables: Tables
   readonly #logPlace: LogPlace
   readonly #host: CheckpointerHost
@@ -234,6 +236,11 @@ export class Checkpointer {
     if (this.#queuedWrites.length > 0) return true
     // Also check `changes`, because replacing a damaged row does not add a log record.
     return this.#runningCheckpoint !== null || this.#recordBytes > this.#bytesBefore || this.overlay.changes > 0
+  }
+
+  /** See `DurableStore.activity`. */
+  get activity(): number {
+    return this.requests + this.overlay.view.revision
   }
 
   /** Bytes of log records that are not in the tables yet. */

@@ -1,9 +1,23 @@
-import { EntryRow, SessionRow, Chunk as WireChunk } from '../../proto/gen/decree/v1/record.ts'
+import { ChunkTag, EncodedRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
+import { SessionRow } from '../../proto/gen/decree/v1/record.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
 import { formatFor, isKnownFormat } from '../../proto/wire/entries-format.ts'
 import { LATEST } from '../../proto/wire/features.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
+import { longLivedValueReader } from '../codec/encoded-value.ts'
+import type { Keyed } from '../shared/merge-scans.ts'
 import { cursorOf, type Position } from './cursor.ts'
-import { type Entry, entryOfRow, type Session, sessionOfRow, slotOf } from './rows.ts'
-import { type Pausable, type Rows, textOf, walk } from './tables.ts'
+import {
+  decodeEntryMetadata,
+  decodeSession,
+  type Entry,
+  readEntryRow,
+  type Session,
+  sessionOfRow,
+  slotOf,
+  writeCount,
+} from './rows.ts'
+import { type Pausable, type Row, type Rows, textOf, walk } from './tables.ts'
 
 /** A decoded chunk of a snapshot. */
 export interface Chunk {
@@ -45,14 +59,11 @@ export function* readChunk(
   bytesMax: number,
   isLate = () => false,
 ): Pausable<ChunkRead> {
-  const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
-  const done = (cursor: string): ChunkRead => {
-    // The chunk's revision and timestamp must be at least as recent as its rows. Writes continue during the scan, so
-    // read both values last.
-    const { revision, timeMs } = state
-    const format = formatFor(chunk.entries.map(({ key, row }) => [key, row ?? {}]))
-    return { chunk: WireChunk.encode({ ...chunk, format, revision, timeMs }).finish(), cursor }
-  }
+  const included = { entries: [] as Row[], sessions: [] as Row[] }
+  const entries: Keyed<Entry>[] = []
+  // The chunk's revision and timestamp must be at least as recent as its rows. Writes continue during the scan, so
+  // read both values last.
+  const done = (cursor: string): ChunkRead => ({ chunk: encodeChunk(formatFor(entries), state, included), cursor })
   let bytes = 0
   let seen = 0
   let last: { readonly table: Position['table']; readonly key: Uint8Array } | null = null
@@ -60,14 +71,19 @@ export function* readChunk(
     if (table === 'entries' && position.table === 'sessions') continue
     for (const rows of walk(source, table, Buffer.from(table === position.table ? position.key : ''))) {
       const mustEnd = seen > 0 && isLate()
-      for (const { key, value } of rows) {
+      for (const row of rows) {
+        const { key, value } = row
         const isNew = slotOf(value) > after
         const size = isNew ? key.length + value.length + ROW_OVERHEAD_BYTES : 0
         if (mustEnd || seen >= CHUNK_ROWS_SEEN_MAX || (isNew && bytes > 0 && bytes + size > bytesMax)) {
           return done(last === null ? '' : cursorOf({ table: last.table, key: textOf(last.key) }))
         }
-        if (isNew && table === 'entries') chunk.entries.push({ key: textOf(key), row: EntryRow.decode(value) })
-        else if (isNew) chunk.sessions.push({ id: textOf(key), row: SessionRow.decode(value) })
+        if (isNew) {
+          // Decoding keeps a malformed row from reaching the other node.
+          if (table === 'entries') entries.push([textOf(key), decodeEntryMetadata(value)])
+          else decodeSession(value)
+          included[table].push(row)
+        }
         bytes += size
         seen += 1
         last = { table, key }
@@ -78,23 +94,65 @@ export function* readChunk(
   return done('')
 }
 
+/** Encodes a `Chunk` message. The rows are copied as they are stored. */
+function encodeChunk(
+  format: number,
+  { revision, timeMs }: Pick<Chunk, 'revision' | 'timeMs'>,
+  rows: Readonly<Record<Position['table'], readonly Row[]>>,
+): Uint8Array {
+  return encodedBy((writer) => {
+    writeCount(writer, ChunkTag.format, format)
+    writeCount(writer, ChunkTag.revision, revision)
+    writeCount(writer, ChunkTag.timeMs, timeMs)
+    for (const table of ['entries', 'sessions'] as const) {
+      for (const { key, value } of rows[table])
+        writer
+          .uint32(ChunkTag[table])
+          .fork()
+          .uint32(EncodedRowTag.key)
+          .bytes(key)
+          .uint32(EncodedRowTag.row)
+          .bytes(value)
+          .join()
+    }
+  })
+}
+
 /** Decodes a snapshot chunk. Throws an Error if the bytes are malformed or the format is unsupported. */
 export function decodeChunk(bytes: Uint8Array): Chunk {
-  const { format, revision, timeMs, entries, sessions } = WireChunk.decode(bytes)
+  const reader = new WireReader(bytes)
+  const readValue = longLivedValueReader()
+  const entries: Keyed<Entry>[] = []
+  const sessions: Keyed<Session>[] = []
+  const readEntry = (end: number): Entry => readEntryRow(reader, end, readValue)
+  const readSession = (end: number): Session => sessionOfRow(SessionRow.decode(reader, end - reader.pos))
+  let [format, revision, timeMs] = [0, 0, 0]
+  reader.message(bytes.length, (tag) => {
+    if (tag === ChunkTag.entries) entries.push(readKeyed(reader, readEntry))
+    else if (tag === ChunkTag.sessions) sessions.push(readKeyed(reader, readSession))
+    else if (tag === ChunkTag.format) format = reader.uint32()
+    else if (tag === ChunkTag.revision) revision = reader.count()
+    else if (tag === ChunkTag.timeMs) timeMs = reader.count()
+    else return false
+    return true
+  })
   if (!isKnownFormat(format))
     throw new Error(`a chunk of format ${format}; this node reads formats up to ${LATEST.entries}`)
-  return {
-    revision,
-    timeMs,
-    entries: entries.map(({ key, row }) => {
-      if (row === undefined) throw new Error(`a chunk without a row for the key ${JSON.stringify(key)}`)
-      return [key, entryOfRow(row)]
-    }),
-    sessions: sessions.map(({ id, row }) => {
-      if (row === undefined) throw new Error(`a chunk without a row for the session ${id}`)
-      return [id, sessionOfRow(row)]
-    }),
-  }
+  return { revision, timeMs, entries, sessions }
+}
+
+function readKeyed<T>(reader: WireReader, readRow: (end: number) => T): Keyed<T> {
+  const end = reader.partEnd(reader.len)
+  let key = ''
+  let row: T | undefined
+  reader.message(end, (tag) => {
+    if (tag === EncodedRowTag.key) key = reader.string()
+    else if (tag === EncodedRowTag.row) row = readRow(reader.partEnd(end))
+    else return false
+    return true
+  })
+  if (row === undefined) throw new Error(`a chunk without a row for the key ${JSON.stringify(key)}`)
+  return [key, row]
 }
 
 /** The estimated number of bytes that protobuf field tags and length prefixes add to each row. */

@@ -151,6 +151,16 @@ export class DurableStore {
     })
   }
 
+  /** A number that changes whenever clients read or write through this node. See `Pacer`. */
+  get activity(): number {
+    return this.checkpointer.activity
+  }
+
+  /** Records a client's request, so that background work gives way even to reads. */
+  noteRequest(): void {
+    this.checkpointer.requests += 1
+  }
+
   /** Starts to write the deferred batches. */
   flush(): void {
     if (this.#hasFailed) return

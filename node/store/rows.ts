@@ -1,4 +1,4 @@
-import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire'
+import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { EntryRowTag, SessionRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { type EntryRow, type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
@@ -67,11 +67,6 @@ export interface Session {
 
 // All encoders in this file are deterministic: the same data always produces the same bytes.
 
-export function entryOfRow({ slot, revision, version, value, expiresMs, created, owner }: EntryRow): Entry {
-  const entry = { slot, revision, version, value: value === undefined ? null : trustedValue(value) }
-  return withAttributes(entry, expiresMs, created, owner)
-}
-
 export function encodeEntry(entry: Entry): Uint8Array {
   const { slot, revision, version, value } = entry
   return encodedBy((writer) => {
@@ -96,8 +91,11 @@ export function writeAttributes(writer: BinaryWriter, { expiresMs = 0, created =
 
 /** Decodes an `EntryRow`. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
 export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTrusted): Entry {
-  const reader = new WireReader(bytes)
-  const end = bytes.length
+  return readEntryRow(new WireReader(bytes), bytes.length, readValue)
+}
+
+/** Reads the `EntryRow` between the reader's position and `end`. */
+export function readEntryRow(reader: WireReader, end: number, readValue: ReadValue): Entry {
   let [slot, revision, version, expiresMs, created] = [0, 0, 0, 0, 0]
   let owner = ''
   let value: Value = null
@@ -160,7 +158,7 @@ export function decodeSession(bytes: Uint8Array): Session {
 
 /** Decodes only a row's slot, which has the same field tag in all tables. Throws an Error if the row is malformed. */
 export function slotOf(bytes: Uint8Array): number {
-  return requireSlot({ slot: Number(fieldOf(bytes, EntryRowTag.slot)?.uint64() ?? 0) }).slot
+  return requireSlot({ slot: fieldOf(bytes, EntryRowTag.slot)?.count() ?? 0 }).slot
 }
 
 /** Decodes only the time of a session's latest change. Throws an Error if the row is malformed. */
@@ -188,8 +186,8 @@ export function isDeadRow(table: 'entries' | 'sessions', bytes: Uint8Array): boo
 }
 
 /** Returns a reader positioned at the field's value, or null if the record has no such field. */
-function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
-  const reader = new BinaryReader(bytes)
+function fieldOf(bytes: Uint8Array, tag: number): WireReader | null {
+  const reader = new WireReader(bytes)
   while (reader.pos < reader.len) {
     const [number, type] = reader.tag()
     if (number === tag >>> 3) return reader
