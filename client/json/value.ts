@@ -72,7 +72,7 @@ export function parseEncoding(text: string, valueDepth: number, nestingMax = Num
 function readingOf(readNumber: ReadNumber): JsonReadOptions<Input> {
   return {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
-    map: (entries) => Object.fromEntries(entries),
+    map: objectOf,
     fault: invalid,
     // Accept lone surrogates here. A later check rejects them with a better error, which names the offending value.
     allowsHalfPairs: true,
@@ -88,4 +88,15 @@ function exactNumber(digits: string): Input {
   }
   if (Number.isFinite(value)) return new Float(value)
   throw invalid(`${abbreviate(digits)} is beyond the range of floats, whose maximum is 1.8e308`)
+}
+
+/** Like `Object.fromEntries`, which takes several times as long. */
+function objectOf<T>(entries: ReadonlyMap<string, T>): Record<string, T> {
+  const object: Record<string, T> = {}
+  for (const [name, value] of entries) {
+    // Assigning to an inherited name, such as `__proto__`, might not create a property.
+    if (name in object) return Object.fromEntries(entries)
+    object[name] = value
+  }
+  return object
 }

@@ -53,15 +53,16 @@ export class SortedKeys {
 
   /** Does nothing if the key is already there. */
   add(key: string): void {
-    const at = this.#chunkOf(key)
+    const isLast = compareKeys(this.#chunks.at(-1)?.at(-1) ?? key, key) < 0
+    const at = isLast ? this.#chunks.length - 1 : this.#chunkOf(key)
     const chunk = this.#chunks[at]
     if (chunk === undefined) {
       this.#chunks.push([key])
       return
     }
-    const index = lowerBound(chunk, key)
-    if (chunk[index] === key) return
-    chunk.splice(index, 0, key)
+    const index = isLast ? chunk.length : lowerBound(chunk, key)
+    if (isLast) chunk.push(key)
+    else if (chunk[index] !== key) chunk.splice(index, 0, key)
     if (chunk.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS))
   }
 

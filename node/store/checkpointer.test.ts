@@ -16,6 +16,8 @@ class Harness {
   waiting: { readonly record: Uint8Array; readonly durable: () => void }[] = []
   #quiet: (() => void)[] = []
   readonly #soon: (() => void)[] = []
+  readonly timers = new Set<() => void>()
+  nowMs = 0
   readonly failures: unknown[] = []
 
   readonly tables: Tables = {
@@ -41,6 +43,11 @@ class Harness {
   checkpointer(options: Partial<CheckpointerOptions> = {}): Checkpointer {
     const host = {
       soon: (run: () => void) => void this.#soon.push(run),
+      later: (_: number, run: () => void) => {
+        this.timers.add(run)
+        return () => void this.timers.delete(run)
+      },
+      nowMs: () => this.nowMs,
       newStoreId: () => new Uint8Array(16),
       failed: (failure: unknown) => void this.failures.push(failure),
     }
@@ -204,6 +211,53 @@ describe('a checkpointer', () => {
     // Now write a different key each time. A checkpoint would have to write as many rows as recovery would replay, so
     // there is nothing to gain from taking one.
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
+  })
+
+  describe('while clients are active', () => {
+    /** Starts a checkpoint of 100 rows, and commits its first two slices. */
+    const resting = () => {
+      const bench = new Harness()
+      const checkpointer = bench.checkpointer({ checkpointRows: 100, sliceRows: 5, slicesMax: 4 })
+      const write = (from: number, to: number): void => {
+        for (let slot = from; slot <= to; slot++) checkpointer.write(put(slot), () => undefined)
+        bench.turn()
+        bench.sync()
+        bench.turn()
+      }
+      write(1, 50)
+      for (const _ of [1, 2]) {
+        expect(bench.commits).toHaveLength(1)
+        checkpointer.requests += 1
+        bench.nowMs += 1
+        bench.completeCommits()
+        bench.turn()
+      }
+      expect([bench.commits.length, bench.timers.size]).toEqual([0, 1])
+      return { bench, checkpointer, write }
+    }
+
+    it('rests between slices, and finishes without rests once the clients have left', () => {
+      const { bench, checkpointer } = resting()
+      for (const run of bench.timers) run()
+      for (bench.turn(); bench.commits.length > 0; bench.turn()) {
+        bench.nowMs += 1
+        bench.completeCommits()
+      }
+      expect(checkpointer.hasUnsavedWrites).toBe(false)
+    })
+
+    it('hurries before writes have to wait', () => {
+      const { bench, checkpointer, write } = resting()
+      write(51, 60)
+      expect([bench.commits.length, bench.timers.size, checkpointer.isHolding]).toEqual([4, 0, false])
+    })
+
+    it('hurries if a caller needs a checkpoint', () => {
+      const { bench, checkpointer } = resting()
+      checkpointer.checkpoint(() => undefined)
+      bench.turn()
+      expect([bench.commits.length, bench.timers.size]).toEqual([4, 0])
+    })
   })
 
   it('throttles writes on a slow disk to bound memory and log size, and loses nothing', () => {

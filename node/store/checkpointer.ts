@@ -1,5 +1,7 @@
-import { TimeBudget, type WorkClock } from '../../proto/util/time-budget.ts'
+import { Pacer } from '../../proto/util/pacer.ts'
+import { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { Write } from '../core/index.ts'
+import type { EventLoop } from '../shared/event-loop.ts'
 import { StoreError } from './errors.ts'
 import { type Checkpoint, StateOverlay } from './state-overlay.ts'
 import type { IdentityWrite } from './store.ts'
@@ -7,11 +9,7 @@ import type { RowChange, Tables } from './tables.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'
 
 /** The environment in which a `Checkpointer` runs. */
-export interface CheckpointerHost {
-  /** Calls `run` in a later turn of the event loop, after any work that is already queued. */
-  soon(run: () => void): void
-  /** Measures how long merging takes. Defaults to the process clock. */
-  readonly workClock?: WorkClock | undefined
+export interface CheckpointerHost extends EventLoop {
   /** Generates a random 16-byte store id. */
   newStoreId(): Uint8Array
   /**
@@ -41,7 +39,7 @@ export interface CheckpointerOptions {
   readonly sliceRows: number
   /** A slice ends when it reaches this many bytes, even if it has fewer than `sliceRows` rows. Default 128 KiB. */
   readonly sliceBytes: number
-  /** Maximum number of checkpoint slices that may be committed concurrently. Default 16. */
+  /** Maximum number of checkpoint slices that may be committed concurrently in a hurry. Default 16. */
   readonly slicesMax: number
 }
 
@@ -82,6 +80,8 @@ interface RunningCheckpoint {
   rowsWritten: number
   underWay: number
   isDue: boolean
+  /** Ends the rest between two slices. Null unless the checkpoint is resting. */
+  wake: (() => void) | null
 }
 
 /**
@@ -96,7 +96,8 @@ interface RunningCheckpoint {
  * replays the log from the position in that record. Merging a row twice is harmless, because merging is idempotent. Any
  * change that is not idempotent is committed together with the state record.
  *
- * New writes continue during a checkpoint, but are throttled if the checkpoint cannot keep up. This limits memory to
+ * While clients are active, a checkpoint rests between slices, because a burst of commits would delay the log's syncs.
+ * It hurries if it falls behind the new writes, and those are throttled if it still cannot keep up. This limits memory to
  * about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
  */
 export class Checkpointer {
@@ -110,6 +111,7 @@ export class Checkpointer {
   readonly #host: CheckpointerHost
   readonly #options: CheckpointerOptions
   readonly #mergeBudget: TimeBudget
+  readonly #pacer = new Pacer()
   #storeId: Uint8Array
   #log: WriteAheadLog | null = null
   /** The total number of bytes that had been logged when the latest checkpoint began. */
@@ -229,6 +231,7 @@ export class Checkpointer {
   /** Stops the checkpoint in progress and prevents new ones. */
   end(): void {
     this.#hasEnded = true
+    this.#runningCheckpoint?.wake?.()
   }
 
   /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
@@ -281,10 +284,12 @@ export class Checkpointer {
   /** Whether new writes must wait for the running checkpoint to catch up. */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
-    if (pass === null) return false
-    // Cap the progress at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not.
-    const written = Math.min(1, pass.rowsWritten / Math.max(1, pass.checkpoint.size))
-    return this.#load() > 0.25 + 0.75 * written
+    return pass !== null && this.#load() > 0.25 + 0.75 * progressOf(pass)
+  }
+
+  /** Whether a caller or the next checkpoint is waiting for this one, or new writes could soon be throttled. */
+  #mustHurry(pass: RunningCheckpoint): boolean {
+    return pass.done.length > 0 || this.#isDue || this.#load() > 0.05 + 0.6 * progressOf(pass)
   }
 
   /**
@@ -309,7 +314,9 @@ export class Checkpointer {
   }
 
   #beginIfDue(): void {
-    if (this.#runningCheckpoint !== null || this.#isBeginning) return
+    const pass = this.#runningCheckpoint
+    if (pass !== null && this.#mustHurry(pass)) pass.wake?.()
+    if (pass !== null || this.#isBeginning) return
     if (!this.#isDue) return
     this.#isBeginning = true
     this.flush()
@@ -335,7 +342,16 @@ export class Checkpointer {
     this.#bytesBefore = this.#recordBytes
     this.#records = 0
     const [slices, done] = [this.#slices(checkpoint), this.#checkpointRequests.splice(0)]
-    this.#runningCheckpoint = { checkpoint, position, slices, done, rowsWritten: 0, underWay: 0, isDue: false }
+    this.#runningCheckpoint = {
+      checkpoint,
+      position,
+      slices,
+      done,
+      rowsWritten: 0,
+      underWay: 0,
+      isDue: false,
+      wake: null,
+    }
     this.#stepSoon(this.#runningCheckpoint)
   }
 
@@ -349,7 +365,9 @@ export class Checkpointer {
   }
 
   #step(pass: RunningCheckpoint): void {
-    if (this.#hasEnded || pass.underWay >= this.#options.slicesMax) return
+    if (this.#hasEnded || pass.wake !== null) return
+    if (pass.underWay >= (this.#mustHurry(pass) ? this.#options.slicesMax : 1)) return
+    const startedMs = this.#host.nowMs()
     const slice = pass.slices.next()
     if (slice.done) {
       if (pass.underWay === 0) this.#finish(pass)
@@ -361,9 +379,20 @@ export class Checkpointer {
       pass.underWay -= 1
       pass.rowsWritten += slice.value.length
       this.flush()
-      this.#stepSoon(pass)
+      const restMs = this.#pacer.restMs(this.#host.nowMs() - startedMs, this.activity)
+      if (restMs === 0 || pass.underWay > 0 || this.#mustHurry(pass)) this.#stepSoon(pass)
+      else this.#rest(pass, restMs)
     })
     this.#stepSoon(pass)
+  }
+
+  #rest(pass: RunningCheckpoint, ms: number): void {
+    pass.wake = () => {
+      cancel()
+      pass.wake = null
+      this.#stepSoon(pass)
+    }
+    const cancel = this.#host.later(ms, pass.wake)
   }
 
   #finish(pass: RunningCheckpoint): void {
@@ -403,6 +432,11 @@ export class Checkpointer {
       else this.#host.failed(failure, () => this.#commit(changes, done))
     })
   }
+}
+
+/** The result is capped at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not. */
+function progressOf({ rowsWritten, checkpoint }: RunningCheckpoint): number {
+  return Math.min(1, rowsWritten / Math.max(1, checkpoint.size))
 }
 
 /** The state that was recovered from disk when the store was opened. */

@@ -58,8 +58,7 @@ export async function openStore(
   const opened = await storage.open((thrown) => fail(thrown, null))
   try {
     const host = {
-      soon: loop.soon,
-      workClock: loop.workClock,
+      ...loop,
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }

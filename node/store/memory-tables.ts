@@ -1,4 +1,5 @@
 import type { ScanRange } from '../../lang/index.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { SortedKeys, successorKey } from '../shared/sorted-keys.ts'
 import {
@@ -40,7 +41,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
   apply(changes: readonly RowChange[]): void {
     for (const { table, key, value } of changes) {
       for (const snapshot of this.#snapshots) snapshot.keep(table, key)
-      this.#tables[table].change(key, value)
+      this.#tables[table].change(key, value && unshared(value))
     }
   }
 

@@ -292,7 +292,8 @@ export class MergedTable<T extends { readonly slot: number }> {
    *   row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
-    const slots = new Map(rows.flatMap(([key, row]) => (this.kind.isDead(row) ? [] : [[key, row.slot]])))
+    const slots = new Map<string, number>()
+    for (const [key, row] of rows) if (!this.kind.isDead(row)) slots.set(key, row.slot)
     const absent: Keyed<T>[] = []
     for (const [key, row] of this.scan(['', successorKey(after)])) {
       if (through !== null && compareKeys(key, through) > 0) break

@@ -34,7 +34,7 @@ export class Overlay<T extends { readonly slot: number }> {
       return
     }
     const frozen = this.#frozen?.rows.get(key)
-    this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
+    this.#changed.set(key, value, before, frozen === undefined ? isStored : !this.#isDead(frozen))
     // If this write deletes or recreates the key, hide the outdated frozen row, so that the key does not appear in both
     // `living()` and `dead()`.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
@@ -125,8 +125,8 @@ class Generation<T> {
     this.#isDead = isDead
   }
 
-  set(key: string, value: T, isStored: boolean): void {
-    const before = this.rows.get(key)
+  /** `before` is the key's row in this generation. */
+  set(key: string, value: T, before: T | undefined, isStored: boolean): void {
     const isDead = this.#isDead(value)
     if (before === undefined && isStored) this.stored.add(key)
     const wasDead = before !== undefined && this.#isDead(before)

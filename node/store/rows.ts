@@ -1,10 +1,10 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { EntryRowTag, SessionRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
-import { type EntryRow, type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
-import { encoded, encodedBy } from '../../proto/wire/encode.ts'
+import { type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
+import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { type ReadValue, readTrusted, trustedValue } from '../codec/encoded-value.ts'
+import { type ReadValue, readTrusted } from '../codec/encoded-value.ts'
 import { asBuffer, asBytes } from '../codec/records.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 
@@ -67,9 +67,10 @@ export interface Session {
 
 // All encoders in this file are deterministic: the same data always produces the same bytes.
 
+/** The result may share a buffer with other rows. Pass it to `unshared` in order to keep it. */
 export function encodeEntry(entry: Entry): Uint8Array {
   const { slot, revision, version, value } = entry
-  return encodedBy((writer) => {
+  return encodeToSharedBuffer((writer) => {
     writeCount(writer, EntryRowTag.slot, slot)
     writeCount(writer, EntryRowTag.revision, revision)
     writeCount(writer, EntryRowTag.version, version)

@@ -30,14 +30,18 @@ function keyAt(block: Buffer, at: number, neighbour: Uint8Array): Uint8Array {
   return key
 }
 
-function encodeItem(key: Uint8Array, shared: number, checksum: number): Buffer {
-  const rest = key.length - shared
-  const item = Buffer.allocUnsafe(LENGTHS_BYTES + rest + CHECKSUM_BYTES)
-  item.writeUIntLE(shared | (rest << 12), 0, LENGTHS_BYTES)
-  for (let index = 0; index < rest; index += 1) item[LENGTHS_BYTES + index] = key[shared + index] ?? 0
-  item.writeUInt32LE(checksum, LENGTHS_BYTES + rest)
-  return item
+/** Returns a copy of `items` with one more item at the end. */
+function append(items: Uint8Array, key: Uint8Array, shared: number, checksum: number): Buffer {
+  const [rest, start] = [key.length - shared, items.length + LENGTHS_BYTES]
+  const block = Buffer.allocUnsafe(start + rest + CHECKSUM_BYTES)
+  block.set(items)
+  block.writeUIntLE(shared | (rest << 12), items.length, LENGTHS_BYTES)
+  for (let index = 0; index < rest; index += 1) block[start + index] = key[shared + index] ?? 0
+  block.writeUInt32LE(checksum, start + rest)
+  return block
 }
+
+const encodeItem = append.bind(null, new Uint8Array())
 
 /** The number of leading bytes that the item has in common with `key`, which must begin with the omitted bytes. */
 function commonAt(block: Buffer, at: number, key: Uint8Array): number {
@@ -91,6 +95,7 @@ export function setChecksum(block: Buffer, { at }: Place, checksum: number): voi
 
 /** Returns a copy of the block in which `key` has `checksum`, or is removed if `checksum` is undefined. */
 export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum: number | undefined): Buffer {
+  if (place.at === block.length && checksum !== undefined) return append(block, key, place.shared, checksum)
   const next = place.checksum === undefined ? place.at : endOf(block, place.at)
   const parts = [block.subarray(0, place.at)]
   if (checksum !== undefined) parts.push(encodeItem(key, place.shared, checksum))
@@ -102,14 +107,15 @@ export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum:
 }
 
 /**
- * Splits a block near its middle. `separator` is the shortest key that is greater than all keys in `first`, and not
+ * Splits a block near `offset`. `separator` is the shortest key that is greater than all keys in `first`, and not
  * greater than any key in `second`. Returns null if the block has only one item.
  */
 export function split(
   block: Buffer,
+  offset = block.length / 2,
 ): { readonly first: Buffer; readonly second: Buffer; readonly separator: Uint8Array } | null {
   let [at, key] = [0, keyAt(block, 0, new Uint8Array())]
-  while (at < block.length / 2 && endOf(block, at) < block.length) {
+  while (at < offset && endOf(block, at) < block.length) {
     at = endOf(block, at)
     key = keyAt(block, at, key)
   }

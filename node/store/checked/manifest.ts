@@ -4,8 +4,13 @@ import { forEachTable, latin1Of, type Row, TABLES, type Table } from '../tables.
 import { forEachChecksum, type Item, itemsOf, seek, setChecksum, split, withItem } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 
-/** A block is split when it exceeds this size. Lookups search a block linearly, and every insertion copies it. */
-const BLOCK_BYTES_MAX = 640
+/**
+ * A block is split when it exceeds this size, at which two blocks fit into a page. Lookups search a block linearly, and
+ * every insertion copies it. But smaller blocks take more memory, and prolong garbage collections.
+ */
+const BLOCK_BYTES_MAX = 1_900
+/** Sorts after every key that has one character per byte. */
+const AFTER_ALL = '\u0100'
 const NOTHING = Buffer.alloc(0)
 
 /** The key of `Manifest.summary` in the table `state`, which shares no page with the blocks or the entries. */
@@ -24,9 +29,9 @@ interface Block {
 export type Listing = readonly Block[]
 
 /** Finds the key's block. The block at index `guess` is tried first. */
-export function blockIndexOf(listing: Listing, key: Uint8Array, guess = listing.length): number {
+export function blockIndexOf(listing: Listing, key: Uint8Array, guess = listing.length - 1): number {
   const text = latin1Of(key)
-  if (text < (listing[guess + 1]?.low ?? '') && (listing[guess] as Block).low <= text) return guess
+  if ((listing[guess]?.low ?? AFTER_ALL) <= text && text < (listing[guess + 1]?.low ?? AFTER_ALL)) return guess
   return Math.max(0, partitionPoint(listing, ({ low }) => low <= text) - 1)
 }
 
@@ -111,9 +116,11 @@ export class Manifest {
     blocks[index] = block
     this.#changed.add(block)
     if (place.checksum !== undefined && checksum !== undefined) return setChecksum(block.items, place, checksum)
+    // Keys that arrive in order, as in a snapshot or a restore, leave full blocks behind.
+    const isAppended = index === blocks.length - 1 && place.at === block.items.length
     block.items = withItem(block.items, place, key, checksum)
     if (block.items.length === 0 && index > 0) blocks.splice(index, 1)
-    const halves = block.items.length > BLOCK_BYTES_MAX ? split(block.items) : null
+    const halves = block.items.length > BLOCK_BYTES_MAX ? split(block.items, isAppended ? place.at : undefined) : null
     if (halves === null || halves.separator.length >= LIMITS.rowKeyBytesMax) return
     block.items = unpooled(halves.first)
     const second = { table, low: latin1Of(halves.separator), generation, items: halves.second }
