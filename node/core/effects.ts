@@ -161,8 +161,8 @@ export type Notice =
       readonly after: number
       readonly cursor: string
       readonly upTo: number
-      /** Further chunks may follow until the reply has reached this size. If absent, the reply is one chunk. */
-      readonly seriesBytes?: number
+      /** The reply may continue with further chunks until it reaches one of these limits. */
+      readonly series?: { readonly chunks: number; readonly bytes: number }
     }
 
 /**

@@ -127,8 +127,8 @@ export type MessageBody =
        * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
-      /** Whether the response may be a series of consecutive chunks. Releases up to 0.3.0 send and take only one. */
-      readonly takesSeries?: boolean | undefined
+      /** How many consecutive chunks the response may have. Releases up to 0.3.0 send and take only one. */
+      readonly chunksMax?: number | undefined
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }

@@ -8,6 +8,8 @@ import type { NodeId } from './types.ts'
  * from disk and sends a lot of data.
  */
 const SYNC_TIMEOUT_FACTOR = 3
+/** The maximum number of chunks in the response to one request. */
+const SERIES_CHUNKS_MAX = 64
 
 /**
  * Called on each tick. Starts a sync if this node has been lagging for a while, and switches to another source if the
@@ -61,18 +63,10 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
 }
 
 /**
- * Sends a request. The occasion determines how:
- *
- * - `afterSeries`: only once this step's chunk is durable, so that a fast source cannot fill this node's memory.
- * - `afterGap`: for a single chunk, so that the sync makes progress even if every series is reordered.
+ * Requests one chunk, or a series of `seriesChunks`. A series is requested only once this step's write is durable, so
+ * that a fast source cannot fill this node's memory.
  */
-function sendSyncRequest(
-  step: Step,
-  source: NodeId,
-  cursor: string,
-  everything: boolean,
-  occasion?: 'afterSeries' | 'afterGap',
-): void {
+function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything: boolean, seriesChunks?: number): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
   // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
@@ -80,13 +74,10 @@ function sendSyncRequest(
   const whole = !everything && rules.isBelowFloor(complete, state.highestPeerFloor)
   const after = whole ? 0 : complete
   state.nonce += 1
-  const token = occasion === 'afterSeries' ? state.token + 1 : 0
-  state.sync = { nonce: state.nonce, source, everything, whole, after, cursor, token, progressAt: state.tick }
-  // A new leader must send heartbeats between chunks, so it takes them one at a time.
-  const takesSeries = occasion !== 'afterGap' && state.phase.type !== 'leading'
-  const request = { type: 'syncRequest', nonce: state.nonce, after, cursor, everything, whole, takesSeries } as const
-  if (occasion === 'afterSeries') step.sendWhenDurable(source, request)
-  else step.send(source, request)
+  const request = { nonce: state.nonce, after, cursor, everything, whole, chunksMax: seriesChunks ?? 1 }
+  state.sync = { ...request, source, token: seriesChunks === undefined ? 0 : state.token + 1, progressAt: state.tick }
+  if (seriesChunks === undefined) step.send(source, { type: 'syncRequest', ...request })
+  else step.sendWhenDurable(source, { type: 'syncRequest', ...request })
 }
 
 /**
@@ -109,8 +100,8 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
       return step.send(from, { type: 'syncEnd', nonce, complete: Math.min(slot - 1, complete) })
     }
   }
-  const series = request.takesSeries === true && { seriesBytes: options.syncBytesMax }
-  step.notice({ type: 'serve', to: from, ...series, nonce, after, cursor, upTo: complete })
+  const series = { chunks: Math.min(request.chunksMax ?? 1, SERIES_CHUNKS_MAX), bytes: options.syncBytesMax }
+  step.notice({ type: 'serve', to: from, series, nonce, after, cursor, upTo: complete })
 }
 
 /**
@@ -146,8 +137,8 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   const { state, rules } = step
   const { sync } = state
   if (sync === null || sync.nonce !== message.nonce || sync.source !== from || sync.after !== message.after) return
-  if ((message.behind ?? sync.cursor) !== sync.cursor)
-    return sendSyncRequest(step, from, sync.cursor, sync.everything, 'afterGap')
+  // A chunk of a series was lost, repeated or overtaken.
+  if ((message.behind ?? sync.cursor) !== sync.cursor) return sendSyncRequest(step, from, sync.cursor, sync.everything)
   if (state.phase.type === 'leading') state.phase.since = state.tick
   state.highestPeerFloor = Math.max(state.highestPeerFloor, message.floor)
   if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
@@ -208,10 +199,20 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   if (!hasHelped) fallBackToLeader(step, from)
 }
 
+/**
+ * Waits for the rest of a series, or requests the next one. Series grow until one takes about an election timeout to
+ * arrive. That hides the round trips of a distant link, without queuing so much on a slow link that votes are delayed.
+ */
 function awaitNextChunk(step: Step, from: NodeId, { cursor, continues }: Body<'syncChunk'>): void {
-  const { state } = step
-  if (continues === true && state.sync !== null) state.sync = { ...state.sync, cursor, progressAt: state.tick }
-  else sendSyncRequest(step, from, cursor, false, continues === false ? 'afterSeries' : undefined)
+  const { state, options } = step
+  // A new leader must send heartbeats between chunks, so it takes them one at a time.
+  if (continues === undefined || state.sync === null || state.phase.type === 'leading')
+    return sendSyncRequest(step, from, cursor, false)
+  const { chunksMax, firstChunkAt = state.tick } = state.sync
+  state.sync = { ...state.sync, cursor, firstChunkAt, progressAt: state.tick }
+  if (continues) return
+  const factor = state.tick - firstChunkAt < options.suspectTicksMin ? 2 : 0.75
+  sendSyncRequest(step, from, cursor, false, Math.max(1, Math.min(SERIES_CHUNKS_MAX, Math.floor(factor * chunksMax))))
 }
 
 export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): void {

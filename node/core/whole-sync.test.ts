@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { Core, type Message, type MessageBody, type NodeId } from './index.ts'
 import type { Config, DurableState } from './types.ts'
 
@@ -61,4 +61,56 @@ test('a node that needs a whole snapshot falls back to the leader if its source 
   expect([next.to, next.body]).toMatchObject([B, { after: 0 }])
   const end = { type: 'syncEnd', nonce: (next.body as { nonce: number }).nonce, complete: 10 } as const
   expect(follower.receive(B, end)).toMatchObject([{ to: A, body: { type: 'syncRequest', after: 0 } }])
+})
+
+describe('a series of chunks', () => {
+  /** Returns a follower that has requested the two chunks after the cursor `e1`, and a function that makes chunks. */
+  const copying = () => {
+    const follower = new Follower()
+    follower.nextSyncRequest()
+    const chunk = (from: number, continues: boolean): MessageBody => {
+      const [behind, cursor, nonce] = [from === 0 ? '' : `e${from}`, `e${from + 1}`, follower.core.state.nonce]
+      return {
+        type: 'syncChunk',
+        nonce,
+        after: 10,
+        behind,
+        cursor,
+        continues,
+        upTo: 60,
+        floor: 0,
+        chunk: new Uint8Array(),
+      }
+    }
+    expect(follower.receive(A, chunk(0, false))).toMatchObject([{ body: { cursor: 'e1', chunksMax: 2 } }])
+    return { follower, chunk }
+  }
+
+  test.each([
+    { ticks: 0, chunksMax: 4 },
+    { ticks: 5, chunksMax: 1 },
+  ])('that took $ticks ticks is followed by a request for $chunksMax', ({ ticks, chunksMax }) => {
+    const { follower, chunk } = copying()
+    expect(follower.receive(A, chunk(1, true))).toEqual([])
+    for (let tick = 0; tick < ticks; tick += 1) follower.step({ type: 'tick' })
+    expect(follower.receive(A, chunk(2, false))).toMatchObject([{ body: { cursor: 'e3', chunksMax } }])
+  })
+
+  test('is resumed at a gap, with a single chunk', () => {
+    const { follower, chunk } = copying()
+    expect(follower.receive(A, chunk(2, false))).toMatchObject([{ body: { cursor: 'e1', chunksMax: 1 } }])
+  })
+
+  test('is not followed by a request until it is durable, however slow the disk is', () => {
+    const { follower, chunk } = copying()
+    const { core } = follower
+    const sent = [
+      ...core.step({ type: 'message', message: { cluster: 'c', from: A, to: C, body: chunk(1, false) } }).send,
+    ]
+    for (let tick = 0; tick < 100; tick += 1) sent.push(...core.step({ type: 'tick' }).send)
+    expect(sent.filter(({ body }) => body.type === 'syncRequest')).toEqual([])
+    expect(follower.step({ type: 'persisted', token: core.state.token })).toMatchObject([
+      { to: A, body: { cursor: 'e2' } },
+    ])
+  })
 })

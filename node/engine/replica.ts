@@ -36,9 +36,6 @@ export interface EngineParts {
   leave(config: Config): void
 }
 
-/** Ends a series of nearly empty chunks, which could otherwise scan the whole store for a node that has stopped. */
-const SERIES_CHUNKS_MAX = 64
-
 /** Runs the consensus core of a member: passes events to the core, and carries out their effects. */
 export class Replica {
   readonly core: Core
@@ -220,8 +217,8 @@ export class Replica {
   }
 
   /** Sends the requested chunk, and continues with the following ones while the series has space. */
-  #serve(request: ChunkRequestNotice, sentBytes = 0): void {
-    const { to, nonce, after, upTo, cursor: behind, seriesBytes = 0 } = request
+  #serve(request: ChunkRequestNotice): void {
+    const { to, nonce, after, upTo, cursor: behind, series = { chunks: 1, bytes: 0 } } = request
     const isUrgent = to === this.core.state.leader || this.core.role === 'candidate'
     this.#serving.set(to, request)
     this.#host.serve(request, isUrgent, (served) => {
@@ -231,14 +228,14 @@ export class Replica {
         return this.step({ type: 'unserved', node: to })
       }
       const { chunk, cursor } = served
-      const bytes = sentBytes + Math.max(chunk.length, seriesBytes / SERIES_CHUNKS_MAX)
-      const continues = cursor !== '' && bytes < seriesBytes && this.#serving.get(to) === request
+      const left = { chunks: series.chunks - 1, bytes: series.bytes - chunk.length }
+      const continues = cursor !== '' && left.chunks > 0 && left.bytes > 0 && this.#serving.get(to) === request
       // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
       // Send the latest `floor`, because it may have advanced while we were reading the chunk.
       const { floor } = this.core.state.marks
       this.#parts.guarded(() => {
         this.send(to, { type: 'syncChunk', nonce, after, behind, cursor, continues, upTo, floor, chunk })
-        if (continues) this.#serve({ ...request, cursor }, bytes)
+        if (continues) this.#serve({ ...request, cursor, series: left })
       })
     })
   }

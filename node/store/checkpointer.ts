@@ -260,6 +260,11 @@ export class Checkpointer {
     return this.#runningCheckpoint !== null
   }
 
+  /** Whether the checkpoint in progress is leaving time to clients. */
+  get isResting(): boolean {
+    return (this.#runningCheckpoint?.wake ?? null) !== null
+  }
+
   /** Whether writes are waiting for the checkpoint in progress. */
   get isHolding(): boolean {
     return this.#queuedWrites.length > 0 && this.#mustThrottle()

@@ -41,7 +41,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
   apply(changes: readonly RowChange[]): void {
     for (const { table, key, value } of changes) {
       for (const snapshot of this.#snapshots) snapshot.keep(table, key)
-      this.#tables[table].change(key, value && unshared(value))
+      this.#tables[table].change(key, value)
     }
   }
 
@@ -52,11 +52,13 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
   committedBy(write: (changes: readonly RowChange[], done: () => void) => void): Tables {
     return {
       ...this,
-      commit: (changes, done) =>
+      commit: (given, done) => {
+        const changes = given.map(({ table, key, value }) => ({ table, key, value: value && unshared(value) }))
         write(changes, () => {
           this.apply(changes)
           done(null)
-        }),
+        })
+      },
     }
   }
 

@@ -10,6 +10,7 @@ import {
   type SegmentReading,
 } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
+import { ReadAhead } from './catching-up.ts'
 import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
 import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
@@ -38,6 +39,7 @@ export class SimDisk {
   readonly #random: Random
   readonly #options: SegmentLogOptions
   readonly #witness: Witness
+  readonly readAhead = new ReadAhead()
   #tables: MemoryTables
   #files: SimFiles
   #rowFile: SimRowFile | null = null
@@ -105,7 +107,11 @@ export class SimDisk {
     const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const files = this.#files.open(take, user, isHeld, failed)
     return {
-      tables: this.#rowFile?.open(write, failed) ?? { ...tables.committedBy(rejectWrite), commit },
+      tables: this.#rowFile?.open(write, failed) ?? {
+        ...tables.committedBy(rejectWrite),
+        scan: this.readAhead.observe(tables),
+        commit,
+      },
       log: this.#withCoverage(new SegmentLogPlace(files, user.soon, this.#options)),
       measure: () => ({
         fileBytes: tables.bytes().used,

@@ -591,6 +591,7 @@ export class Machine {
         if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(generation, durable), isDeferred)
         if (store.checkpointer.overlay.isUnsettled) this.#world.witness.record('patch merge deferred')
+        if (store.checkpointer.isResting) this.#world.witness.record('write while a checkpoint rested')
         if (store.checkpointer.isHolding) this.#world.witness.record('writes waited for a checkpoint')
       },
       flush: () => {
@@ -600,7 +601,11 @@ export class Machine {
       holdsStorage: storage.holdsStorage,
       isStorageSlow: storage.isStorageSlow,
       serve: (request, isUrgent, done) => {
-        const serve = (): void => storage.serve(request, isUrgent, alive(done))
+        const serve = (): void => {
+          if (store.merged.damage.integrity === undefined)
+            this.disk.readAhead.check(store, request.cursor.slice(1), this.#world)
+          storage.serve(request, isUrgent, alive(done))
+        }
         this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))
       },
       storedChunk: (request, done) => storage.storedChunk(request, alive(done)),

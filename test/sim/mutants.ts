@@ -284,7 +284,30 @@ export const MUTANTS: readonly Mutant[] = [
     'const isSettled = bound <= (now.own === 0 ? merged.other : merged.own)',
     'const isSettled = true',
   ),
-  mutant('sync without sessions', 'node/store/chunk.ts', 'chunk.sessions.push(', 'void ('),
+  mutant(
+    'sync without sessions',
+    'node/store/chunk.ts',
+    'included[table].push(row)',
+    "if (table === 'entries') included[table].push(row)",
+  ),
+  mutant(
+    'snapshot: gap in a series ignored',
+    'node/core/sync.ts',
+    '(message.behind ?? sync.cursor) !== sync.cursor',
+    'false',
+  ),
+  mutant(
+    'snapshot: request waits for a write that was not made',
+    'node/core/sync.ts',
+    '? 0 : state.token + 1',
+    '? 0 : Infinity',
+  ),
+  mutant(
+    'snapshot: quadratic reads',
+    'node/store/merged-table.ts',
+    'yield [name, this.#overlay',
+    'if (this.#overlay.get(name) === undefined) yield [name, this.#overlay',
+  ),
   mutant(
     'accepted decrees are replayed as chosen',
     'node/store/state-overlay.ts',

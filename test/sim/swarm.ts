@@ -2,6 +2,7 @@ import type { ExecutorOptions } from '../../node/exec/index.ts'
 import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
+import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
 import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
@@ -63,10 +64,22 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.17) return withEarlyLeaders(swarm)
   if (drawn < 0.18) return withLaggingLeader(swarm)
   const damage = random.stream('damage')
-  if (!damage.chance(DAMAGE_SHARE)) return swarm
+  if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
   return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+}
+
+/** A scenario in which members repeatedly need snapshots of many chunks. */
+function withLostChunks(swarm: Swarm): Swarm {
+  return {
+    ...withoutFaults(swarm),
+    faults: [{ fault: CHUNKS_LOST, everyMs: 300 }],
+    machine: (random) => {
+      const { core, ...options } = swarm.machine(random)
+      return { ...options, chunkBytes: 60, core: { ...core, recentSlotsMax: 2, syncBytesMax: 2_000 } }
+    },
+  }
 }
 
 /** A scenario in which a member wins an election while it needs a snapshot. */

@@ -20,6 +20,10 @@ export const WITNESSES = [
   'synced by recent decrees',
   'synced by snapshot',
   'snapshot sent in several chunks',
+  'chunks sent in a series',
+  'gap in a series of chunks',
+  'chunk read from disk and memory',
+  'write while a checkpoint rested',
   'leader caught up from several peers',
   'tombstones dropped',
   'whole snapshot',
@@ -210,6 +214,8 @@ export class Witness {
         return syncEnded(body.complete)
       case 'syncChunk':
         if (state.sync?.nonce !== body.nonce) return
+        if (body.behind !== state.sync.cursor) return this.record('gap in a series of chunks')
+        if (body.continues === true) this.record('chunks sent in a series')
         this.record(body.cursor === '' ? 'synced by snapshot' : 'snapshot sent in several chunks')
         if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
