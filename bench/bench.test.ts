@@ -244,7 +244,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--compare', 'strings'], /^--compare strings requires --rows\.$/],
     [['documents', '--value-bytes', '200'], /^--value-bytes does not apply to documents\.$/],
     [['http', '--rows', '50'], /^--rows and http cannot be used together\.$/],
-    [['watch', '--backup'], /^watch and --backup cannot be used together\.$/],
+    [['watch', '--overload'], /^watch and --overload cannot be used together\.$/],
     [['--overload', '--soak', '9s'], /^--soak and --overload cannot be used together\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
     [['transfer', '--load-minutes', '1'], /^--load-minutes cannot be used with transfer\.$/],

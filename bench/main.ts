@@ -19,15 +19,13 @@ import { queue } from './queue.ts'
 import { asJson, type Findings, markdownPageOf, pageOf, type Report, type ReportProgress } from './report.ts'
 import { ROUND_TRIP_MS, scaleOut } from './scale-out.ts'
 import { Stage } from './stage.ts'
-import { backup, overload, replace, soak } from './steady.ts'
+import { overload, soak } from './steady.ts'
 import { watch } from './watch/rounds.ts'
 
 const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: ReportProgress) => Promise<Findings>>> = {
   rounds,
   soak,
   overload,
-  replace,
-  backup,
   queue,
   oneShots,
   loadMinutes: large,

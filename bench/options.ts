@@ -43,7 +43,7 @@ const PEERS = [
 export type Peer = (typeof PEERS)[number]
 
 /** Command-line flags that each select a special benchmark instead of the default one. */
-const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
+const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'loadMinutes'] as const
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
@@ -69,8 +69,6 @@ interface CommandLineOptions {
   readonly queue?: number
   /** Number of one-shot requests to send. */
   readonly oneShots?: number
-  readonly replace?: boolean
-  readonly backup?: boolean
   readonly watchers?: number
   readonly watchConnections?: number
   readonly loadMinutes?: number
@@ -204,8 +202,6 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       "for watch: connections that Decree's watchers are spread over (default: 1)",
       wholeNumber(1, 1_000),
     )
-    .option('--replace', 'replace a node that has lost its disk, under load; fails if p99 latency doubles')
-    .option('--backup', 'make a backup under load, and restore it; fails if p99 latency doubles')
     .option(
       '--against <file>',
       'a baseline .json file from --output; fails if a transaction costs 10 % more',

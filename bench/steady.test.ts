@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { judgeMaintenance, judgeOverload, judgeSoak, type Overload, overloadNotes, type Period } from './steady.ts'
+import { judgeOverload, judgeSoak, type Overload, overloadNotes, type Period } from './steady.ts'
 
 const MIB = 1024 ** 2
 const FINE: Period = {
@@ -88,16 +88,5 @@ describe('overload verdict', () => {
       'Node 2 has grown from 400 to 461 MiB between the first and the second half.',
     ])
     expect(judgeOverload(last([null, null, null]))).toEqual([])
-  })
-})
-
-describe('background work verdict', () => {
-  test('fails if p99 latency more than doubles or any call fails', () => {
-    expect(judgeMaintenance(FINE, { ...FINE, p99Ms: 8 }, NONE)).toEqual([])
-    expect(judgeMaintenance(FINE, { ...FINE, p99Ms: 8.1 }, new Map([['timeout', 2]]))).toEqual([
-      'Calls failed with timeout: 2.',
-      'p99 was 4.00 ms before, and 8.10 ms during the operation.',
-    ])
-    expect(judgeMaintenance(FINE, { ...FINE, p99Ms: Number.NaN }, NONE)).toHaveLength(1)
   })
 })

@@ -1,13 +1,9 @@
-import { statSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { memoryOf } from '../node/runtime/process-memory.ts'
-import { sizeText } from '../proto/util/size.ts'
 import { concatenate } from '../test/harness/callers/numbers-log.ts'
 import type { Table } from '../test/harness/page.ts'
 import { percentile } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
-import { CLIENT, run } from '../test/support/commands.ts'
 import type { Options } from './options.ts'
 import type { Findings, ReportProgress } from './report.ts'
 import { describeMemoryGrowth, mebibytes } from './resource-usage.ts'
@@ -20,7 +16,6 @@ import { type Contestant, OVERLOAD_TIMEOUT_MS, type Stage } from './stage.ts'
  * sample of each period.
  */
 const SAMPLE_INTERVAL_MS = 250
-const RESTORE_MS_MAX = 30 * 60_000
 
 /**
  * The maximum length of a measurement period in a soak test. A period normally lasts a tenth of the test, and gets one
@@ -47,16 +42,6 @@ const GOODPUT_MIN = 0.8
  * the first half.
  */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
-
-/**
- * The load during a backup or node replacement, as a fraction of peak throughput. It is low enough to leave capacity
- * for that background work.
- */
-const MAINTENANCE_LOAD_SHARE = 0.25
-/** How long to measure the undisturbed cluster before and after a backup or node replacement. */
-const QUIET_SECONDS = 10
-/** During a backup or node replacement, p99 latency may grow by at most this factor. */
-const MAINTENANCE_SLOWDOWN_MAX = 2
 
 /** What the callers observed in one period. */
 export interface Period {
@@ -186,67 +171,6 @@ export function overloadNotes(done: Overload): readonly string[] {
   return notes
 }
 
-/** Measures how callers are affected while a node that has lost its disk is replaced. */
-export async function replace(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
-  return measureMaintenance(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
-}
-
-/** Takes a backup and restores it into a new cluster. */
-export async function backup(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
-  let file = ''
-  const findings = await measureMaintenance(stage, options, say, 'a backup is made', async (system) => {
-    // The file is removed along with the system's directory.
-    file = join(system.nodes.directory, 'backup.gz')
-    await runClient(system, ['backup', file])
-  })
-  say('restoring the backup')
-  const system = await stage.system()
-  const startedMs = performance.now()
-  await runClient(system, ['restore', file])
-  const seconds = ((performance.now() - startedMs) / 1_000).toFixed(1)
-  const size = sizeText(statSync(file).size)
-  const note = `The backup is ${size}. Restoring it into a new cluster took ${seconds} s.`
-  return { ...findings, notes: [...findings.notes, note] }
-}
-
-async function runClient({ addresses }: DecreeSystem, args: readonly string[]): Promise<void> {
-  const { status, stderr } = await run(CLIENT, ['--server-ip', addresses.join(), ...args], { msMax: RESTORE_MS_MAX })
-  if (status !== 0) throw new Error(`client ${args[0]} ended with exit status ${status}: ${stderr}`)
-}
-
-/** Performs `work` while callers run at a constant rate. `when` describes the work in the report. */
-async function measureMaintenance(
-  stage: Stage,
-  options: Options,
-  say: ReportProgress,
-  when: string,
-  work: (system: DecreeSystem) => Promise<void>,
-): Promise<Findings> {
-  const side = await startFilledCluster(stage)
-  const rate = (await findPeak(side, options, say)) * MAINTENANCE_LOAD_SHARE
-  say(`now ${rate.toFixed(0)}/s`)
-  await startLoad(side, options, { rate })
-  const before = await observe(side, 'before', pause(QUIET_SECONDS * 1_000), say)
-  const during = await observe(side, when, work(side.system), say)
-  const after = await observe(side, 'after', pause(QUIET_SECONDS * 1_000), say)
-  await finish(side, say)
-  return {
-    tables: [periodsTable([before, during, after], ['before', when, 'after'])],
-    notes: [`Callers ran at ${rate.toFixed(0)}/s. Latency is measured from the scheduled start of each call.`],
-    failures: judgeMaintenance(before, during, side.callers.failures),
-  }
-}
-
-/** Checks that a backup or node replacement did not disrupt the callers. Returns one message per problem. */
-export function judgeMaintenance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
-  const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
-  // Use `!(a <= b)` instead of `a > b`, so that NaN counts as a failure. The p99 is NaN if there were no calls.
-  if (!(during.p99Ms <= before.p99Ms * MAINTENANCE_SLOWDOWN_MAX)) {
-    wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms during the operation.`)
-  }
-  return wrong
-}
-
 async function startFilledCluster(stage: Stage): Promise<DecreeContestant> {
   // Disable scheduled leader handoffs, so that any leader change can be attributed to the load.
   const side = await stage.decree(await stage.system('plain', ['--rotate', 'off']))
@@ -322,23 +246,17 @@ async function verify({ callers }: DecreeContestant, say: ReportProgress): Promi
   await callers.verify()
 }
 
-/**
- * Builds a table with one row per period, labelled with the elapsed time. If `names` is given, it supplies the labels
- * instead, and the memory columns are omitted.
- */
-function periodsTable(periods: readonly Period[], names?: readonly string[]): Table {
+/** Builds a table with one row per period, labelled with the elapsed time. */
+function periodsTable(periods: readonly Period[]): Table {
   const nodes = periods[0]?.resident.map((_, n) => `node ${n + 1} MiB`) ?? []
   let end = 0
-  const rows = periods.map(({ seconds, calls, p50Ms, p99Ms, maxMs, resident }, n) => {
+  const rows = periods.map(({ seconds, calls, p50Ms, p99Ms, maxMs, resident }) => {
     end += seconds
     const figures = [(calls / seconds).toFixed(0), ...[p50Ms, p99Ms, maxMs].map((ms) => ms.toFixed(2))]
-    if (names !== undefined) return [names[n] ?? '', seconds.toFixed(1), ...figures]
     return [end.toFixed(seconds < 1 ? 1 : 0), ...figures, ...resident.map(mebibytes)]
   })
   const heads = ['seconds', 'calls/s', 'p50 ms', 'p99 ms', 'max ms']
-  return names === undefined
-    ? { labels: 0, heads: [...heads, ...nodes], rows }
-    : { labels: 1, heads: ['', ...heads], rows }
+  return { labels: 0, heads: [...heads, ...nodes], rows }
 }
 
 /** Successful calls per second. */

@@ -1,9 +1,9 @@
-// Measures migrations, continuous backups and the audit log.
+// Measures continuous backups and the audit log.
 //
-// Usage: npm run maintenance -- [migrate] [backup] [audit]
+// Usage: npm run maintenance -- [backup] [audit]
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { readSeries } from '../../client/admin/backup/freshness.ts'
@@ -34,45 +34,6 @@ function startClient({ addresses }: ProcessCluster, ...args: string[]): ChildPro
   return spawn(process.execPath, [CLIENT, '--server-ip', addresses.join(), ...args], {
     stdio: ['ignore', 'ignore', 'inherit'],
   })
-}
-
-/** Returns the median and 99th percentile latency of a caller that pauses for 10 ms between writes. */
-async function latencyWhile(db: Database, isRunning: (calls: number) => boolean): Promise<string> {
-  const latenciesMs: number[] = []
-  while (isRunning(latenciesMs.length)) {
-    const beganMs = performance.now()
-    await write(db)
-    latenciesMs.push(performance.now() - beganMs)
-    await pause(10)
-  }
-  return `${quantile(latenciesMs, 0.5)} and ${quantile(latenciesMs, 0.99)} ms`
-}
-
-async function migrate(cluster: ProcessCluster, db: Database): Promise<void> {
-  for (const keys of [100_000, 300_000]) {
-    const [name, loadedMs] = [`m${keys}`, performance.now()]
-    await db.load(
-      Array.from({ length: keys }, (_, id) => [`${name}/${1e6 + id}`, { id, plan: 'team', cents: 900 }] as const),
-      PATIENT,
-    )
-    const loadMs = performance.now() - loadedMs
-    const before = await latencyWhile(db, (calls) => calls < 500)
-    const file = join(cluster.directory, `${name}.decree`)
-    writeFileSync(
-      file,
-      `module ${name}; export program up(k: string, v: any) { v.cents = v.cents * 100; put k v ttl keep; }`,
-    )
-    const [command, beganMs] = [startClient(cluster, 'migrate', `${name}/`, file), performance.now()]
-    let bytes = 0
-    const during = await latencyWhile(db, () => {
-      bytes = Math.max(bytes, ownBytesOf(command))
-      return command.exitCode === null
-    })
-    if (command.exitCode !== 0) throw new Error('the migration failed')
-    const rates = [loadMs, performance.now() - beganMs].map((ms) => Math.round((1_000 * keys) / ms))
-    report(`${keys} keys: load and migrate`, `${rates.join(' and ')} keys/s; the command uses ${mebibytes(bytes)} MiB`)
-    report("another caller's p50 and p99", `${before} before, ${during} during the migration`)
-  }
 }
 
 async function peakRate(db: Database, ms: number): Promise<number> {
@@ -135,5 +96,5 @@ async function audit(cluster: ProcessCluster, db: Database): Promise<void> {
 }
 
 const wanted = process.argv.slice(2)
-for (const [name, measure] of Object.entries({ migrate, backup, audit }))
+for (const [name, measure] of Object.entries({ backup, audit }))
   if (wanted.length === 0 || wanted.includes(name)) await withCluster(OPTIONS, measure)

@@ -90,6 +90,11 @@ export class Processes implements AsyncDisposable {
     return this.#processes.get(address)?.pid
   }
 
+  /** The ids of all running processes, in the order in which they started. */
+  pids(): number[] {
+    return [...this.#processes.values()].flatMap(({ pid }) => pid ?? [])
+  }
+
   /** Sends a non-terminating signal, such as SIGSTOP. Returns false if the process is not running. */
   signal(address: string, signal: NodeJS.Signals): boolean {
     return this.#processes.get(address)?.kill(signal) ?? false

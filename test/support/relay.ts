@@ -6,6 +6,8 @@ interface Target {
   readonly port: number
 }
 
+type Direction = 'requests' | 'responses'
+
 /** A TCP proxy whose target can be changed. */
 export class Relay {
   readonly #server: Server
@@ -16,15 +18,15 @@ export class Relay {
   /** Whether the server's responses are dropped. */
   isMuted = false
 
-  /** `roundTripMs` delays everything that the server sends. */
-  static async open(target: Target, roundTripMs = 0): Promise<Relay> {
-    const relay = new Relay(target, roundTripMs)
+  /** `roundTripMs` delays everything that is sent in one direction. */
+  static async open(target: Target, roundTripMs = 0, delayed: Direction = 'responses'): Promise<Relay> {
+    const relay = new Relay(target, roundTripMs, delayed)
     relay.#server.listen(0, '127.0.0.1')
     await once(relay.#server, 'listening')
     return relay
   }
 
-  private constructor(target: Target, roundTripMs: number) {
+  private constructor(target: Target, roundTripMs: number, delayed: Direction) {
     this.#target = target
     this.#server = createServer((near) => {
       const far = connect(this.#target)
@@ -42,7 +44,8 @@ export class Relay {
         })
         one.on('data', (bytes) => {
           if (one === far && this.isMuted) return
-          if (one === far && roundTripMs > 0) setTimeout(() => other.write(bytes), roundTripMs)
+          if (one === (delayed === 'responses' ? far : near) && roundTripMs > 0)
+            setTimeout(() => other.write(bytes), roundTripMs)
           else other.write(bytes)
         })
       }

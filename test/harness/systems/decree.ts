@@ -17,8 +17,6 @@ import { type Progress, runningPid, type System, type WatchableSystem } from './
 const SERVERS = 3
 /** How long to wait for a leader, in ms. Opening a large store takes a while. */
 const START_MS_MAX = 120_000
-/** How long an empty server may take to become a member, in ms. */
-const REPLACE_MS_MAX = 30 * 60_000
 const SLOW_DISK = ['env', `NODE_OPTIONS=--import=${new URL('slow-disk.js', import.meta.url)}`]
 /** Prevents Redis from rewriting its append-only file during a measurement. */
 export const REDIS_SETTINGS = { ...DURABLE, 'auto-aof-rewrite-percentage': '0', 'repl-diskless-sync-delay': '0' }
@@ -135,24 +133,6 @@ export class DecreeSystem implements WatchableSystem {
   /** Counts the session and request records on each server, and returns the highest count. */
   async records(): Promise<number> {
     return Math.max(...(await this.#reachable()).map(({ held }) => held?.sessions ?? 0))
-  }
-
-  /**
-   * Kills a follower, deletes its data and restarts it. The empty server joins the cluster in place of the old member.
-   * Resolves once the new member has caught up with the other servers.
-   */
-  async replaceFollower(): Promise<void> {
-    const [address = ''] = await this.watchersAddresses()
-    await this.nodes.kill(address)
-    this.nodes.loseDisk(address)
-    this.nodes.start(address, { options: ['--join'] })
-    const isMember = async () => {
-      const own = (await this.#reachable()).find((status) => status.address === address)
-      const isListed = own?.members.some(({ id }) => id === own.id) === true
-      return isListed && own.change === undefined && own.members.length === SERVERS
-    }
-    await waitFor('the new server to be a member', isMember, REPLACE_MS_MAX)
-    await this.waitUntilCaughtUp()
   }
 
   async stop(): Promise<void> {

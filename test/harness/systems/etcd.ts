@@ -31,17 +31,24 @@ export class EtcdNodes extends Processes {
     this.#prefixOf = prefixOf
   }
 
+  /** The flags that `etcd` and `etcdctl snapshot restore` have in common. */
+  identityOf(address: string) {
+    return {
+      name: hostOf(address),
+      'data-dir': this.dataDirectory(address),
+      'initial-advertise-peer-urls': peerUrl(address),
+      'initial-cluster': this.addresses.map((each) => `${hostOf(each)}=${peerUrl(each)}`).join(),
+    }
+  }
+
   /** Starts a member. `overrides` adds or replaces command-line flags, which are named without the leading dashes. */
   start(address: string, overrides: Readonly<Record<string, string>> = {}): void {
     const clients = `http://${address}`
     const options = {
-      name: hostOf(address),
-      'data-dir': this.dataDirectory(address),
+      ...this.identityOf(address),
       'listen-client-urls': clients,
       'advertise-client-urls': clients,
       'listen-peer-urls': peerUrl(address),
-      'initial-advertise-peer-urls': peerUrl(address),
-      'initial-cluster': this.addresses.map((each) => `${hostOf(each)}=${peerUrl(each)}`).join(),
       'quota-backend-bytes': String(QUOTA_BYTES),
       ...overrides,
     }
@@ -86,7 +93,7 @@ function peerUrl(address: string): string {
 }
 
 interface EtcdStatus {
-  readonly header: { readonly member_id: string }
+  readonly header: { readonly member_id: string; readonly revision: string }
   /** The leader's member id. Absent if this member does not know of a leader. */
   readonly leader?: string
   readonly raftIndex: string
@@ -94,7 +101,7 @@ interface EtcdStatus {
 }
 
 /** Fetches a member's status through etcd's JSON gateway, which is fast enough for occasional requests. */
-async function statusOf(address: string): Promise<EtcdStatus> {
+export async function statusOf(address: string): Promise<EtcdStatus> {
   const response = await fetch(`http://${address}/v3/maintenance/status`, {
     method: 'POST',
     body: '{}',
