@@ -127,8 +127,8 @@ export type MessageBody =
        * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
-      /** How many consecutive chunks the response may have. Releases up to 0.3.0 send and take only one. */
-      readonly chunksMax?: number | undefined
+      /** Further chunks may follow the first until the response has this size. Releases up to 0.3.0 ignore it. */
+      readonly seriesBytes?: number | undefined
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }

@@ -257,10 +257,8 @@ export interface Sync {
   readonly cursor: string
   /** The latest request is sent only once the write with this token is durable. */
   readonly token: number
-  /** The length of the series of chunks that was requested. */
-  readonly chunksMax: number
-  /** The tick at which the series began to arrive, if it has. */
-  readonly firstChunkAt?: number
+  /** The size of the chunks that have answered the latest request, and the tick at which the first one arrived. */
+  readonly received?: { readonly bytes: number; readonly since: number }
   /** Tick of the latest response. */
   progressAt: number
 }

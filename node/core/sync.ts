@@ -63,10 +63,10 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
 }
 
 /**
- * Requests one chunk, or a series of `seriesChunks`. A series is requested only once this step's write is durable, so
+ * Requests one chunk, or a series of `seriesBytes`. A series is requested only once this step's write is durable, so
  * that a fast source cannot fill this node's memory.
  */
-function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything: boolean, seriesChunks?: number): void {
+function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything: boolean, seriesBytes?: number): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
   // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
@@ -74,10 +74,10 @@ function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything:
   const whole = !everything && rules.isBelowFloor(complete, state.highestPeerFloor)
   const after = whole ? 0 : complete
   state.nonce += 1
-  const request = { nonce: state.nonce, after, cursor, everything, whole, chunksMax: seriesChunks ?? 1 }
-  state.sync = { ...request, source, token: seriesChunks === undefined ? 0 : state.token + 1, progressAt: state.tick }
-  if (seriesChunks === undefined) step.send(source, { type: 'syncRequest', ...request })
-  else step.sendWhenDurable(source, { type: 'syncRequest', ...request })
+  const request = { nonce: state.nonce, after, cursor, everything, whole }
+  state.sync = { ...request, source, token: seriesBytes === undefined ? 0 : state.token + 1, progressAt: state.tick }
+  if (seriesBytes === undefined) step.send(source, { type: 'syncRequest', ...request })
+  else step.sendWhenDurable(source, { type: 'syncRequest', ...request, seriesBytes })
 }
 
 /**
@@ -100,7 +100,7 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
       return step.send(from, { type: 'syncEnd', nonce, complete: Math.min(slot - 1, complete) })
     }
   }
-  const series = { chunks: Math.min(request.chunksMax ?? 1, SERIES_CHUNKS_MAX), bytes: options.syncBytesMax }
+  const series = { chunks: SERIES_CHUNKS_MAX, bytes: Math.min(request.seriesBytes ?? 0, options.syncBytesMax) }
   step.notice({ type: 'serve', to: from, series, nonce, after, cursor, upTo: complete })
 }
 
@@ -203,16 +203,16 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
  * Waits for the rest of a series, or requests the next one. Series grow until one takes about an election timeout to
  * arrive. That hides the round trips of a distant link, without queuing so much on a slow link that votes are delayed.
  */
-function awaitNextChunk(step: Step, from: NodeId, { cursor, continues }: Body<'syncChunk'>): void {
+function awaitNextChunk(step: Step, from: NodeId, { chunk, cursor, continues }: Body<'syncChunk'>): void {
   const { state, options } = step
   // A new leader must send heartbeats between chunks, so it takes them one at a time.
   if (continues === undefined || state.sync === null || state.phase.type === 'leading')
     return sendSyncRequest(step, from, cursor, false)
-  const { chunksMax, firstChunkAt = state.tick } = state.sync
-  state.sync = { ...state.sync, cursor, firstChunkAt, progressAt: state.tick }
-  if (continues) return
-  const factor = state.tick - firstChunkAt < options.suspectTicksMin ? 2 : 0.75
-  sendSyncRequest(step, from, cursor, false, Math.max(1, Math.min(SERIES_CHUNKS_MAX, Math.floor(factor * chunksMax))))
+  const since = state.sync.received?.since ?? state.tick
+  const bytes = (state.sync.received?.bytes ?? 0) + chunk.length
+  state.sync = { ...state.sync, cursor, received: { bytes, since }, progressAt: state.tick }
+  const isFast = state.tick - since < options.suspectTicksMin
+  if (!continues) sendSyncRequest(step, from, cursor, false, isFast ? 2 * bytes : Math.floor(bytes / 2))
 }
 
 export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): void {

@@ -79,26 +79,28 @@ describe('a series of chunks', () => {
         continues,
         upTo: 60,
         floor: 0,
-        chunk: new Uint8Array(),
+        chunk: new Uint8Array(10),
       }
     }
-    expect(follower.receive(A, chunk(0, false))).toMatchObject([{ body: { cursor: 'e1', chunksMax: 2 } }])
+    expect(follower.receive(A, chunk(0, false))).toMatchObject([{ body: { cursor: 'e1', seriesBytes: 20 } }])
     return { follower, chunk }
   }
 
   test.each([
-    { ticks: 0, chunksMax: 4 },
-    { ticks: 5, chunksMax: 1 },
-  ])('that took $ticks ticks is followed by a request for $chunksMax', ({ ticks, chunksMax }) => {
+    { ticks: 0, seriesBytes: 40 },
+    { ticks: 5, seriesBytes: 10 },
+  ])('that took $ticks ticks is followed by a request for $seriesBytes bytes', ({ ticks, seriesBytes }) => {
     const { follower, chunk } = copying()
     expect(follower.receive(A, chunk(1, true))).toEqual([])
     for (let tick = 0; tick < ticks; tick += 1) follower.step({ type: 'tick' })
-    expect(follower.receive(A, chunk(2, false))).toMatchObject([{ body: { cursor: 'e3', chunksMax } }])
+    expect(follower.receive(A, chunk(2, false))).toMatchObject([{ body: { cursor: 'e3', seriesBytes } }])
   })
 
   test('is resumed at a gap, with a single chunk', () => {
     const { follower, chunk } = copying()
-    expect(follower.receive(A, chunk(2, false))).toMatchObject([{ body: { cursor: 'e1', chunksMax: 1 } }])
+    const [request] = follower.receive(A, chunk(2, false))
+    expect(request?.body).toMatchObject({ type: 'syncRequest', cursor: 'e1' })
+    expect(request?.body).not.toHaveProperty('seriesBytes')
   })
 
   test('is not followed by a request until it is durable, however slow the disk is', () => {

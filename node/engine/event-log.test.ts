@@ -28,7 +28,7 @@ it('logs once that a node is behind, even at slot 0, and once that it has caught
     after: 0,
     cursor: '',
     token: 0,
-    chunksMax: 1,
+
     progressAt: 0,
   }
   for (let tick = 0; tick < 3; tick += 1) events.tick({ ...state, knownChosen: 500, sync })

@@ -44,7 +44,7 @@ export const LIMITS = {
    * Messages to a peer are batched into frames of up to this size, so that a large batch does not delay later messages.
    * An oversized message gets its own frame.
    */
-  peerFrameBytesMax: 4 * MiB,
+  peerFrameBytesMax: MiB / 8,
   /**
    * Maximum size of a frame received from a peer. This is enough for the largest decree and its metadata.
    *

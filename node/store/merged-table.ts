@@ -82,8 +82,9 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
   get(key: string, decode = this.kind.decode): T | undefined {
+    if (this.lost.size > 0 && this.lost.has(key)) throw this.damageAt(key)
     const held = this.#overlay.get(key) ?? this.#load(key, false, decode)
-    if (held?.slot === UNKNOWN_SLOT || (this.lost.size > 0 && this.lost.has(key))) throw this.damageAt(key)
+    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
     return held === undefined || this.kind.isDead(held) ? undefined : held
   }
 

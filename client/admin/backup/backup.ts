@@ -22,6 +22,9 @@ import { warnOfRevokedTokens } from './revoked-tokens.ts'
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
+/** At the default level, compression would take longer than everything else. Each output chunk costs a thread switch. */
+const GZIP_OPTIONS = { level: 1, chunkSize: 256 * 1024, highWaterMark: 512 * 1024 }
+
 /** A completed backup. */
 export interface Backup {
   readonly entries: number
@@ -192,6 +195,6 @@ export async function writeBackup(
     }
     yield formatTrailer({ entries: written, sha256: hash.digest('hex') })
   }
-  await pipeline(lines(), createGzip(), to, { end })
+  await pipeline(lines(), createGzip(GZIP_OPTIONS), to, { end })
   return { ...(state as BackupState), ...(damage.skipped.length + damage.warnings.length > 0 && { damage }) }
 }

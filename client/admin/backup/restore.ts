@@ -1,6 +1,8 @@
+import { Readable } from 'node:stream'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { encoded } from '../../../proto/wire/encode.ts'
 import { formatFor, isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
@@ -62,7 +64,7 @@ export async function restoreBackup(
     const isLast = restored + next.length === all
     const format = formatFor(next.map((entry) => [entry.key, entry]))
     const content = { format, revision, timeMs, entries: next, sessions: [], replaced: [], whole: false }
-    const patch = Patch.encode(content).finish()
+    const patch = encoded(Patch, content)
     const chunk = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false, requestId }
     const now = await send(chunk).catch((error: unknown) => {
       throw isLast && hasTokens ? explainFinalRejection(error, restored) : error
@@ -78,7 +80,9 @@ export async function restoreBackup(
   }
   if (all === 0) return sendNext()
   let read = 0
-  for await (const entries of backup.read()) {
+  // The stream parses the next entries while a request is in flight.
+  const pages: AsyncIterable<readonly PatchEntry[]> = Readable.from(backup.read(), { highWaterMark: 2 })
+  for await (const entries of pages) {
     for (const entry of entries) {
       read += 1
       // Internal records (keys that start with U+0000) hold either access tokens or modules.

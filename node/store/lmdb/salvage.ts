@@ -2,6 +2,7 @@ import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
 import { LogRecord, Decree as WireDecree } from '../../../proto/gen/decree/v1/record.ts'
+import { unshared } from '../../../proto/wire/encode.ts'
 import { isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodeAccepted, decodeDecree } from '../../codec/records.ts'
@@ -234,7 +235,7 @@ export class Salvage {
   #merge(key: string, entry: Entry, position?: number): void {
     const { slot, revision, value, expiresMs, created, owner } = entry
     if (slot <= (this.#latest.get(key)?.slot ?? 0)) return
-    this.#latest.set(key, { slot, source: value === null ? 'deleted' : (position ?? encodeEntry(entry)) })
+    this.#latest.set(key, { slot, source: value === null ? 'deleted' : (position ?? unshared(encodeEntry(entry))) })
     this.#advance(slot, { revision, timeMs: 0 })
     this.head.expires ||= expiresMs !== undefined
     this.head.tracked ||= created !== undefined || owner !== undefined
