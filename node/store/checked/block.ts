@@ -9,6 +9,8 @@
 
 const LENGTHS_BYTES = 3
 const CHECKSUM_BYTES = 4
+/** Each block repeats the keys' common prefix twice, so even the longest keys must share a block. */
+const SPLIT_ITEMS_MIN = 16
 
 export interface Item {
   readonly key: Uint8Array
@@ -107,19 +109,19 @@ export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum:
 }
 
 /**
- * Splits a block near `offset`. `separator` is the shortest key that is greater than all keys in `first`, and not
- * greater than any key in `second`. Returns null if the block has only one item.
+ * Splits a block before its middle item, or before the item at `offset`. `separator` is the shortest key that is greater
+ * than all keys in `first`, and not greater than any key in `second`. Returns null if the block has too few items.
  */
 export function split(
   block: Buffer,
-  offset = block.length / 2,
+  offset?: number,
 ): { readonly first: Buffer; readonly second: Buffer; readonly separator: Uint8Array } | null {
-  let [at, key] = [0, keyAt(block, 0, new Uint8Array())]
-  while (at < offset && endOf(block, at) < block.length) {
-    at = endOf(block, at)
-    key = keyAt(block, at, key)
-  }
-  if (at === 0) return null
+  const offsets: number[] = []
+  for (let at = 0; at < block.length; at = endOf(block, at)) offsets.push(at)
+  if (offsets.length < SPLIT_ITEMS_MIN) return null
+  const at = offset ?? offsets[offsets.length >> 1] ?? 0
+  let key: Uint8Array = new Uint8Array()
+  for (const each of offsets) if (each <= at) key = keyAt(block, each, key)
   const second = Buffer.concat([encodeItem(key, 0, checksumAt(block, at)), block.subarray(endOf(block, at))])
   return { first: block.subarray(0, at), second, separator: key.subarray(0, sharedAt(block, at) + 1) }
 }

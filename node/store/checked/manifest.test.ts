@@ -52,3 +52,18 @@ it('behaves like a sorted map, in snapshots and after being stored', () => {
     { numRuns: 50 },
   )
 })
+
+it.each([
+  [400, 0],
+  [1_000, 0],
+  [0, 400],
+  [500, 500],
+])('stores keys with %i common and %i distinct bytes with little overhead', (common, distinct) => {
+  const manifest = new Manifest()
+  for (let n = 0; n < 1_000; n += 1)
+    manifest.set('entries', Buffer.from(`${'a'.repeat(common)}${(n * 617) % 1_000}${'z'.repeat(distinct)}`), n)
+  const blocks = manifest.of('entries')
+  const bytes = blocks.reduce((sum, { low, items }) => sum + low.length + items.length, 0)
+  expect(blocks.length).toBeLessThan(130)
+  expect(bytes / 1_000).toBeLessThan(distinct + common / 4 + 16)
+})
