@@ -24,6 +24,8 @@ const CHUNK_SIZES: ChunkSizes = { urgentBytes: 512 * 1024, bytes: 64 * 1024 }
  * reads would pile up without making progress.
  */
 const READ_MS_MAX = 200
+/** The local data that one received chunk may replace, as a multiple of the chunk size: 16 MiB, or 4,096 small rows. */
+const REPLACED_CHUNKS_MAX = 256
 
 /**
  * Adapts a store to the engine's storage interface. A disk failure is fatal to the node. Only simulated nodes override
@@ -34,7 +36,10 @@ export function storageOf(
   owner: StorageOwner,
   loop = EVENT_LOOP,
   sizes = CHUNK_SIZES,
-): Pick<EngineHost, 'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'storedChunk' | 'measure'> {
+): Pick<
+  EngineHost,
+  'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'shorten' | 'storedChunk' | 'measure'
+> {
   const failReading = (why: string, error: unknown): void => {
     if (!owner.isStopping()) owner.fail(why, error)
   }
@@ -68,6 +73,7 @@ export function storageOf(
         isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
       )
     },
+    shorten: (chunk, wholeFrom) => store.merged.shorten(chunk, wholeFrom, REPLACED_CHUNKS_MAX * sizes.bytes),
     storedChunk: ({ cursor, slotMin }, done) => {
       storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
         // The peer asks another member if it receives no response.

@@ -51,6 +51,7 @@ async function open(holdsStorage = () => true) {
       flush,
       send: (_, message) => void sent.push(message),
       serve: () => undefined,
+      shorten: () => null,
       storedChunk: () => undefined,
       measure: () => undefined,
       soon: () => undefined,

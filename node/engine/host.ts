@@ -37,6 +37,8 @@ export interface EngineHost {
    * new leader is urgent, because the leader may be unable to serve clients until the transfer has finished.
    */
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (chunk: ChunkRead | null) => void): void
+  /** Returns the part of a received chunk that can be merged in one turn, or null for all of it. See `shortenChunk`. */
+  shorten(chunk: ChunkRead, wholeFrom: string | null): ChunkRead | null
   /**
    * Reads a chunk of the on-disk data, so that members can compare their copies. Calls `done` asynchronously with the
    * chunk, which reflects all slots <= `piece.upTo`. If the chunk cannot be read now, `done` is not called.

@@ -1,4 +1,5 @@
 import { type Config, Core, type Effects, type Event, type Message, type NodeId, type Notice } from '../core/index.ts'
+import type { Body } from '../core/messages.ts'
 import type { Distances } from '../distance/index.ts'
 import type { Executor, ForwardedRequests, Leader } from '../exec/index.ts'
 import type { MemberBody, PeerMessage } from '../peer/index.ts'
@@ -108,7 +109,19 @@ export class Replica {
       if (isForThisNode) this.#repair.receive(from, body, this.core.state)
     } else if (body.type === 'compareRequest' || body.type === 'compareChunk') {
       if (isForThisNode) this.#parts.comparison.receive(from, body, this.core.state)
-    } else this.step({ type: 'message', message: { cluster, from, to, body } })
+    } else {
+      const message = { cluster, from, to, body: body.type === 'syncChunk' ? this.#shorten(body) : body }
+      this.step({ type: 'message', message })
+    }
+  }
+
+  /** Cuts off the part of a chunk that would take too long to merge. The core then requests that part again. */
+  #shorten(body: Body<'syncChunk'>): Body<'syncChunk'> {
+    const { sync, marks } = this.core.state
+    // A new node has nothing to replace.
+    if (sync?.nonce !== body.nonce || (marks.complete === 0 && !sync.whole)) return body
+    const part = this.#host.shorten(body, sync.whole ? (body.behind ?? sync.cursor) : null)
+    return part === null ? body : { ...body, ...part, continues: false }
   }
 
   /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */

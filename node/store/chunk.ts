@@ -141,6 +141,20 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
   return { revision, timeMs, entries, sessions }
 }
 
+/** Lists a chunk's rows without decoding them. Rows are encoded last, so the bytes before any `offset` are a valid chunk. */
+export function rowsIn(bytes: Uint8Array): readonly (Position & { readonly offset: number })[] {
+  const reader = new WireReader(bytes)
+  const rows: (Position & { readonly offset: number })[] = []
+  const skip = (end: number): number => (reader.pos = end)
+  reader.message(bytes.length, (tag) => {
+    if (tag !== ChunkTag.entries && tag !== ChunkTag.sessions) return false
+    const offset = reader.pos - 1
+    rows.push({ table: tag === ChunkTag.entries ? 'entries' : 'sessions', key: readKeyed(reader, skip)[0], offset })
+    return true
+  })
+  return rows
+}
+
 function readKeyed<T>(reader: WireReader, readRow: (end: number) => T): Keyed<T> {
   const end = reader.partEnd(reader.len)
   let key = ''

@@ -29,6 +29,11 @@ export function cursorOf({ table, key }: Position): string {
   return `${table === 'entries' ? 'e' : 's'}${key}`
 }
 
+/** Compares two positions in the order of a snapshot. */
+export function comparePositions(a: Position, b: Position): number {
+  return compareKeys(a.table, b.table) || compareKeys(a.key, b.key)
+}
+
 /**
  * The key range that a snapshot chunk covers in one table.
  *

@@ -2,10 +2,12 @@ import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { type ComparisonResult, compareRows, isReadable } from './checked/compare-rows.ts'
 import type { Damage } from './checked/damage.ts'
+import type { ChunkRead } from './chunk.ts'
 import { cursorOf, positionOf } from './cursor.ts'
 import type { Entries } from './entries.ts'
 import type { MergeObserver } from './merge-observer.ts'
 import type { Sessions } from './sessions.ts'
+import { shortenChunk } from './shorten-chunk.ts'
 
 interface Tables {
   readonly entries: Entries
@@ -35,6 +37,9 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
      */
     compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),
+    /** See `shortenChunk`. */
+    shorten: (chunk: ChunkRead, wholeFrom: string | null, bytesMax: number): ChunkRead | null =>
+      shortenChunk(tables(), chunk, wholeFrom, bytesMax),
     /**
      * Yields the entries and tombstones under `prefix` in key order, starting at `from`. Each is an encoded `EntryRow`.
      *

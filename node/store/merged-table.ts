@@ -192,6 +192,25 @@ export class MergedTable<T extends { readonly slot: number }> {
     ])
   }
 
+  /** Yields the keys greater than `after`, each with the number of bytes that a merge would read from disk. */
+  storedSizes(after: string): Iterable<Keyed<number | undefined>> {
+    return this.scanParts(
+      successorKey(after),
+      () => 0,
+      ({ length }) => length,
+    )
+  }
+
+  /** Like `storedSizes`, for one key. */
+  storedBytes(key: string): number {
+    let bytes = 0
+    this.getIncludingDeleted(key, ({ length }) => {
+      bytes = length
+      return this.kind.unknown
+    })
+    return bytes
+  }
+
   /** `read` must keep no reference to the bytes. */
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
@@ -292,11 +311,11 @@ export class MergedTable<T extends { readonly slot: number }> {
    * - The tombstone can have the same slot as our row, because tombstones created by this method reuse the deleted
    *   row's slot.
    */
-  dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
+  dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[], decode = this.kind.decode): void {
     const slots = new Map<string, number>()
     for (const [key, row] of rows) if (!this.kind.isDead(row)) slots.set(key, row.slot)
     const absent: Keyed<T>[] = []
-    for (const [key, row] of this.scan(['', successorKey(after)])) {
+    for (const [key, row] of this.scanParts(successorKey(after), (held) => held, decode)) {
       if (through !== null && compareKeys(key, through) > 0) break
       if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? ABSENT_SLOT) < row.slot) absent.push([key, row])
     }

@@ -18,7 +18,7 @@ import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
 import { PendingPatches } from './pending-patches.ts'
 import { RecentDecrees } from './recent-decrees.ts'
 import { decodeWrite, encodeWrite } from './record.ts'
-import { type Entry, withAttributes } from './rows.ts'
+import { decodeEntryMetadata, type Entry, withAttributes } from './rows.ts'
 import { Sessions } from './sessions.ts'
 import { type NodeState, readState, type StoreLog, stateChange } from './state.ts'
 import type { IdentityWrite, ReadView, Restored } from './store.ts'
@@ -374,7 +374,7 @@ export class StateOverlay {
   #mergeChunk({ revision, timeMs, entries, sessions }: Chunk, { after, whole }: ChunkWrite): void {
     if (whole !== null) {
       const ranges = rangesOf(whole)
-      if (ranges.entries !== null) this.#entries.dropAbsent(ranges.entries, entries)
+      if (ranges.entries !== null) this.#entries.dropAbsent(ranges.entries, entries, decodeEntryMetadata)
       if (ranges.sessions !== null) this.#sessions.dropAbsent(ranges.sessions, sessions)
     }
     for (const [key, entry] of entries) if (entry.slot > after) this.#entries.merge(key, entry)

@@ -51,6 +51,38 @@ describeStores('a store', (subject) => {
     })
   })
 
+  it.each([
+    { isWhole: true, valueBytes: 1, droppedMax: 12 },
+    { isWhole: true, valueBytes: 60_000, droppedMax: 1 },
+    { isWhole: false, valueBytes: 20_000, droppedMax: 2 },
+  ])('catches up with a large deletion in bounded steps: %o', async ({ isWhole, valueBytes, droppedMax }) => {
+    const [{ store }, source] = [subject, await openMemoryStore()]
+    const all = Array.from({ length: 30 }, (_, n) => `k${10 + n}`)
+    const first = merge(1, { entries: entries(all, 'v'.repeat(valueBytes)), sessions: { s1: {}, s2: {} } })
+    const changes = { ...entries(all.slice(0, -1), null), k35: 'new', z: 'Z' }
+    const end = marks(2, isWhole ? 2 : 0)
+    await source.write([first, merge(2, { entries: changes, sessions: { s1: { dropped: true } } }), end])
+    await store.write([first, marks(1)])
+    // Hashing writes the rows to disk.
+    expect(await hashOf(store)).not.toBe(await hashOf(source))
+    const dropped: number[] = []
+    let behind = ''
+    do {
+      const sent = await source.chunk(isWhole ? 0 : 1, behind, 1_000_000)
+      const { chunk, cursor } = store.merged.shorten(sent, isWhole ? behind : null, 50_000) ?? sent
+      const before = store.view.rowCounts.entries
+      const whole = isWhole ? { behind, through: cursor, upTo: 2 } : null
+      await store.write([{ type: 'chunk', after: 1, chunk, sync: null, whole }])
+      dropped.push(before - store.view.rowCounts.entries)
+      behind = cursor
+    } while (behind !== '')
+    await store.write([end])
+    expect(Math.max(...dropped)).toBe(droppedMax)
+    expect(keysOf(store)).toEqual(['k35', 'k39', 'z'])
+    expect(await hashOf(store)).toBe(await hashOf(source))
+    await source.close()
+  })
+
   describe('a whole snapshot', () => {
     it.each([1, 60, 1_000_000])(
       'makes the store equal to the source when sent in chunks of %i bytes',

@@ -608,6 +608,11 @@ export class Machine {
         }
         this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))
       },
+      shorten: (chunk, wholeFrom) => {
+        const part = storage.shorten(chunk, wholeFrom)
+        if (part !== null) this.#world.witness.record('chunk shortened by its receiver')
+        return part
+      },
       storedChunk: (request, done) => storage.storedChunk(request, alive(done)),
       measure: (isSettled, done) => storage.measure(isSettled, alive(done)),
     }

@@ -231,6 +231,7 @@ export const MUTANTS: readonly Mutant[] = [
     'if (!sync.whole && rules',
     'if (!sync.whole && !sync.everything && rules',
   ),
+  mutant('shortened chunk lacks its last row', 'node/store/shorten-chunk.ts', '(row, last) > 0', '(row, last) >= 0'),
   mutant(
     'rows missing from a whole snapshot are kept',
     'node/store/merged-table.ts',

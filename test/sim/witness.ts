@@ -27,6 +27,7 @@ export const WITNESSES = [
   'leader caught up from several peers',
   'tombstones dropped',
   'whole snapshot',
+  'chunk shortened by its receiver',
   'leader caught up from a whole snapshot',
   'handoff',
   'handoff to a requested member',
