@@ -30,6 +30,7 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     if (running === null) return 'The node is starting.'
     const { node } = running
     const why = describeNotReady(await node.status(false), node.awaited)
+    if (why === null && node.isBehind) return 'The node has not caught up with a leader yet.'
     return why === null && phase === 'starting' ? 'The node is not serving HTTP yet.' : why
   }
   const pages = {

@@ -8,6 +8,8 @@ export interface ReadableNode {
   load?(): LoadStatus
   /** The number of slots that are known to be chosen but have not yet been durably applied on this node. */
   readonly lagSlots: number
+  /** Whether the node has yet to catch up with the leader. See `LagMonitor`. */
+  readonly isBehind?: boolean
   /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]
   readonly stopping: boolean

@@ -22,6 +22,7 @@ import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
+import { LagMonitor } from './lag.ts'
 import { RecentEvents, SAMPLE_MS, sampleOf } from './recent-events.ts'
 import { statusOf } from './status.ts'
 import { Ticker } from './ticker.ts'
@@ -68,6 +69,7 @@ export class Node implements ApiHandler {
   readonly #ticker: Ticker
   readonly #calls: CallTimes
   readonly #onMembership: (() => void)[] = []
+  readonly #lag = new LagMonitor()
   readonly #recent: RecentEvents
   readonly #wallClockMs: () => number
   #sampledAtMs = 0
@@ -222,6 +224,10 @@ export class Node implements ApiHandler {
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)
   }
 
+  get isBehind(): boolean {
+    return this.#lag.isBehind
+  }
+
   async status(wantsHash: boolean): Promise<NodeStatus> {
     const own = { id: this.id, address: this.#options.address }
     const status = await statusOf(this.engine, this.#store, own, wantsHash && !this.#hasFailed)
@@ -273,6 +279,9 @@ export class Node implements ApiHandler {
     const { engine } = this
     if (engine.core === null || this.nowMs() - this.#sampledAtMs < SAMPLE_MS) return
     this.#sampledAtMs = this.nowMs()
+    const { phase, leader, durableComplete, knownChosen } = engine.core.state
+    const isInformed = phase.type === 'leading' ? phase.stage === 'established' : leader !== null
+    this.#lag.sample(this.#sampledAtMs, durableComplete, isInformed ? knownChosen : null)
     this.#recent.add(sampleOf(engine, this.#options.address, this.lagSlots), this.#wallClockMs() - engine.time.aheadMs)
   }
 

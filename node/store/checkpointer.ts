@@ -5,7 +5,7 @@ import type { EventLoop } from '../shared/event-loop.ts'
 import { StoreError } from './errors.ts'
 import { type Checkpoint, StateOverlay } from './state-overlay.ts'
 import type { IdentityWrite } from './store.ts'
-import type { RowChange, Tables } from './tables.ts'
+import { type Pausable, type RowChange, runToCompletion, type Tables } from './tables.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'
 
 /** The environment in which a `Checkpointer` runs. */
@@ -139,13 +139,19 @@ export class Checkpointer {
    *
    * If the stored data cannot be read, throws a StoreError with the code `newer_format` or `corrupt`.
    */
-  constructor(tables: Tables, place: LogPlace, host: CheckpointerHost, options: Partial<CheckpointerOptions> = {}) {
+  constructor(
+    tables: Tables,
+    place: LogPlace,
+    host: CheckpointerHost,
+    options: Partial<CheckpointerOptions> = {},
+    recovered = recover(tables, place),
+  ) {
     this.#tables = tables
     this.#logPlace = place
     this.#host = host
     this.#options = { ...CHECKPOINTER_DEFAULTS, ...options }
     this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
-    this.recovered = recover(tables, place)
+    this.recovered = recovered
     this.overlay = this.recovered.overlay
     this.#records = this.recovered.records
     this.#storeId = this.overlay.log?.storeId ?? new Uint8Array()
@@ -459,9 +465,14 @@ export interface Recovered {
  * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
  */
 export function recover(tables: Tables, place: LogPlace): Recovered {
+  return runToCompletion(recoverInSteps(tables, place))
+}
+
+/** Like `recover`, but pauses during a long replay. */
+export function* recoverInSteps(tables: Tables, place: LogPlace): Pausable<Recovered> {
   let reading: LogReading | null = null
   let records = 0
-  const overlay = StateOverlay.open(tables, function* ({ storeId, position }) {
+  const overlay = yield* StateOverlay.open(tables, function* ({ storeId, position }) {
     reading = place.read(storeId, position)
     for (const record of reading.records()) {
       records += 1

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { Checkpointer, type CheckpointerOptions } from './checkpointer.ts'
+import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
 import { type ChunkRead, readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
 import { closedError, RewrittenError, StoreError, TooManySnapshotsError, unreadable, WriteError } from './errors.ts'
@@ -10,7 +10,7 @@ import type { MergedRows } from './merged-rows.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
 import type { OpenStorage, Storage } from './storage.ts'
 import type { IdentityWrite, ReadView, Restored, Usage } from './store.ts'
-import type { Pausable } from './tables.ts'
+import { type Pausable, runInTurns } from './tables.ts'
 import { STORE_ID_BYTES } from './wal/frame.ts'
 
 export interface DurableStoreOptions extends CheckpointerOptions {
@@ -62,7 +62,8 @@ export async function openStore(
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }
-    const checkpointer = new Checkpointer(opened.tables, opened.log, host, options)
+    const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), loop)
+    const checkpointer = new Checkpointer(opened.tables, opened.log, host, options, recovered)
     await new Promise<void>((resolve, reject) => {
       setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))
       checkpointer.begin(resolve)
@@ -404,11 +405,7 @@ export class DurableStore {
 
   async #runCooperatively<T>(work: Pausable<T>): Promise<T> {
     try {
-      for (;;) {
-        const { done, value } = work.next()
-        if (done) return value
-        await new Promise<void>((resolve) => this.#loop.soon(resolve))
-      }
+      return await runInTurns(work, this.#loop)
     } catch (thrown) {
       throw unreadable(`a record in ${this.#place}`, thrown)
     }

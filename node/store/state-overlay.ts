@@ -22,7 +22,15 @@ import { decodeEntryMetadata, type Entry, withAttributes } from './rows.ts'
 import { Sessions } from './sessions.ts'
 import { type NodeState, readState, type StoreLog, stateChange } from './state.ts'
 import type { IdentityWrite, ReadView, Restored } from './store.ts'
-import type { FrozenRows, RowChange, Rows, Snapshot, Tables } from './tables.ts'
+import {
+  type FrozenRows,
+  type Pausable,
+  pauseCounter,
+  type RowChange,
+  type Rows,
+  type Snapshot,
+  type Tables,
+} from './tables.ts'
 
 type ChunkWrite = Extract<Write, { type: 'chunk' }>
 
@@ -47,7 +55,8 @@ export interface Checkpoint extends FrozenRows {
  * caller must write the log and the tables.
  */
 export class StateOverlay {
-  readonly restored: Restored
+  /** Set by `open`. */
+  restored!: Restored
   readonly view: ReadView
   readonly merged: MergedRows
   /** The write-ahead log's id and replay position; null if the store has no log yet. */
@@ -82,10 +91,12 @@ export class StateOverlay {
    *
    * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
    */
-  static open(tables: Tables, read: (log: StoreLog) => Iterable<Uint8Array>): StateOverlay {
+  static *open(tables: Tables, read: (log: StoreLog) => Iterable<Uint8Array>): Pausable<StateOverlay> {
     const snapshot = tables.snapshot()
     try {
-      return new StateOverlay(tables, snapshot, read)
+      const overlay = new StateOverlay(tables, snapshot)
+      overlay.restored = yield* overlay.#restore(overlay.log === null ? [] : read(overlay.log))
+      return overlay
     } catch (thrown) {
       throw unreadable(`a record in ${tables.place}`, thrown)
     } finally {
@@ -93,7 +104,7 @@ export class StateOverlay {
     }
   }
 
-  private constructor(tables: Tables, snapshot: Snapshot, read: (log: StoreLog) => Iterable<Uint8Array>) {
+  private constructor(tables: Tables, snapshot: Snapshot) {
     const { state, accepted, log } = readState(snapshot, tables.place)
     this.log = log
     this.place = tables.place
@@ -111,11 +122,6 @@ export class StateOverlay {
       mergePending: () => this.mergePending(),
     })
     for (const at of state.damaged) this.#damage.note(at)
-    if (log !== null) for (const record of read(log)) this.#replay(record)
-    this.mergePending()
-    const { identity, pledge, config, promised, marks, sync } = this.#state
-    const recent = this.#recentDecrees.takeRestored()
-    this.restored = { identity, pledge, config, promised, accepted: this.#recentDecrees.accepted, marks, sync, recent }
     const settled = (): this => {
       this.mergePending()
       return this
@@ -289,6 +295,18 @@ export class StateOverlay {
     else if (write.type === 'accepted') assertVote(voteOf(this.#recentDecrees.accepted), voteOf(write))
     else if (write.type === 'marks') assertMarks(marks, write)
     else if (write.type === 'identity') assert(identity === null, 'a node gets one id', { identity, id: write.id })
+  }
+
+  *#restore(records: Iterable<Uint8Array>): Pausable<Restored> {
+    const isPauseDue = pauseCounter()
+    for (const record of records) {
+      this.#replay(record)
+      if (isPauseDue(record)) yield
+    }
+    this.mergePending()
+    const { identity, pledge, config, promised, marks, sync } = this.#state
+    const recent = this.#recentDecrees.takeRestored()
+    return { identity, pledge, config, promised, accepted: this.#recentDecrees.accepted, marks, sync, recent }
   }
 
   #replay(record: Uint8Array): void {

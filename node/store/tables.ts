@@ -162,6 +162,34 @@ const BYTES_PER_TURN = 256 * 1024
 /** A pausable computation. The generator yields wherever its caller may pause it to do other work. */
 export type Pausable<T> = Generator<undefined, T>
 
+/** While a store opens, it pauses after reading this much, so that the process can answer health checks. */
+const OPENING_BYTES_PER_TURN = 256 * 1024
+
+/** Returns a function that counts the bytes that were read, and returns true whenever a pause is due. */
+export function pauseCounter(): (read: Uint8Array) => boolean {
+  let bytes = 0
+  return ({ length }) => {
+    bytes = (bytes % OPENING_BYTES_PER_TURN) + length
+    return bytes >= OPENING_BYTES_PER_TURN
+  }
+}
+
+export function runToCompletion<T>(work: Pausable<T>): T {
+  for (;;) {
+    const { done, value } = work.next()
+    if (done) return value
+  }
+}
+
+/** Runs `work`, and continues after each pause in the turn of the event loop that `loop` schedules. */
+export async function runInTurns<T>(work: Pausable<T>, loop: { soon(run: () => void): void }): Promise<T> {
+  for (;;) {
+    const { done, value } = work.next()
+    if (done) return value
+    await new Promise<void>((resolve) => loop.soon(resolve))
+  }
+}
+
 /** Rows that can be read in key order. */
 export type Rows = Pick<Snapshot, 'rows'>
 

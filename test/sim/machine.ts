@@ -16,7 +16,7 @@ import { RewrittenError, unlessDamaged, WriteError } from '../../node/store/erro
 import { hashRows } from '../../node/store/snapshot.ts'
 import type { StateOverlay } from '../../node/store/state-overlay.ts'
 import type { ReadView } from '../../node/store/store.ts'
-import type { Pausable } from '../../node/store/tables.ts'
+import { runToCompletion } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
 import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/segments.ts'
 import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
@@ -860,12 +860,4 @@ const RECOVERY_CHECK_PROBABILITY = 0.05
 function slotInFlight({ core }: Engine): number | null {
   const phase = core?.state.phase
   return phase?.type === 'leading' && phase.stage === 'established' ? (phase.inFlight?.slot ?? null) : null
-}
-
-/** Runs a generator to completion synchronously, and returns its result. */
-function runToCompletion<T>(work: Pausable<T>): T {
-  for (;;) {
-    const { done, value } = work.next()
-    if (done) return value
-  }
 }

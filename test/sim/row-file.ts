@@ -5,7 +5,7 @@ import { CheckedTables, type RowFile } from '../../node/store/checked/tables.ts'
 import { StoreError } from '../../node/store/errors.ts'
 import type { MemoryTables } from '../../node/store/memory-tables.ts'
 import type { Row } from '../../node/store/tables.ts'
-import { isUnknownRow } from '../../node/store/tables.ts'
+import { isUnknownRow, runToCompletion } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 
 export const ROW_DAMAGES = ['value damaged', 'key damaged', 'row hidden', 'row outdated', 'row resurrected'] as const
@@ -60,7 +60,7 @@ export class SimRowFile {
           if (this.#isBroken) this.#rewrite([...unwritten, ...manifest.rows()])
         }, done),
     }
-    const { changes, ...loaded } = loadManifest(place, (table) => this.#rows(table))
+    const { changes, ...loaded } = runToCompletion(loadManifest(place, (table) => this.#rows(table)))
     // A rebuilt manifest replaces all blocks. The node cannot see the hidden ones, so we delete them on its behalf.
     const obsolete =
       changes.length === 0 ? [] : this.unreadable('manifest').filter((key) => this.#read('manifest', key) === undefined)

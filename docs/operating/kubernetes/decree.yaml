@@ -40,7 +40,7 @@ spec:
     type: OnDelete
     # Removes the default that Kubernetes added to a StatefulSet from an earlier manifest, which would conflict with OnDelete.
     rollingUpdate: null
-  # During a restart, each node gets this long to catch up before the next one stops.
+  # A pod counts as available once it has been ready for this long.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -103,6 +103,14 @@ spec:
               containerPort: 50051
             - name: metrics
               containerPort: 9464
+          # Allows ten minutes for the first response. /readyz would restart a node that is waiting for its peers or copying data.
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: metrics
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
           readinessProbe:
             httpGet:
               path: /readyz

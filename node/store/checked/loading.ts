@@ -1,6 +1,6 @@
 import { StoreError } from '../errors.ts'
 import { readState, STATE_KEY } from '../state.ts'
-import { type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
+import { type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
 import {
   checksumOf,
   type FileChange,
@@ -26,14 +26,14 @@ export interface LoadedManifest {
  *
  * Throws a StoreError `newer_format`, or `corrupt` if it is impossible to establish which rows should exist.
  */
-export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterable<Row>): LoadedManifest {
+export function* loadManifest(place: string, rowsOf: (table: FileTable) => Iterable<Row>): Pausable<LoadedManifest> {
   const stored = (key: Buffer) => [...rowsOf('state')].find((row) => key.equals(row.key))?.value ?? new Uint8Array()
   const state = verifyChecksum('state', STATE_KEY, stored(STATE_KEY))
   // Reject a newer format before interpreting its manifest.
   readState({ get: () => state ?? undefined }, place)
   const summaryBytes = verifyChecksum('state', SUMMARY_KEY, stored(SUMMARY_KEY))
   const summary = summaryBytes === null ? null : Buffer.from(summaryBytes).toString()
-  const listed = new Manifest(rowsOf('manifest'))
+  const listed = yield* Manifest.load(rowsOf('manifest'))
   // After a downgrade, an earlier release changes the rows without updating the manifest.
   const isNew = predatesManifest(stored(STATE_KEY)) || (summary === null && listed.counts.state === 0)
   if (!isNew && listed.summary === summary) return { manifest: listed, changes: [], isNew }
@@ -43,9 +43,11 @@ export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterab
     rowsOf('manifest'),
     ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
   )
+  const isPauseDue = pauseCounter()
   for (const table of TABLES) {
     const flipped: Uint8Array[] = []
     for (const { key, value: sealed } of rowsOf(table)) {
+      if (isPauseDue(sealed)) yield
       if (table === 'state' && !STATE_KEY.equals(key)) continue
       const value = verifyChecksum(table, key, sealed)
       if (value === null && !isNew) continue

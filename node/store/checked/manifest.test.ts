@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { runToCompletion } from '../tables.ts'
 import { checksumIn, itemsIn, type Listing, Manifest } from './manifest.ts'
 
 /** Keys from a small alphabet, so that many are prefixes of others. The padding makes blocks split. */
@@ -41,7 +42,7 @@ it('behaves like a sorted map, in snapshots and after being stored', () => {
           else stored.set(Buffer.from(key).toString('hex'), value)
         }
         const { summary } = manifest
-        manifest = new Manifest(Array.from(stored, ([key, value]) => ({ key: bytesOf(key), value })))
+        manifest = runToCompletion(Manifest.load(Array.from(stored, ([key, value]) => ({ key: bytesOf(key), value }))))
         expect(manifest.summary).toBe(summary)
         expect(list(manifest.of('entries'))).toEqual(sorted())
         const range = sorted().filter(([key]) => key >= from && key < to)

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../shared/limits.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
-import { forEachTable, latin1Of, type Row, TABLES, type Table } from '../tables.ts'
+import { forEachTable, latin1Of, type Pausable, pauseCounter, type Row, TABLES, type Table } from '../tables.ts'
 import { forEachChecksum, type Item, itemsOf, seek, setChecksum, split, withItem } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 
@@ -57,7 +57,7 @@ export function* itemsIn(listing: Listing, from: Uint8Array, to: Uint8Array, isR
  * the manifest can. The manifest is held in memory, and its changes are committed together with the rows.
  */
 export class Manifest {
-  readonly #blocks = { ...forEachTable((): Block[] => []) }
+  readonly #blocks = { ...forEachTable((table): Block[] => [{ table, low: '', generation: 0, items: NOTHING }]) }
   readonly counts = { ...forEachTable(() => 0) }
   /** The tables whose array of blocks must be copied before it changes, because a snapshot uses it. */
   #shared = new Set<Table>()
@@ -69,19 +69,21 @@ export class Manifest {
   #generation = 0
 
   /** Loads a manifest from the rows of the table `manifest`. Skips damaged rows, so check `summary` afterwards. */
-  constructor(stored: Iterable<Row> = []) {
+  static *load(stored: Iterable<Row>): Pausable<Manifest> {
+    const manifest = new Manifest()
+    const isPauseDue = pauseCounter()
     for (const { key, value } of stored) {
+      if (isPauseDue(value)) yield
       const bytes = verifyChecksum('manifest', key, value)
       const table = TABLES[key[0] ?? -1]
       if (bytes === null || table === undefined) continue
       const block = { table, low: latin1Of(key.subarray(1)), generation: 0, items: unpooled(bytes) }
-      this.#blocks[table].push(block)
-      forEachChecksum(block.items, (checksum) => this.#count(table, checksum, 1))
+      if (block.low === '') manifest.#blocks[table][0] = block
+      else manifest.#blocks[table].push(block)
+      forEachChecksum(block.items, (checksum) => manifest.#count(table, checksum, 1))
     }
-    for (const table of TABLES) {
-      const blocks = this.#blocks[table].sort((a, b) => (a.low < b.low ? -1 : 1))
-      if (blocks[0]?.low !== '') blocks.unshift({ table, low: '', generation: 0, items: NOTHING })
-    }
+    for (const table of TABLES) manifest.#blocks[table].sort((a, b) => (a.low < b.low ? -1 : 1))
+    return manifest
   }
 
   /** The number of rows in each table, and the sum of all checksums. It reveals a missing or outdated block. */

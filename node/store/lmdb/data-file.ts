@@ -2,13 +2,14 @@ import { closeSync, createReadStream, fstatSync, openSync, readdirSync, rmSync }
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { nextTurn } from '../../../proto/util/timers.ts'
+import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../checked/tables.ts'
 import { isBadSector, isOutOfMemory, StoreError, unreadable } from '../errors.ts'
-import type { TableBytes } from '../tables.ts'
+import { runInTurns, type TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
@@ -38,7 +39,7 @@ export async function openDataFile(
     const wasRewritten = await mendAtStartup(directory, crashes.isLooping, events)
     const lmdb = await crashes.write(() => openLmdbTables(directory, events.onCompaction, events.onConversion))
     file = new DataFile(lmdb, crashes, events)
-    const loaded = manifestOf(directory, new PageFile(file.descriptor))
+    const loaded = await manifestOf(directory, new PageFile(file.descriptor))
     return { file, tables: new CheckedTables(file, loaded, failed, wasRewritten) }
   } catch (thrown) {
     await (file ?? crashes).close()
@@ -46,9 +47,12 @@ export async function openDataFile(
   }
 }
 
-function manifestOf(directory: string, pages: PageFile): LoadedManifest {
+async function manifestOf(directory: string, pages: PageFile): Promise<LoadedManifest> {
   try {
-    return loadManifest(directory, (table) => pages.rows(table))
+    return await runInTurns(
+      loadManifest(directory, (table) => pages.rows(table)),
+      EVENT_LOOP,
+    )
   } catch (thrown) {
     throw unreadable(`a record in ${directory}`, thrown)
   }
@@ -70,7 +74,7 @@ async function mendAtStartup(
     const fault = await findFault(pages, !isReadable)
     if (fault === null && !isCrashing) return false
     try {
-      const { manifest, isNew } = manifestOf(directory, pages)
+      const { manifest, isNew } = await manifestOf(directory, pages)
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       await rewrite(directory, pages, manifest, [])

@@ -20,7 +20,7 @@ import { ACCEPTED_KEY } from '../recent-decrees.ts'
 import { decodeWrite } from '../record.ts'
 import { decodeEntryMetadata, type Entry, encodeEntry } from '../rows.ts'
 import { readState, STATE_KEY, type StoreLog } from '../state.ts'
-import { type Row, textOf } from '../tables.ts'
+import { type Row, runToCompletion, textOf } from '../tables.ts'
 import { DirectorySegmentFiles } from '../wal/files.ts'
 import { decodeHead, encodeHead, Framing, HEAD_BYTES, LOG_FORMAT } from '../wal/frame.ts'
 import { SegmentLogPlace } from '../wal/segments.ts'
@@ -119,11 +119,11 @@ export class Salvage {
   #loadManifest(): { readonly manifest: Manifest; readonly isWhole: boolean } {
     const pages = this.#pages
     try {
-      const { manifest, isNew } = loadManifest(this.#directory, (table) => pages.rows(table))
+      const { manifest, isNew } = runToCompletion(loadManifest(this.#directory, (table) => pages.rows(table)))
       return { manifest, isWhole: !isNew || (manifest.counts.state > 0 && hasIntactStructure(pages)) }
     } catch {
       // Without the summary, the entries can still confirm the manifest.
-      const manifest = new Manifest(pages.rows('manifest'))
+      const manifest = runToCompletion(Manifest.load(pages.rows('manifest')))
       let count = 0
       for (const { key, value } of pages.rows('entries')) {
         if (checksumIn(manifest.of('entries'), key) !== storedChecksum(value)) return { manifest, isWhole: false }
