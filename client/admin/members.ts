@@ -13,6 +13,7 @@ import {
 import { changeText, joiningText, toleranceText, toleratedFailures } from './member-list.ts'
 import { planMemberChange, type RequestedChange, type Target } from './member-plan.ts'
 import { nodeOf } from './presence.ts'
+import { Rate } from './rate.ts'
 
 /** A completed membership change. */
 export interface MembersChange {
@@ -97,6 +98,7 @@ export async function changeMembers(
   let askedAtMs = performance.now()
   let progressedAtMs = askedAtMs
   let before = ''
+  const rate = new Rate()
   /**
    * The last membership version in which we saw our change pending, or 0 if we have not seen the change yet. Used to
    * distinguish a cancelled change from a lost request.
@@ -119,7 +121,7 @@ export async function changeMembers(
         }
       }
     }
-    const { text, mark } = progressOf(now, found?.leader)
+    const { text, mark } = progressOf(now, found?.leader, rate)
     onProgress?.(text)
     if (mark !== before) progressedAtMs = performance.now()
     before = mark
@@ -166,6 +168,7 @@ function affectsTarget(change: ChangeStatus | undefined, { comes, goes }: Target
 function progressOf(
   servers: readonly ServerStatus[],
   leader: StatusResponse | undefined,
+  rate: Rate,
 ): { readonly text: string; readonly mark: string } {
   if (leader === undefined) return { text: `waiting for a leader: ${assessHealth(servers).summary}`, mark: '' }
   const { change, membersVersion, membersSettled } = leader
@@ -175,5 +178,10 @@ function progressOf(
   const newcomer = nodeOf(servers, change.add)
   const { complete = 0, held } = newcomer?.reached ? newcomer.status : {}
   const text = `${changeText(change)}: ${joiningText(servers)}`
-  return { text, mark: `${list} ${complete} ${held?.entries}` }
+  const isCopying = complete === 0 && held !== undefined && held.entries > 0
+  if (isCopying) rate.sample(held.entries)
+  return {
+    text: isCopying ? rate.withTimeLeft(text, leader.held?.entries ?? 0) : text,
+    mark: `${list} ${complete} ${held?.entries}`,
+  }
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import type { OnEntries } from '../admin/backup/restore.ts'
+import { Rate } from '../admin/rate.ts'
 import { entriesText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
@@ -28,12 +29,13 @@ export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
 /**
  * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically.
  */
-export function createProgress(stderr: Writable & { readonly isTTY?: boolean }): Progress {
+export function createProgress(stderr: Writable & { readonly isTTY?: boolean; readonly columns?: number }): Progress {
   const isTerminal = stderr.isTTY === true
   let [shownAtMs, lastText] = [performance.now(), '']
   const show = (text: string) => {
     if (!isTerminal && (text === lastText || performance.now() - shownAtMs < PROGRESS_INTERVAL_MS)) return
-    stderr.write(isTerminal ? `${ERASE}${text}` : `${text}\n`)
+    // A line that wraps could not be erased. Keep its end, which has the numbers.
+    stderr.write(isTerminal ? ERASE + text.slice(stderr.columns ? 1 - stderr.columns : 0) : `${text}\n`)
     shownAtMs = performance.now()
     lastText = text
   }
@@ -48,14 +50,14 @@ export interface CommandResult {
 
 /** Runs a potentially slow command, reporting its progress and then its result or error. Returns the exit status. */
 export async function runAndReport(
-  { json }: Pick<SharedOptions, 'json'>,
+  { json, verbose }: Pick<SharedOptions, 'json' | 'verbose'>,
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
-  // Show progress only on a terminal. Without one, the command may be running as a scheduled job, which should write to
-  // standard error only on failure.
-  const progress = stderr.isTTY === true && !json ? createProgress(stderr) : NO_PROGRESS
+  // Without a terminal, the command may be a scheduled job, which by default should write to standard error only on
+  // failure.
+  const progress = (stderr.isTTY === true || verbose) && !json ? createProgress(stderr) : NO_PROGRESS
   try {
     const { text, fields } = await act(progress)
     progress.clear()
@@ -81,10 +83,14 @@ export function withRevisionBefore({ text, fields }: CommandResult, revisionBefo
   }
 }
 
-/** Shows progress in the form `45 % of 12,000 entries saved`. */
+/** Shows progress in the form `45 % of 12,000 entries saved, 8 s left`. */
 export function entryProgressReporter(progress: Progress, done: string): OnEntries {
-  return ({ entries, all }) =>
-    progress.show(`${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`)
+  const rate = new Rate()
+  return ({ entries, all }) => {
+    if (!rate.sample(entries) && entries < all) return
+    const text = `${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`
+    progress.show(entries < all ? rate.withTimeLeft(text, all) : text)
+  }
 }
 
 /**

@@ -84,7 +84,9 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       const given = before === undefined ? options : { ...options, at: before - 1 }
       if (given.undo && given.at !== undefined) throw new UsageError('--undo takes neither --at nor --before.')
       validateLocation(given)
-      return runAndGrade(given, streams, async (progress) => {
+      // An operator is waiting for a full restore, so it reports progress even to a log.
+      const reporting = prefix === undefined ? { ...given, verbose: true } : given
+      return runAndGrade(reporting, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
         if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
