@@ -1,7 +1,7 @@
 import type { MigrationState } from './batch-program.ts'
 
 /** A slow batch does not shrink below this size, because a busy cluster makes every batch slow. */
-const KEYS_USUAL_MIN = 48
+const KEYS_USUAL_MIN = 64
 /** The same bound for the passes that only list or count keys. */
 const READ_KEYS_USUAL_MIN = 256
 const KEYS_MAX = 1_000
@@ -11,11 +11,12 @@ const STEP = 1.1
 /** The step after a batch has failed. Batches still grow, in case the later entries are smaller. */
 const CAREFUL_STEP = 1.02
 
-/** Sizes a migration's batches so that they fit the limits, and delay other clients by only a few milliseconds. */
+/** Sizes a migration's batches so that they fit the limits, and delay any other clients by only a few milliseconds. */
 export class BatchSize {
   readonly #usualMin: number
   #keys: number
   #step = STEP
+  #wasBusy = true
   #fastestMs = Number.POSITIVE_INFINITY
 
   constructor(pass: MigrationState['pass'] = 'visit') {
@@ -27,9 +28,11 @@ export class BatchSize {
     return Math.floor(this.#keys)
   }
 
-  succeeded(tookMs: number): void {
+  succeeded(tookMs: number, isBusy: boolean): void {
+    if (isBusy && !this.#wasBusy) this.#keys = Math.min(this.#keys, this.#usualMin)
+    this.#wasBusy = isBusy
     this.#fastestMs = Math.min(this.#fastestMs, tookMs)
-    const isSlow = tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > this.#usualMin
+    const isSlow = isBusy && tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > this.#usualMin
     this.#keys = isSlow ? this.#keys / this.#step : Math.min(KEYS_MAX, this.#keys * this.#step)
   }
 

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
 import { DecreeError, isCompileError, isProgramError } from '../../errors.ts'
@@ -11,7 +10,9 @@ import { checkRange } from '../../program/scan.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
+import { BackgroundSession, leaderCallCounter } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import type { ClusterAccess } from '../fetch-status.ts'
 import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
 import { BatchSize } from './batch-size.ts'
 
@@ -63,12 +64,10 @@ interface Hooks {
 }
 
 type Executor = Pick<Session, 'execute'>
+type Act = (session: Executor, cluster?: ClusterAccess) => Promise<Migration>
 
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
-/** After each batch, other clients have the leader to themselves for this share of the batch's duration. */
-const PAUSE_SHARE = 0.5
-const PAUSE_MS_MAX = 200
 
 /** Stores the first state, unless another copy was faster. The first `put` reveals the transaction's revision. */
 const START = `
@@ -79,7 +78,7 @@ const NEXT_KEY = 'for pair in scan $prefix after $after limit 1 { return pair[0]
 
 /** Implements `Migrator`. `withSession` lends a connection for the duration of a call. */
 export function createMigrator(
-  withSession: (options: CallOptions, act: (session: Executor) => Promise<Migration>) => Promise<Migration>,
+  withSession: (options: CallOptions, act: Act) => Promise<Migration>,
   hooks: Hooks = {},
 ): Migrator['migrate'] {
   return async (prefix, source, options = {}) => {
@@ -89,13 +88,17 @@ export function createMigrator(
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun)
-    const act = (session: Executor) => migrate(session, prefix, program, { ...options, ...hooks })
+    const act: Act = (session, cluster) =>
+      migrate(new BackgroundSession(session, cluster && leaderCallCounter(cluster)), prefix, program, {
+        ...options,
+        ...hooks,
+      })
     return cancellable({ timeoutMs, signal }, () => withSession({ timeoutMs, signal }, act))
   }
 }
 
 async function migrate(
-  session: Executor,
+  session: BackgroundSession,
   prefix: string,
   program: BatchProgram,
   options: MigrateOptions & Hooks,
@@ -161,7 +164,6 @@ async function migrate(
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
     if (finished) return progress
-    const beganMs = performance.now()
     const response = await runBatch(size.keys)
     if (response instanceof DecreeError) {
       if (size.keys === 1)
@@ -169,7 +171,7 @@ async function migrate(
       size.failed()
     } else {
       state = checkState(await resultOf(response), prefix, at)
-      size.succeeded(performance.now() - beganMs)
+      size.succeeded(session.tookMs, session.isBusy)
       if (state.pass !== pass) size = new BatchSize(state.pass)
       const changes = writesIn(response) ?? []
       writes.count += changes.length
@@ -178,7 +180,6 @@ async function migrate(
         options.onWrite?.(change)
       }
     }
-    await pause(Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (performance.now() - beganMs)))
   }
 }
 

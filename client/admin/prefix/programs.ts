@@ -1,7 +1,7 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
+import { BackgroundSession, type CountCalls, leaderCallCounter } from '../background.ts'
 import { withCluster } from '../diagnosis.ts'
 import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
@@ -9,11 +9,6 @@ import { timeAheadMs } from '../remarks.ts'
 
 /** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
-/**
- * The maximum pause between programs, in ms. Each pause normally lasts as long as the previous program took. The cap
- * prevents a long pause after a program that had to wait for a leader election.
- */
-const THROTTLE_PAUSE_MS_MAX = 200
 
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
@@ -35,28 +30,17 @@ export function withBulkRunner<T>(
 ): Promise<T> {
   return withCluster(access, timeoutMs, async (session, all) => {
     const servers = await fetchClusterStatus(all)
-    const request = createThrottledRequest(session, { timeoutMs, signal: access.signal })
+    const request = createThrottledRequest(session, { timeoutMs, signal: access.signal }, leaderCallCounter(all))
     return act({ request, aheadMs: timeAheadMs(servers), cluster: authoritativeStatus(servers)?.cluster })
   })
 }
 
-/**
- * Returns a request function that runs one program at a time. To limit the impact on other clients, it pauses between
- * programs for as long as the previous program took.
- */
+/** Returns a request function that leaves room for other clients. See `BackgroundSession`. */
 export function createThrottledRequest(
   session: Pick<Session, 'execute'>,
   { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},
+  countCalls?: CountCalls,
 ): Request {
-  const ask = createRequester(session)
-  let restMs = 0
-  return async (program) => {
-    await pause(restMs, undefined, { signal })
-    const beganMs = performance.now()
-    try {
-      return await ask(program, { timeoutMs, signal })
-    } finally {
-      restMs = Math.min(THROTTLE_PAUSE_MS_MAX, performance.now() - beganMs)
-    }
-  }
+  const ask = createRequester(new BackgroundSession(session, countCalls))
+  return (program) => ask(program, { timeoutMs, signal })
 }

@@ -1,0 +1,74 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { Pacer } from '../../proto/util/pacer.ts'
+import type { Session } from '../session/session.ts'
+import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from './fetch-status.ts'
+
+const POLL_MS = 250
+/** The delay before asking again if the leader's load is unknown. */
+const RETRY_MS = 5_000
+/** The share of a call's duration that counts as work. A small batch mostly waits for the network and the disks. */
+const WORK_SHARE = 0.2
+
+/** Returns the number of calls that the leader has answered for all clients, or null if that is unknown. */
+export type CountCalls = () => Promise<number | null>
+
+export function leaderCallCounter(access: ClusterAccess): CountCalls {
+  let leader: string | undefined
+  return async () => {
+    const known = leader === undefined ? undefined : await fetchNodeStatus(access, leader, { load: true })
+    const isLeading = known?.reached && known.status.role === 'leader'
+    const servers = isLeading ? [known] : await fetchClusterStatus(access, { load: true })
+    const found = servers.find((server) => server.reached && server.status.role === 'leader')
+    leader = found?.address
+    const load = found?.reached ? found.status.load : undefined
+    return load === undefined ? null : load.committed + load.aborted + load.failed
+  }
+}
+
+/** Runs the programs of a bulk command, and rests between them while other clients are active. See `Pacer`. */
+export class BackgroundSession {
+  /** Whether other clients may be active. Without `countCalls`, this is always true. */
+  isBusy = true
+  /** The duration of the latest call, without the rest before it. */
+  tookMs = 0
+  readonly #session: Pick<Session, 'execute'>
+  readonly #countCalls: CountCalls
+  readonly #pacer = new Pacer()
+  #calls = 0
+  #busyCalls = 0
+  #pollAtMs = 0
+  /** The bounds on the number of other clients' calls, as of the previous poll. */
+  #others: { readonly min: number; readonly max: number } | null = null
+
+  constructor(session: Pick<Session, 'execute'>, countCalls: CountCalls = async () => null) {
+    this.#session = session
+    this.#countCalls = countCalls
+  }
+
+  /** Call this for one program at a time. */
+  readonly execute: Session['execute'] = async (...call) => {
+    if (performance.now() >= this.#pollAtMs) void this.#poll()
+    if (this.isBusy) this.#busyCalls += 1
+    const restMs = this.#pacer.restMs(WORK_SHARE * this.tookMs, this.#busyCalls)
+    if (restMs > 0) await pause(restMs)
+    const beganMs = performance.now()
+    try {
+      return await this.#session.execute(...call)
+    } finally {
+      this.tookMs = performance.now() - beganMs
+      this.#calls += 1
+    }
+  }
+
+  /** Programs continue during a poll, so the leader may or may not have counted the latest ones. */
+  async #poll(): Promise<void> {
+    this.#pollAtMs = Number.POSITIVE_INFINITY
+    const [before, ownMin] = [this.#others, this.#calls]
+    const all = await this.#countCalls()
+    const now = all === null ? null : { min: all - this.#calls - 1, max: all - ownMin }
+    // The count can fall when the leader changes.
+    this.isBusy = before === null || now === null || now.min > before.max || now.max < before.min
+    this.#others = now
+    this.#pollAtMs = performance.now() + (now === null ? RETRY_MS : POLL_MS)
+  }
+}
