@@ -5,6 +5,8 @@ import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { type NewNode, outputOf, type Store, WAIT_MS_MAX } from './store.ts'
 
+const PATIENT = { timeoutMs: 120_000 }
+
 /** Runs the servers and commands of a built checkout. Callers always use this checkout's library. */
 export class DecreeStore implements Store {
   readonly nodes: ProcessCluster
@@ -25,7 +27,7 @@ export class DecreeStore implements Store {
     await leaderOf(addresses)
     if (backup !== undefined) await this.command('restore', backup)
     await this.catchUp()
-    this.#connection = await connect({ servers: addresses, timeoutMs: 60_000 })
+    this.#connection = await connect({ servers: addresses, ...PATIENT })
   }
 
   async catchUp(addresses = this.nodes.addresses): Promise<void> {
@@ -35,11 +37,11 @@ export class DecreeStore implements Store {
   }
 
   load(entries: LoadEntries): Promise<unknown> {
-    return this.#db.load(entries)
+    return this.#db.load(entries, PATIENT)
   }
 
   put(key: string, value: string): Promise<unknown> {
-    return this.#db.put(key, value)
+    return this.#db.put(key, value, PATIENT)
   }
 
   async join({ listen, advertised }: NewNode): Promise<() => Promise<void>> {
