@@ -10,7 +10,7 @@ import { withLeader } from '../leader-client.ts'
 import { timeAheadMs } from '../remarks.ts'
 import { systemReason } from '../words.ts'
 import { formatEntry, formatHead, formatTrailer } from './format.ts'
-import { openBackupAt, type RecoveryPoint } from './recovery.ts'
+import { openBackupAt, type RecoveryPoint, type Selection } from './recovery.ts'
 import {
   checkFitsPostgres,
   createRestoreSender,
@@ -142,7 +142,7 @@ export async function restoreInto(
  */
 export async function restoreFile(
   path: string,
-  point: RecoveryPoint,
+  point: Selection,
   send: SendRestoreChunk,
   onProgress: OnEntries = () => {},
   aheadMs = 0,

@@ -31,12 +31,15 @@ export interface BackupFile {
  * Opens a backup and validates the whole file. Throws a DecreeError with a one-sentence message if the file cannot be
  * read or is not an intact backup in a supported format.
  */
-export async function openBackup(path: string): Promise<BackupFile> {
+export async function openBackup(path: string, onChecked?: (entries: number) => void): Promise<BackupFile> {
   const file = await openFile(path)
   try {
     const entries = read(path, file)
     let next = await entries.next()
-    while (next.done !== true) next = await entries.next()
+    for (let count = 0; next.done !== true; next = await entries.next()) {
+      count += next.value.length
+      onChecked?.(count)
+    }
     return { ...next.value, read: () => read(path, file), close: () => file.close() }
   } catch (error) {
     await file.close()

@@ -24,8 +24,8 @@ export interface RecoveryPoint {
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
-/** `prefix` promises that the caller reads only the keys that start with it. */
-type Selection = RecoveryPoint & { readonly prefix?: string }
+/** `prefix` promises that the caller reads only the keys that start with it. `onChecked` reports progress. */
+export type Selection = RecoveryPoint & { readonly prefix?: string; readonly onChecked?: (entries: number) => void }
 type Point = NonNullable<RecoveryPoint['at']>
 
 const PAGE_ENTRIES = 1_000
@@ -43,7 +43,7 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   // `openBackup` explains why a path cannot be read.
   const found = await stat(path).catch(() => undefined)
   if (found?.isDirectory()) return recover(path, point)
-  if (at === undefined) return openBackup(path)
+  if (at === undefined) return openBackup(path, point.onChecked)
   if (found === undefined) throw invalid(`${path} does not exist`)
   const name = parseName(basename(path))
   if (name?.number === 0) return recover(dirname(path), point, ({ namedMs }) => namedMs === name.namedMs)
@@ -53,7 +53,7 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
 /** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */
 export async function recover(
   path: string,
-  { at, confirm, prefix = '' }: Selection,
+  { at, confirm, prefix = '', onChecked }: Selection,
   isAllowed = (_chain: Chain) => true,
 ): Promise<BackupFile> {
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
@@ -66,7 +66,7 @@ export async function recover(
       wanted,
     )
     if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
-    const base = await openBackup(chain.path).catch(DecreeError.from)
+    const base = await openBackup(chain.path, onChecked).catch(DecreeError.from)
     if (base instanceof DecreeError) {
       if (suspects.has(chain.path)) throw base
       // The change files can also lead from an earlier backup to the point.

@@ -243,7 +243,8 @@ async function restore(
     }
     const onProgress = entryProgressReporter(progress, 'restored')
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
-    const point = pointOf(given, 'restore it', streams, progress)
+    const onChecked = (entries: number) => progress.show(`checking ${file}: ${entriesText(entries)}`)
+    const point = { ...pointOf(given, 'restore it', streams, progress), onChecked }
     const fields = await restoreFile(file, point, target.write, onProgress, aheadMs, isPostgres)
     const state = fields.time === undefined ? '' : ` as of ${fields.time.toISOString()}, revision ${fields.revision}`
     const warning = fields.warning === undefined ? '' : `\nwarning: ${fields.warning}`
