@@ -83,11 +83,14 @@ const ADVANCE = `
 const AMBIGUOUS =
   'version 0.3.0 began this migration, so this key may be converted already; convert it if necessary, then delete it and write it again'
 
-/** The program reads each key again, because the call for an earlier key may have changed or deleted it. */
+/**
+ * The program reads each key again, because the call for an earlier key may have changed or deleted it. The loop counts
+ * in a variable, because each assignment to a field copies the state.
+ */
 const batchText = (name: string, isStored: boolean) => `
 export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt: string) {
   ${isStored ? CHECK_STATE : ''}
-  start = state.start; found = 0; listAt = at + "${LIST_SUFFIX}"; state.hash = hash;
+  start = state.start; found = 0; visited = 0; listAt = at + "${LIST_SUFFIX}"; state.hash = hash;
   needsList = ${isStored ? 'entry(at).created == null' : 'false'};
   ${isStored ? LIST : ''}
   isListed = state.chunks != null && state.pass != "list"; isCounting = state.pass == "count";
@@ -98,20 +101,21 @@ export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt
   }
   last = state.after;
   if isCounting { last = state.cursor; }
-  for pair in scan (state.prefix) after last limit size {
-    if chunk != null && pair[0] > chunk.last { break; }
-    last = pair[0]; found += 1; old = entry(last);
+  for scanned, ignored in scan (state.prefix) after last limit size {
+    if chunk != null && scanned > chunk.last { break; }
+    last = scanned; found += 1; old = entry(last);
     if old == null || last == at || starts(last, listAt) || starts(last, "${PROGRESS_PREFIX}") { continue; }
     isNew = (start != null && (old.created ?? 0) > start) || (isListed && (chunk == null || chunk.names[last] == null));
     if isCounting { if isNew { state.counted += 1; } continue; }
     if isNew { state.skipped += 1; continue; }
     if needsList && !isListed && old.created == null && old.revision > start { abort "${AMBIGUOUS}"; }
     ${name}(last, old.value);
-    state.keys += 1;
+    visited += 1;
     if (old.expires ?? old.owner) == null { continue; }
     current = entry(last);
     if current != null && (current.expires ?? current.owner) == null { state.madePermanent += 1; }
   }
+  state.keys += visited;
   if isCounting { state.cursor = last; } else { state.after = last; }
   state.finished = chunk == null && found < size; isChunkDone = chunk != null && found < size;
   if isChunkDone { state.chunk = (state.chunk ?? 0) + 1; }

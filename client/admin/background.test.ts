@@ -1,0 +1,31 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import type { ProgramResult } from '../session/call.ts'
+import { BackgroundSession } from './background.ts'
+
+const { pause } = vi.hoisted(() => ({ pause: vi.fn() }))
+vi.mock('node:timers/promises', () => ({ setTimeout: pause }))
+
+afterEach(() => vi.useRealTimers())
+
+test('rests while other clients are active, or may be, but not because of its own calls', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] })
+  let calls = 0
+  let isKnown = true
+  const execute = async () => {
+    calls += 1
+    vi.advanceTimersByTime(50)
+    return {} as ProgramResult
+  }
+  const session = new BackgroundSession({ execute }, async () => (isKnown ? calls : null))
+  const restAfterASecond = async (otherCalls: number) => {
+    for (let step = 0; step < 20; step += 1) {
+      pause.mockClear()
+      calls += otherCalls
+      await session.execute({ text: '', parameters: [] }, true)
+    }
+    return pause.mock.lastCall?.[0] ?? 0
+  }
+  expect([await restAfterASecond(0), await restAfterASecond(1), await restAfterASecond(0)]).toEqual([0, 50, 0])
+  isKnown = false
+  expect(await restAfterASecond(0)).toBe(50)
+})
