@@ -178,7 +178,7 @@ function progressOf(
   const newcomer = nodeOf(servers, change.add)
   const { complete = 0, held } = newcomer?.reached ? newcomer.status : {}
   const text = `${changeText(change)}: ${joiningText(servers)}`
-  const isCopying = complete === 0 && held !== undefined && held.entries > 0
+  const isCopying = held !== undefined && held.entries > 0
   if (isCopying) rate.sample(held.entries)
   return {
     text: isCopying ? rate.withTimeLeft(text, leader.held?.entries ?? 0) : text,
