@@ -2,13 +2,11 @@ import { afterEach, expect, test, vi } from 'vitest'
 import type { ProgramResult } from '../session/call.ts'
 import { BackgroundSession } from './background.ts'
 
-const { pause } = vi.hoisted(() => ({ pause: vi.fn() }))
-vi.mock('node:timers/promises', () => ({ setTimeout: pause }))
-
 afterEach(() => vi.useRealTimers())
 
 test('rests while other clients are active, or may be, but not because of its own calls', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
+  const pause = vi.fn()
   let calls = 0
   let isKnown = true
   const execute = async () => {
@@ -16,7 +14,7 @@ test('rests while other clients are active, or may be, but not because of its ow
     vi.advanceTimersByTime(50)
     return {} as ProgramResult
   }
-  const session = new BackgroundSession({ execute }, async () => (isKnown ? calls : null))
+  const session = new BackgroundSession({ execute }, async () => (isKnown ? calls : null), pause)
   const restAfterASecond = async (otherCalls: number) => {
     for (let step = 0; step < 20; step += 1) {
       pause.mockClear()

@@ -33,6 +33,7 @@ export class BackgroundSession {
   tookMs = 0
   readonly #session: Pick<Session, 'execute'>
   readonly #countCalls: CountCalls
+  readonly #rest: typeof pause
   readonly #pacer = new Pacer()
   #calls = 0
   #busyCalls = 0
@@ -40,7 +41,8 @@ export class BackgroundSession {
   /** The bounds on the number of other clients' calls, as of the previous poll. */
   #others: { readonly min: number; readonly max: number } | null = null
 
-  constructor(session: Pick<Session, 'execute'>, countCalls: CountCalls = async () => null) {
+  constructor(session: Pick<Session, 'execute'>, countCalls: CountCalls = async () => null, rest = pause) {
+    this.#rest = rest
     this.#session = session
     this.#countCalls = countCalls
   }
@@ -50,7 +52,7 @@ export class BackgroundSession {
     if (performance.now() >= this.#pollAtMs) void this.#poll()
     if (this.isBusy) this.#busyCalls += 1
     const restMs = this.#pacer.restMs(WORK_SHARE * this.tookMs, this.#busyCalls)
-    if (restMs > 0) await pause(restMs)
+    if (restMs > 0) await this.#rest(restMs)
     const beganMs = performance.now()
     try {
       return await this.#session.execute(...call)
