@@ -1,5 +1,4 @@
 import { type Config, Core, type Effects, type Event, type Message, type NodeId, type Notice } from '../core/index.ts'
-import type { Body } from '../core/messages.ts'
 import type { Distances } from '../distance/index.ts'
 import type { Executor, ForwardedRequests, Leader } from '../exec/index.ts'
 import type { MemberBody, PeerMessage } from '../peer/index.ts'
@@ -14,6 +13,8 @@ import type { Proposing } from './proposing.ts'
 import { Repair } from './repair.ts'
 import type { Uptime } from './uptime.ts'
 import type { Watching } from './watching.ts'
+
+type SyncChunk = Extract<MemberBody, { type: 'syncChunk' }>
 
 /** The parts of the engine that a replica uses. They also exist while the node is not a member. */
 export interface EngineParts {
@@ -116,7 +117,7 @@ export class Replica {
   }
 
   /** Cuts off the part of a chunk that would take too long to merge. The core then requests that part again. */
-  #shorten(body: Body<'syncChunk'>): Body<'syncChunk'> {
+  #shorten(body: SyncChunk): SyncChunk {
     const { sync, marks } = this.core.state
     // A new node has nothing to replace.
     if (sync?.nonce !== body.nonce || (marks.complete === 0 && !sync.whole)) return body
