@@ -3,14 +3,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { copyError, DecreeError, isProgramError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { programOf, type Request, readKey, type SendProgram } from '../program/requests.ts'
-import {
-  type ChangeOptions,
-  expiryPreservingPuts,
-  nextTtl,
-  requireTtlSupport,
-  type Ttl,
-  writePreservingExpiry,
-} from '../program/ttl.ts'
+import { type ChangeOptions, expiryPreservingPuts, nextTtl, type Ttl, writePreservingExpiry } from '../program/ttl.ts'
+import { requireTtlSupport } from '../released/probes.ts'
 import { type ProgramResult, valueBytes } from '../session/call.ts'
 import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'

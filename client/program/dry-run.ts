@@ -1,6 +1,6 @@
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
-import { DecreeError, type Note } from '../errors.ts'
+import type { Note } from '../errors.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
 import { decodeResponse, withJson } from './result.ts'
@@ -44,19 +44,6 @@ export function requestText(text: string, isDryRun: boolean | undefined): string
 /** The writes in the response to a dry run. Undefined for an aborted program or an ordinary run. */
 export function writesIn(response: ProgramResult): readonly KeyChange[] | undefined {
   return response.$case === 'committed' ? response.value.rows?.entries : undefined
-}
-
-/** Awaits the response to a dry run. Throws `version_mismatch` if an older node rejected it or dropped its writes. */
-export async function requireDryRuns(response: Promise<ProgramResult>): Promise<ProgramResult> {
-  try {
-    const result = await response
-    if (result.$case === 'aborted' || writesIn(result) !== undefined) return result
-  } catch (error) {
-    // Only a node that takes the prefix for a part of the program quotes it.
-    const isOld = error instanceof DecreeError && error.code === 'syntax_error' && error.position?.line === 1
-    if (!isOld || !error.message.includes(DRY_RUN_PREFIX.trim())) throw error
-  }
-  throw new DecreeError('version_mismatch', 'the servers are too old for dry runs; upgrade all nodes')
 }
 
 export function decodeDryRun(response: ProgramResult): DryRunResult {

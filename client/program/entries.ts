@@ -1,12 +1,13 @@
 import { invalid, validateCallOptions } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { requireTtlSupport } from '../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Input, type Value } from '../value.ts'
 import { encodeProgram, type Parameters } from './program.ts'
 import type { SendProgram } from './requests.ts'
 import { decodeResponse, withJson } from './result.ts'
-import { checkTtl, type PutOptions, requireTtlSupport, ttlFor } from './ttl.ts'
+import { checkTtl, type PutOptions, ttlFor } from './ttl.ts'
 
 /** The result of a write. */
 export interface Written {

@@ -101,24 +101,6 @@ export async function readKey(request: Request, key: WireValue): Promise<StoredV
 }
 
 /**
- * Awaits a call whose program uses keywords that older servers do not know. If the server reports a `syntax_error`,
- * throws `version_mismatch` instead. `feature` names the unsupported feature in the error message.
- */
-export async function requireFeature<T>(feature: string, call: Promise<T>): Promise<T> {
-  try {
-    return await call
-  } catch (error) {
-    if (!(error instanceof DecreeError) || error.code !== 'syntax_error') throw error
-    const message = `the servers are too old for ${feature}; upgrade them`
-    throw new DecreeError('version_mismatch', message, {
-      outcome: error.outcome,
-      requestId: error.requestId,
-      cause: error,
-    })
-  }
-}
-
-/**
  * Whether a program exceeded one of the language's limits. A full disk produces the same error code, but only errors
  * about a language limit have a `subject`.
  */

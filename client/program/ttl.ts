@@ -3,7 +3,6 @@ import { describeArgument, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
-import { requireFeature } from './requests.ts'
 
 /** Options of `Database.put`. */
 export interface PutOptions extends CallOptions {
@@ -49,11 +48,6 @@ export function ttlFor({ ttlMs, owner }: Pick<PutOptions, 'ttlMs' | 'owner'> = {
 /** Throws `invalid_argument` for an invalid `ttlMs`. */
 export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
   if (ttlMs !== undefined && ttlMs !== null) checkTtl(ttlMs)
-}
-
-/** Awaits a call whose program uses `ttl`. Throws `version_mismatch` if the servers do not support `ttl`. */
-export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
-  return requireFeature('keys that expire, and for locks', call)
 }
 
 /**

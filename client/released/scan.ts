@@ -1,10 +1,11 @@
 import type { Program, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { programPages } from '../program/pages.ts'
-import { programOf, type Request, readsOf, requireFeature, stateOf } from '../program/requests.ts'
+import { programOf, type Request, readsOf, stateOf } from '../program/requests.ts'
 import type { Page, PageOptions, Paging } from '../program/scan.ts'
 import { encodeValue } from '../value.ts'
 import { asInt, asString, NULL_VALUE } from '../wire/parts.ts'
+import { requireFeature } from './probes.ts'
 
 /** Whether a node up to 0.2.0 has rejected a range read, which is a kind of request that it does not know. */
 export function isUnknownKind(error: unknown): boolean {

@@ -4,7 +4,7 @@ import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkTimeout } from '../arguments.ts'
 import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { requireDryRuns } from '../program/dry-run.ts'
+import { requireDryRuns } from '../released/probes.ts'
 import { Backoff } from './backoff.ts'
 import {
   type CallOptions,

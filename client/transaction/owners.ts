@@ -1,4 +1,4 @@
-import { DecreeError } from '../errors.ts'
+import { DecreeError, isCompileError } from '../errors.ts'
 import { listOf, programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { encodeValue } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
@@ -37,7 +37,7 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     })
   } catch (error) {
     if (!(error instanceof DecreeError)) throw error
-    if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
+    if (isCompileError(error.code)) return []
     if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
     // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
     // Split the batch in half and retry.

@@ -6,6 +6,7 @@ import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
 import { programOf, stateOf } from '../../program/requests.ts'
+import { explainOldServer } from '../../released/probes.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
 import { type Feed, type FeedConsumer, openFeed } from '../../watch/feed.ts'
@@ -144,12 +145,7 @@ export class ChangeRecorder implements FeedConsumer {
   end(error: DecreeError): void {
     if (this.failure !== undefined) return
     // Before 0.3.0, nodes reject the watch's prefix as malformed.
-    this.failure =
-      error.code === 'protocol_error'
-        ? new DecreeError('version_mismatch', 'the servers are too old for continuous backups; upgrade them', {
-            cause: error,
-          })
-        : error
+    this.failure = explainOldServer(error, 'continuous backups', 'protocol_error')
     clearInterval(this.#flushTimer)
     clearTimeout(this.#unservedTimer)
     this.#closeFile()
