@@ -25,21 +25,15 @@ export const LAGGING_MEMBER_ELECTED: Fault = {
     if (leaderOf(world) === undefined || !world.isSetUp || !truth.isFormedEverywhere) return false
     const lagging = random.pick(machines.filter(({ leads }) => !leads))
     const slots = truth.slots
-    const isCatchingUp = (): boolean => {
-      const phase = lagging.engine?.core?.state.phase
-      return phase?.type === 'leading' && phase.stage === 'completing'
-    }
-    const isReplaced = (): boolean => !isCatchingUp() && leaderOf(world) !== undefined
+    const isReplaced = (): boolean => !isCompleting(lagging) && leaderOf(world) !== undefined
     const check = (): void => {
       if (world.isStorm && !isReplaced()) throw new Failure('liveness', `${lagging.name} blocks the cluster`)
       for (const machine of machines) machine.serveMs = SERVE_MS
     }
     const elect = (): void => {
-      const state = lagging.engine?.core?.state
-      if (!world.isStorm || state === undefined) return
-      if (isCatchingUp()) return pollUntil(world, isReplaced, check, STALL_MS_MAX)
-      // Act as if the member had won a pre-vote.
-      if (state.phase.type === 'follower') Object.assign(state, { skipPreVote: true, electionAt: 0 })
+      if (!world.isStorm || lagging.engine?.core == null) return
+      if (isCompleting(lagging)) return pollUntil(world, isReplaced, check, STALL_MS_MAX)
+      skipPreVote(lagging)
       world.schedule.after(1, elect)
     }
     const bringBack = (): void => {
@@ -144,7 +138,8 @@ function afterOthersAreReplaced(name: string, finish: (world: World, absent: Mac
         if (old === undefined) return finish(world, absent)
         const added = world.addMachine()
         added.start()
-        const settle = () => pollUntil(world, () => truth.areMembersSettled, replaceNext)
+        // Wait for the removed node to exit, or it could send the new configuration to the absent member.
+        const settle = () => pollUntil(world, () => truth.areMembersSettled && old.engine?.core == null, replaceNext)
         const removeOld = () => remove(world, old, settle)
         pollUntil(world, () => isMember(world, added), removeOld)
       }
@@ -171,12 +166,24 @@ function pollUntil(world: World, condition: () => boolean, then: () => void, msM
   world.schedule.pollUntil(() => !world.isStorm || condition(), msMax, then)
 }
 
-function keepDown(machine: Machine): void {
+/** Whether the node has been elected, and is fetching the slots that it lacks. */
+export function isCompleting({ engine }: Machine): boolean {
+  const phase = engine?.core?.state.phase
+  return phase?.type === 'leading' && phase.stage === 'completing'
+}
+
+/** Makes a follower start an election as if it had won a pre-vote. */
+export function skipPreVote({ engine }: Machine): void {
+  const state = engine?.core?.state
+  if (state?.phase.type === 'follower') Object.assign(state, { skipPreVote: true, electionAt: 0 })
+}
+
+export function keepDown(machine: Machine): void {
   machine.crash()
   machine.mayStart = false
 }
 
-function restart(machine: Machine): void {
+export function restart(machine: Machine): void {
   machine.mayStart = true
   machine.start()
 }

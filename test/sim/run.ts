@@ -41,6 +41,12 @@ export interface RunResult {
   readonly witnesses: ReadonlyMap<WitnessName, number>
 }
 
+/**
+ * Seeds that differ by a multiple of this number are variants of each other. They have the same settings, workloads and
+ * kinds of faults, but their networks and machines make different random choices.
+ */
+export const VARIANT_STEP = 10_000_000_000
+
 /** Once a majority is healthy, the cluster has this much simulated time to finish all work. */
 const CALM_MS_MAX = 90_000
 /** The fraction of runs that start by restoring a backup. */
@@ -77,7 +83,7 @@ class Run {
   #isUndecided = false
 
   constructor(seed: number, size: 3 | 5, trace: ((line: string) => void) | null) {
-    const random = new Random(seed)
+    const random = new Random(seed % VARIANT_STEP)
     this.#seed = seed
     this.#random = random.stream('run')
     this.#restores = random.stream('restore')
@@ -101,6 +107,7 @@ class Run {
       // workload, so that some calls arrive in the middle of such a deletion.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
+    if (this.#swarm.workload !== undefined) this.#workloads = [this.#swarm.workload()]
     this.#clients = Array.from(
       { length: clients },
       (_, n) => new Client(`c${n + 1}`, this.#world, clientOptions, random.stream(`c${n + 1}`)),

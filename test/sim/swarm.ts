@@ -2,6 +2,8 @@ import type { ExecutorOptions } from '../../node/exec/index.ts'
 import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
+import type { Workload } from '../workload/index.ts'
+import { membersWorkload } from '../workload/members.ts'
 import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
 import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
@@ -16,6 +18,7 @@ import {
   NEEDED_AFTER_ABSENCE,
   REMOVED_WHILE_ABSENT,
 } from './rare-faults.ts'
+import { DAMAGE_WITH_GAPS, ELECTED_BELOW_FLOOR, RECENT_SLOTS_MAX, WATCH_AT_FLOOR } from './staged-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherOptions } from './watcher.ts'
 
@@ -26,6 +29,8 @@ export interface Swarm {
   /** The number of one-way links that have a much higher loss rate than the rest of the network. */
   readonly lossyPaths: number
   readonly clients: number
+  /** Creates the run's only workload. By default, a run has a random selection of workloads. */
+  readonly workload?: () => Workload
   /** The fraction of calls that are extra reads, on top of the reads that the workloads generate. */
   readonly readShare: number
   readonly clientOptions: SimClientOptions
@@ -50,6 +55,9 @@ export interface Swarm {
 /** Of the runs without a targeted scenario, the fraction in which disks are damaged. */
 const DAMAGE_SHARE = 0.35
 
+const RARE_CHECKPOINTS = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
+const FREQUENT_CHECKPOINTS = { checkpointRecords: 10, sliceRows: 200, sliceBytes: 100_000 }
+
 export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   const swarm = drawAny(random, hasModules)
   const drawn = random.stream('undisturbed').fraction()
@@ -63,6 +71,9 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.16) return withAbsentMinority(swarm)
   if (drawn < 0.17) return withEarlyLeaders(swarm)
   if (drawn < 0.18) return withLaggingLeader(swarm)
+  if (drawn < 0.21) return withStagedFault(swarm, ELECTED_BELOW_FLOOR, { absentTicks: 5 })
+  if (drawn < 0.24) return withStagedFault(swarm, WATCH_AT_FLOOR)
+  if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
   const damage = random.stream('damage')
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
@@ -78,6 +89,36 @@ function withLostChunks(swarm: Swarm): Swarm {
     machine: (random) => {
       const { core, ...options } = swarm.machine(random)
       return { ...options, chunkBytes: 60, core: { ...core, recentSlotsMax: 2, syncBytesMax: 2_000 } }
+    },
+  }
+}
+
+/** A scenario with a stable leader and frequent deletions, in which nodes soon forget decrees and tombstones. */
+function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS, isChecked = false } = {}): Swarm {
+  return {
+    ...withoutFaults(swarm),
+    stormMs: 3_000,
+    clients: 2,
+    workload: membersWorkload,
+    // A history would slow down the floor.
+    hasHistory: false,
+    commitMs: 1,
+    leavesMinorityDown: false,
+    faults: [{ fault, everyMs: 100 }],
+    bounds: { ...swarm.bounds, absentTicks },
+    machine: (drawn) => {
+      const { core, store, watches, ...options } = swarm.machine(drawn)
+      return {
+        ...options,
+        isChecked,
+        historyShare: 0,
+        parseMs: 1,
+        core: { ...core, absentTicks, rotateTicks: 0, recentSlotsMax: RECENT_SLOTS_MAX },
+        retention: { keptTicks: 0 },
+        // Only checkpoints write rows that can be damaged. But a tombstone that they write can outlast the floor.
+        store: { ...store, ...(isChecked ? FREQUENT_CHECKPOINTS : RARE_CHECKPOINTS) },
+        watches: { ...watches, keyBytesMax: 1_000, quietTicksMax: 5 },
+      }
     },
   }
 }
@@ -192,7 +233,6 @@ function withReturningMember(swarm: Swarm): Swarm {
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
   const sessionIdleMs = 1_500
-  const checkpoints = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
   return {
     ...returns,
     clientOptions: { ...swarm.clientOptions, thinkMs: 200 },
@@ -204,7 +244,7 @@ function withAbsentMinority(swarm: Swarm): Swarm {
         ...options,
         core: { ...core, rotateTicks: 0, recentSlotsMax: 2 },
         executor: { ...executor, sessionIdleMs },
-        store: { ...store, ...checkpoints },
+        store: { ...store, ...RARE_CHECKPOINTS },
       }
     },
   }

@@ -87,6 +87,19 @@ export class Watcher {
     this.#state.set(`${this.#options.prefix}lost`, 'written after the backup')
   }
 
+  /** Connects to `machine` as a client that has seen everything up to `revision`. Call this instead of `begin`. */
+  resumeOn(machine: Machine, revision: number): void {
+    this.#revision = revision
+    this.#skipTo(revision)
+    this.#connect(machine)
+  }
+
+  #skipTo(revision: number): void {
+    const { watches } = this.#world.truth
+    this.#steps = watches.countUpTo(revision)
+    this.#state = new Map(watches.stateAfter(this.#options.prefix, this.#steps))
+  }
+
   begin(): void {
     this.#later(this.#random.between(0, 2_000), () => this.#connect())
     const look = (): void => {
@@ -118,10 +131,10 @@ export class Watcher {
     this.#connection = null
   }
 
-  #connect(): void {
+  #connect(target?: Machine): void {
     if (this.#isOver || this.#connection !== null) return
     const { schedule, network, machines } = this.#world
-    const machine = this.#random.pick(machines)
+    const machine = target ?? this.#random.pick(machines)
     if (this.#options.forgets > 0 && this.#random.chance(this.#options.forgets)) this.#forget()
     const connection: Connection = {
       machine,
@@ -238,9 +251,7 @@ export class Watcher {
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('received changes from before the watch began')
-      this.#steps = watches.countUpTo(revision)
-      this.#state = new Map(watches.stateAfter(this.#options.prefix, this.#steps))
-      return
+      return this.#skipTo(revision)
     }
     if (reset) this.#state.clear()
     const state = new Map(changes.map((change) => [change.key, textOfChange(change)]))
@@ -301,6 +312,8 @@ export class Watcher {
     if (this.#isResumed && before !== null && changes.length > 0) {
       if (last?.reset === true) witness.record('watch resumed with all entries')
       else witness.record(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
+      if (last?.merged === true && before > 0 && before === this.#connection?.machine.store?.merged.collectedRevision)
+        witness.record('watch resumed from the oldest revision with tombstones')
     } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset)
       witness.record('transaction sent to a watch in parts')

@@ -1,0 +1,145 @@
+// Faults that take a cluster through several stages, to reach code that random faults hardly ever reach. Each of them
+// has a dedicated scenario in swarm.ts.
+import type { Random } from '../support/random.ts'
+import { Failure } from './failure.ts'
+import type { Fault } from './faults.ts'
+import { type Machine, SERVE_MS } from './machine.ts'
+import { leaderOf } from './member-faults.ts'
+import { isCompleting, keepDown, restart, skipPreVote } from './rare-faults.ts'
+import { Watcher } from './watcher.ts'
+import type { World } from './world.ts'
+
+/** The scenarios keep this many recent decrees. A member that misses more needs a snapshot. */
+export const RECENT_SLOTS_MAX = 4
+/** How long a repair may take if the other members have every slot between them. */
+const REPAIR_MS_MAX = 1_000
+
+/**
+ * Elects a member that has missed deletions whose tombstones are gone. None of its voters has the latest slots, so it
+ * starts to combine their rows, and must notice that it needs a whole snapshot first.
+ */
+export const ELECTED_BELOW_FLOOR = staged('member below the floor elected', function* (world, leader, followers) {
+  const { truth, witness } = world
+  const [returning, ...others] = followers
+  if (returning === undefined) return
+  const voters = others.splice(0, followers.length / 2)
+  const absentSlot = truth.slots
+  try {
+    keepDown(returning)
+    yield () => voters.every((voter) => marksOf(voter).floor > absentSlot + 10 * RECENT_SLOTS_MAX)
+    returning.damage.losesCopies = true
+    restart(returning)
+    yield () => hasGap(returning)
+    for (const voter of voters) keepDown(voter)
+    yield moreSlots(world, RECENT_SLOTS_MAX)
+    for (const machine of [leader, ...others]) keepDown(machine)
+    voters.forEach(restart)
+    yield () => {
+      if (voters.every(({ engine }) => engine?.core != null)) skipPreVote(returning)
+      return isCompleting(returning)
+    }
+    if (returning.engine?.core?.state.sync?.everything) witness.record('leader below the floor had no complete voter')
+    returning.damage.losesCopies = false
+    yield () => !isCompleting(returning)
+  } finally {
+    returning.damage.losesCopies = false
+    world.machines.forEach(restart)
+  }
+})
+
+/** Resumes a watch from the oldest revision after which a node claims to have all tombstones. */
+export const WATCH_AT_FLOOR = staged('watch resumed at the floor', function* (world, leader, _, random) {
+  const { watches } = world.truth
+  const oldest = () => leader.store?.merged.collectedRevision ?? 0
+  const isDeletionNext = () => [...(watches.step(watches.countUpTo(oldest()))?.changes.values() ?? [])].includes(null)
+  // The leader must have forgotten the deletion's decree, or the watch would not need the tombstone.
+  yield () => isDeletionNext() && marksOf(leader).complete > marksOf(leader).floor + 2
+  const options = { prefix: '', patienceMs: 1_000, readMs: 0, leaves: 0, awayMs: 0, forgets: 0 }
+  const watcher = new Watcher('w0', world, options, random, { previous: false })
+  try {
+    watcher.resumeOn(leader, oldest())
+    yield () => watcher.isComplete
+  } finally {
+    watcher.end()
+  }
+})
+
+/**
+ * Makes each follower miss different slots, withholds snapshots, and damages the leader's sessions. No single member
+ * has a copy that is known to be current, so the damaged node must combine their copies.
+ */
+export const DAMAGE_WITH_GAPS = staged('only complete member damaged', function* (world, leader, followers) {
+  const { machines, network, schedule, truth, witness } = world
+  const file = leader.disk.rowFile
+  if (file === null || machines.some(({ damage }) => !damage.isRepaired)) return
+  try {
+    for (const machine of machines) machine.serveMs = 3 * REPAIR_MS_MAX
+    for (const follower of followers) {
+      network.cut(leader.name, follower.name)
+      yield moreSlots(world, 2 * RECENT_SLOTS_MAX)
+      network.heal()
+      yield () => hasGap(follower)
+    }
+    // The restarted node replays its log over the damaged sessions. Exact copies of those rows are then out of date.
+    leader.crash('kill')
+    for (const id of file.targets('sessions', 'value damaged')) file.damage('sessions', id, 'value damaged')
+    leader.start()
+    yield () => leader.engine?.core != null
+    const isDamaged = () => (leader.store?.merged.damage.count ?? 0) > 0
+    // A node cannot use copies that are ahead of it.
+    if (!isDamaged() || marksOf(leader).complete < truth.slots) return
+    const dueMs = schedule.now + REPAIR_MS_MAX
+    yield () => !isDamaged() || schedule.now >= dueMs
+    if (isDamaged()) throw new Failure('damage', `${leader.name} has not combined the copies of the other members`)
+    if (followers.every(hasGap)) witness.record('row repaired while all other members had gaps')
+  } finally {
+    for (const machine of machines) machine.serveMs = SERVE_MS
+  }
+})
+
+/** Yields the conditions to wait for between the stages. */
+type Stages = Generator<() => boolean, void>
+
+/**
+ * Creates a fault that strikes when all members are running and up to date. The followers are in random order. When
+ * fault injection ends, the remaining stages are skipped, but `finally` blocks still run.
+ */
+function staged(
+  name: string,
+  begin: (world: World, leader: Machine, followers: readonly Machine[], random: Random) => Stages,
+): Fault {
+  const underWay = new WeakSet<World>()
+  return {
+    name,
+    strike: (world, random) => {
+      const { machines, schedule, truth } = world
+      const leader = leaderOf(world)
+      if (leader === undefined || !world.isSetUp || !truth.isFormedEverywhere || underWay.has(world)) return false
+      if (machines.some((machine) => marksOf(machine).complete < truth.slots - 2)) return false
+      const stages = begin(world, leader, random.shuffled(machines.filter((machine) => machine !== leader)), random)
+      const advance = (): void => {
+        const stage = world.isStorm ? stages.next() : stages.return()
+        if (stage.done) underWay.delete(world)
+        else schedule.pollUntil(() => !world.isStorm || stage.value(), Number.POSITIVE_INFINITY, advance)
+      }
+      underWay.add(world)
+      advance()
+      return true
+    },
+  }
+}
+
+/** Returns a condition that holds once `count` further slots have been chosen. */
+function moreSlots({ truth }: World, count: number): () => boolean {
+  const slots = truth.slots + count
+  return () => truth.slots >= slots
+}
+
+function marksOf({ engine }: Machine) {
+  return engine?.core?.state.marks ?? { complete: 0, applied: 0, floor: 0 }
+}
+
+function hasGap(machine: Machine): boolean {
+  const { complete, applied } = marksOf(machine)
+  return complete < applied
+}
