@@ -22,10 +22,7 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('manifest trusted without its summary', 'node/store/checked/loading.ts', ' && listed.summary === summary', ''),
   // Damage is local.
   mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
-  {
-    ...mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),
-    from: 556,
-  },
+  mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),
   // A damaged node does not lead while a sound node can.
   mutant(
     'leader stays',
@@ -44,6 +41,12 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   // A repair restores the current content of a row.
   mutant('row replaced by an older write', 'node/store/entries.ts', 'if (isNewest) return', 'return'),
   mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),
+  mutant(
+    'copies with gaps never combined',
+    REPAIR,
+    'this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)',
+    '',
+  ),
   mutant('any copy counts as exact', 'node/store/checked/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
 ]
 

@@ -1,70 +1,150 @@
-import { spawn } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Worker } from 'node:worker_threads'
 import { MUTANTS, type Mutant } from './mutants.ts'
-import { buildMutant } from './mutate.ts'
-import type { RunFailure } from './series.ts'
+import { buildMutants } from './mutate.ts'
+import { VARIANT_STEP } from './run.ts'
+import { type RunFailure, startWorker } from './series.ts'
+import type { Job, Report } from './worker.ts'
 
 /** The project's root directory. It is three levels up, because this file runs from dist/test/sim/. */
 const PROJECT = fileURLToPath(new URL('../../../', import.meta.url))
-/** Maximum number of seeds per mutant. */
-const SEEDS_MAX = 500
+/** Maps the name of each mutant to the seed that last detected it. */
+const SEEDS_FILE = join(PROJECT, 'test/sim/mutant-seeds.json')
+/** One in this many attempts uses an unrelated seed, in case the recorded seed's settings no longer expose the bug. */
+const UNRELATED_EVERY = 5
 
-interface MutantResult {
-  readonly runs: number
-  readonly failure: RunFailure | null
+export interface HuntOptions {
+  readonly workers: number
+  /** The maximum number of seeds per mutant. */
+  readonly seeds: number
+  /** No new seed is started after this many minutes. */
+  readonly minutes: number
+  /** Whether to save each seed that detects a mutant, as soon as it is found. */
+  readonly record: boolean
 }
 
 /**
- * Tests the mutants whose names contain `text`, and prints a table of results. Each mutant is simulated with one seed
- * after another until a run fails. Returns false if any mutant went undetected.
+ * Tests the mutants whose names contain `text`, and prints the results. A mutant is detected by a seed that fails with it
+ * and passes without it. Returns false if a mutant went undetected, or if a seed failed without any mutant.
  */
-export async function hunt(text: string, workers: number, seedsMax: number): Promise<boolean> {
+export async function hunt(text: string, { workers, seeds, minutes, record }: HuntOptions): Promise<boolean> {
   const mutants = MUTANTS.filter(({ name }) => name.includes(text))
-  const waiting = [...mutants]
-  const caught = new Map<Mutant, MutantResult>()
-  const work = async (): Promise<void> => {
-    for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      caught.set(mutant, await runMutant(mutant, Math.min(seedsMax, SEEDS_MAX)))
-      printResult(mutant, caught.get(mutant))
+  const recorded = readSeeds()
+  const endMs = performance.now() + minutes * 60_000
+  // The mutants take turns, so that a hard one does not use up the time of the others.
+  const waiting = mutants.map((mutant) => ({ mutant, attempts: 0 }))
+  const survivors = new Set(mutants)
+  /** The results without a mutant, by cluster size and seed. Many mutants share a seed. */
+  const controls = new Map<string, Promise<RunFailure | null>>()
+  let isOriginalSound = true
+  const { directory, remove } = await buildMutants(PROJECT, mutants)
+
+  const work = async (runner: Runner): Promise<void> => {
+    for (let next = waiting.shift(); next !== undefined && performance.now() < endMs; next = waiting.shift()) {
+      const { mutant } = next
+      const [seed, size] = [seedToTry(recorded[mutant.name], next.attempts), sizeOf(mutant)]
+      next.attempts += 1
+      const failure = await runner.run({ seed, size, mutant: mutants.indexOf(mutant) })
+      if (failure !== null && (await passesUnmutated(runner, seed, size))) {
+        survivors.delete(mutant)
+        if (record) recordSeed(mutant, seed)
+        printLine(`${mutant.name}: seed ${seed}, attempt ${next.attempts}, ${describe(failure)}`)
+      } else if (next.attempts < seeds) waiting.push(next)
     }
   }
-  await Promise.all(Array.from({ length: workers }, work))
-  const survivors = mutants.filter((mutant) => caught.get(mutant)?.failure === null)
-  process.stdout.write(`${mutants.length - survivors.length} of ${mutants.length} mutants were detected\n`)
-  return survivors.length === 0
-}
+  const passesUnmutated = async (runner: Runner, seed: number, size: 3 | 5): Promise<boolean> => {
+    const replay = `--nodes ${size} --trace ${seed}`
+    const control = controls.get(replay) ?? runner.run({ seed, size, mutant: null })
+    controls.set(replay, control)
+    const failure = await control
+    if (failure !== null) printLine(`FAILED without a mutant (${replay}): ${describe(failure)}`)
+    isOriginalSound &&= failure === null
+    return failure === null
+  }
 
-function printResult({ name }: Mutant, caught: MutantResult | undefined): void {
-  const failure = caught?.failure ?? null
-  const seeds = (caught?.runs ?? 0) + (failure === null ? 0 : 1)
-  const how =
-    failure === null ? 'NOT DETECTED' : `${failure.checker}: ${failure.message.slice(0, 90).replaceAll('\n', ' ')}`
-  process.stdout.write(`${name.padEnd(46)} ${String(seeds).padStart(4)} seeds  ${how}\n`)
-}
-
-async function runMutant(mutant: Mutant, seeds: number): Promise<MutantResult> {
-  const { directory, remove } = buildMutant(PROJECT, mutant)
+  const runners = mutants.slice(0, workers).map(() => new Runner(join(directory, 'test/sim/worker.js')))
   try {
-    const simulator = join(directory, 'test/sim/main.js')
-    const nodes = String(mutant.nodes ?? 3)
-    const from = String(mutant.from ?? 1)
-    const options = ['--json', '--workers', '1', '--nodes', nodes, '--from', from, '--seeds', String(seeds)]
-    const output = await outputOf(process.execPath, [simulator, ...options])
-    return JSON.parse(output) as MutantResult
+    await Promise.all(runners.map(work))
   } finally {
+    await Promise.all(runners.map((runner) => runner.close()))
     remove()
+  }
+  for (const { name } of survivors) printLine(`${name}: NOT DETECTED`)
+  printLine(`${mutants.length - survivors.size} of ${mutants.length} mutants were detected`)
+  return mutants.length > 0 && survivors.size === 0 && isOriginalSound
+}
+
+/** Prints the trace of a seed with the first mutant whose name contains `text`. Returns whether the seed passed. */
+export async function traceMutant(text: string, seed: number): Promise<boolean> {
+  const mutant = MUTANTS.find(({ name }) => name.includes(text))
+  if (mutant === undefined) throw new Error(`no mutant's name contains "${text}"`)
+  const { directory, remove } = await buildMutants(PROJECT, [mutant])
+  const args = [join(directory, 'test/sim/main.js'), '--nodes', String(sizeOf(mutant)), '--trace', String(seed)]
+  const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' })
+  remove()
+  return status === 0
+}
+
+/**
+ * Returns the recorded seed first, and then mostly its variants. A code change can alter a seed's events, but rarely the
+ * settings and faults that the bug needs.
+ */
+function seedToTry(recorded: number | undefined, attempts: number): number {
+  if (recorded === undefined) return attempts + 1
+  if (attempts > 0 && attempts % UNRELATED_EVERY === 0) return attempts / UNRELATED_EVERY
+  return recorded + attempts * VARIANT_STEP
+}
+
+/** Runs one seed at a time in a worker thread. */
+class Runner {
+  readonly #script: string
+  #worker: Worker
+
+  constructor(script: string) {
+    this.#script = script
+    this.#worker = startWorker(script)
+  }
+
+  /** Returns null if the seed passes. */
+  async run(job: Job): Promise<RunFailure | null> {
+    this.#worker.postMessage(job)
+    try {
+      const [report] = (await once(this.#worker, 'message')) as [Report]
+      return report.type === 'failed' ? report : null
+    } catch (thrown) {
+      // An uncaught error has terminated the thread.
+      this.#worker = startWorker(this.#script)
+      return { type: 'failed', seed: job.seed, checker: 'assertion', message: String(thrown) }
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate()
   }
 }
 
-function outputOf(command: string, args: readonly string[]): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] })
-    let output = ''
-    child.stdout.on('data', (data: Buffer) => {
-      output += String(data)
-    })
-    child.on('error', reject)
-    child.on('close', () => resolve(output))
-  })
+function sizeOf({ nodes }: Mutant): 3 | 5 {
+  return nodes ?? 3
+}
+
+function readSeeds(): Readonly<Record<string, number>> {
+  return JSON.parse(readFileSync(SEEDS_FILE, 'utf8'))
+}
+
+/** Also drops the seeds of mutants that no longer exist. */
+function recordSeed(mutant: Mutant, seed: number): void {
+  const names = MUTANTS.map(({ name }) => name)
+  writeFileSync(SEEDS_FILE, `${JSON.stringify({ ...readSeeds(), [mutant.name]: seed }, names, 2)}\n`)
+}
+
+function describe({ checker, message }: RunFailure): string {
+  return `${checker}: ${message.slice(0, 90).replaceAll('\n', ' ')}`
+}
+
+function printLine(line: string): void {
+  process.stdout.write(`${line}\n`)
 }

@@ -20,7 +20,7 @@ interface CliOptions {
   readonly trace?: number
   readonly mutants?: string | true
   readonly hashes: boolean
-  readonly json: boolean
+  readonly record: boolean
 }
 
 const command = new Command('sim')
@@ -35,8 +35,8 @@ const command = new Command('sim')
     '--mutants [text]',
     'inject deliberate bugs one at a time (those whose name contains the text), and fail unless each is detected',
   )
+  .option('--record', 'with --mutants, save the seed that detects each mutant', false)
   .option('--hashes', "print only the hash of each seed's event log", false)
-  .option('--json', 'print only a one-line JSON summary', false)
   .allowExcessArguments(false)
 command.exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
 command.parse()
@@ -49,24 +49,25 @@ else if (options.trace !== undefined) process.exitCode = (await trace(options.tr
 else process.exitCode = (await runSeeds()) ? 0 : 1
 
 /**
- * Runs the mutation tests and returns true if every mutant was detected. `hunt.ts` is imported lazily, so that other
+ * Runs the mutation tests or traces one mutant, and returns true on success. `hunt.ts` is imported lazily, so that other
  * runs do not load the TypeScript compiler.
  */
 async function huntMutants(which: string | true): Promise<boolean> {
-  const { hunt } = await import('./hunt.ts')
-  return hunt(which === true ? '' : which, options.workers, options.seeds)
+  const { hunt, traceMutant } = await import('./hunt.ts')
+  const text = which === true ? '' : which
+  return options.trace === undefined ? hunt(text, options) : traceMutant(text, options.trace)
 }
 
 async function runSeeds(): Promise<boolean> {
   const began = performance.now()
-  const isQuiet = options.json || options.hashes
+  const isQuiet = options.hashes
   const series = await runSeries({
     from: options.from,
     seeds: options.seeds,
     size,
     workers: options.workers,
     msMax: options.minutes * 60_000,
-    failuresMax: options.json ? 1 : 5,
+    failuresMax: 5,
     onProgress: (so) => {
       if (!isQuiet && process.stderr.isTTY && so.runs % 10 === 0) {
         process.stderr.write(`\r${so.runs} of ${options.seeds} seeds, ${so.failures.length} failed `)
@@ -74,9 +75,7 @@ async function runSeeds(): Promise<boolean> {
     },
   })
   const seconds = (performance.now() - began) / 1000
-  if (options.json)
-    process.stdout.write(`${JSON.stringify({ runs: series.runs, failure: series.failures[0] ?? null })}\n`)
-  else if (options.hashes)
+  if (options.hashes)
     for (const [seed, hash] of [...series.hashes].sort(([a], [b]) => a - b)) printLine(`${seed} ${hash}`)
   else report(series, seconds)
   return series.failures.length === 0 && (isQuiet || !hasCoverageGaps(series))

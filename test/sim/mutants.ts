@@ -1,7 +1,7 @@
 import { DAMAGE_MUTANTS } from './damage-mutants.ts'
 
-/** A single text replacement in a source file. */
-interface Edit {
+/** A single text replacement in the body of a function. */
+export interface Edit {
   /** The path relative to the project root. */
   readonly file: string
   /** The text to replace, which must occur exactly once in the file. */
@@ -15,8 +15,6 @@ export interface Mutant {
   readonly changes: readonly Edit[]
   /** The cluster size needed to expose the bug. Default 3. */
   readonly nodes?: 5
-  /** The first seed to try. Set this for a rare bug that shows up only once in several hundred runs. Default 1. */
-  readonly from?: number
 }
 
 /**
@@ -31,13 +29,10 @@ const SKIP_FINAL_HASH_CHECK: Edit = {
 
 /**
  * Deliberate bugs that can lose, duplicate or reorder data. The simulator must detect every one. Each bug is applied
- * only to a temporary copy of the build.
+ * only to a temporary build.
  */
 export const MUTANTS: readonly Mutant[] = [
-  {
-    ...mutant('a leader that is far behind stays', 'node/core/rotation.ts', '2 * lagOf(best[1]) < ownLag', 'false'),
-    from: 41,
-  },
+  mutant('a leader that is far behind stays', 'node/core/rotation.ts', '2 * lagOf(best[1]) < ownLag', 'false'),
   mutant('A1 without the slot', 'node/core/rules.ts', ' || (accepted !== null && accepted.slot > slot)', ''),
   mutant(
     'A3 skipped',
@@ -49,7 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
     'A3 without its ballot check',
     'node/core/rules.ts',
     'isChosenOne: (accepted, chosenIn) => compareBallots(accepted.ballot, chosenIn) >= 0',
-    'isChosenOne: () => true',
+    'isChosenOne: (accepted, chosenIn) => true',
   ),
   mutant(
     'accepted written before answering missing',
@@ -60,7 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'gaps below the applied slot are ignored',
     changes: [
-      change('node/core/rules.ts', 'isMerged: covers,', 'isMerged: (marks, slot) => slot <= marks.applied,'),
+      change('node/core/marks.ts', 'marks.from <= slot && slot <= marks.applied', 'slot <= marks.applied'),
       change(
         'node/core/rules.ts',
         'completeThrough: (marks) => marks.complete',
@@ -151,7 +146,7 @@ export const MUTANTS: readonly Mutant[] = [
     'members changed without a complete majority',
     'node/core/rules.ts',
     'hasEnough: (complete, slot) => complete >= slot - 2',
-    'hasEnough: () => true',
+    'hasEnough: (complete, slot) => true',
   ),
   mutant(
     'a member replaced in one decree',
@@ -163,26 +158,20 @@ export const MUTANTS: readonly Mutant[] = [
     'a removed member leaves too early',
     'node/core/rules.ts',
     'mayDismiss: (config, settledVersion) => settledVersion >= config.version',
-    'mayDismiss: () => true',
+    'mayDismiss: (config, settledVersion) => true',
   ),
-  {
-    ...mutant(
-      'candidates do not share their configuration',
-      'node/core/election.ts',
-      "if (state.phase.type === 'preVoting') shareConfig(step)",
-      '',
-    ),
-    from: 10_000_873,
-  },
-  {
-    ...mutant(
-      'no decree is requested after a snapshot',
-      'node/core/rounds.ts',
-      'requestLatestDecree(step, from, message)',
-      '',
-    ),
-    from: 781_227_185,
-  },
+  mutant(
+    'candidates do not share their configuration',
+    'node/core/election.ts',
+    "if (state.phase.type === 'preVoting') shareConfig(step)",
+    '',
+  ),
+  mutant(
+    'no decree is requested after a snapshot',
+    'node/core/rounds.ts',
+    'requestLatestDecree(step, from, message)',
+    '',
+  ),
   mutant('new nodes at former addresses ignore config messages', 'node/core/core.ts', " || body.type === 'config'", ''),
   mutant(
     'quorum of one less than a majority',
@@ -223,7 +212,7 @@ export const MUTANTS: readonly Mutant[] = [
     'floors not looked at in syncs',
     'node/core/rules.ts',
     'isBelowFloor: (after, floor) => after < floor',
-    'isBelowFloor: () => false',
+    'isBelowFloor: (after, floor) => false',
   ),
   mutant(
     'a leader ignores floors when catching up from several peers',
@@ -568,15 +557,12 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#hasReadUnchosen = true\n      return entry\n',
     '      return entry\n',
   ),
-  {
-    ...mutant(
-      'a scan does not wait for the slot in flight',
-      'node/exec/layers.ts',
-      'Iterable<Keyed<PatchEntry>> {\n    this.#hasReadUnchosen = true\n',
-      'Iterable<Keyed<PatchEntry>> {\n',
-    ),
-    from: 4_857,
-  },
+  mutant(
+    'a scan does not wait for the slot in flight',
+    'node/exec/layers.ts',
+    'Iterable<Keyed<PatchEntry>> {\n    this.#hasReadUnchosen = true\n',
+    'Iterable<Keyed<PatchEntry>> {\n',
+  ),
   mutant(
     'a read that bypasses the slot in flight reports its revision',
     'node/exec/execute.ts',
@@ -745,18 +731,14 @@ export const MUTANTS: readonly Mutant[] = [
     "if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue",
     '',
   ),
-  {
-    ...mutant(
-      'a leader without its storage answers reads',
-      'node/engine/replica.ts',
-      'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
-      'executor.confirmed(notice.round)',
-    ),
-    from: 165,
-  },
+  mutant(
+    'a leader without its storage answers reads',
+    'node/engine/replica.ts',
+    'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
+    'executor.confirmed(notice.round)',
+  ),
   {
     name: 'two nodes of five confirm a read',
-    from: 112,
     changes: [
       change(
         'node/core/core.ts',
@@ -864,10 +846,7 @@ export const MUTANTS: readonly Mutant[] = [
     'state.revision === revision && ',
     '',
   ),
-  {
-    ...mutant('two requests share an id', 'node/exec/execute.ts', ' && first.value === claim.fingerprint', ''),
-    from: 34,
-  },
+  mutant('two requests share an id', 'node/exec/execute.ts', ' && first.value === claim.fingerprint', ''),
   mutant(
     'the history shows a half-deleted owner',
     'node/history/page-reader.ts',
@@ -910,15 +889,12 @@ export const MUTANTS: readonly Mutant[] = [
     'if (isOpen && !block.isContinued)',
     'if (false)',
   ),
-  {
-    ...mutant(
-      'watches mistake a restored cluster for the lost one',
-      'node/watch/decree-changes.ts',
-      'revision - before > LIMITS.restoreRevisions',
-      'false',
-    ),
-    from: 48_211_133,
-  },
+  mutant(
+    'watches mistake a restored cluster for the lost one',
+    'node/watch/decree-changes.ts',
+    'revision - before > LIMITS.restoreRevisions',
+    'false',
+  ),
   mutant(
     'a watch mistakes restored entries for old ones',
     'node/watch/decree-changes.ts',
@@ -929,9 +905,9 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a lock renewed after its loss',
     changes: [
       change(
-        'client/lock/programs.ts',
-        'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
-        'RENEW = `put $place "renewed" ttl $ms;',
+        'test/workload/locks.ts',
+        'moments.call(RENEW,',
+        `moments.call(RENEW.replace('return null;', 'put $place "renewed";'),`,
       ),
       // We want the lock workload to catch this bug. Exempt lock keys from the simulator's check on key versions, which
       // would otherwise catch the bug first.
@@ -979,118 +955,69 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant('a late undo deletes a newer restore', 'node/exec/restore.ts', 'hasTakenPart(command, latest)', 'false'),
   mutant('a late revocation is applied again', 'node/exec/change-tokens.ts', 'applied.includes(requestId)', 'false'),
-  {
-    ...mutant(
-      'a late deployment undoes the rollback of a module',
-      'node/exec/manage-modules.ts',
-      'since === undefined',
-      'true',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a module with named types keeps the old format',
-      'node/exec/manage-modules.ts',
-      'if (isTyped)',
-      'if (false)',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a redeployed module keeps running',
-      'node/exec/manage-modules.ts',
-      '  leaderState.modules.delete(name)\n',
-      '',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a compiled module is never replaced',
-      'node/exec/stored-programs.ts',
-      'cached?.revision === revision && cached.hash === hash',
-      'cached !== undefined',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a module is read from the merged state',
-      'node/exec/stored-programs.ts',
-      'layers.get(SUMMARY_PREFIX + name)',
-      'layers.view.get(SUMMARY_PREFIX + name)',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a module replaced during parsing still runs',
-      'node/exec/stored-programs.ts',
-      'parsed?.text === text',
-      'parsed !== null',
-    ),
-    from: 513,
-  },
-  {
-    ...mutant('module grants are not checked', 'node/exec/execute.ts', 'guard?.mayCall(name) === false', 'false'),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'module grants do not count as writing',
-      'node/access/token.ts',
-      'canWrite || call.length > 0',
-      'canWrite',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a module call skips its record',
-      'node/exec/execute.ts',
-      'if (tryRespondFromRecord(leaderState, session, number,',
-      "if (call.type === 'program' && tryRespondFromRecord(leaderState, session, number,",
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a read-only module is called without a record',
-      'node/exec/execute.ts',
-      'const canWrite = !isRead(work)',
-      'const canWrite = !isRead(work) && (kind.type !== "call" || context.stored.latest(kind)?.canWrite !== false)',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'module grants are checked before the record',
-      'node/exec/execute.ts',
-      'const canWrite = !isRead(work)',
-      'const canWrite = !isRead(work) && (kind.type !== "call" || guard?.mayCall(kind.name) !== false)',
-    ),
-    from: 18,
-  },
-  {
-    ...mutant(
-      'module errors are not redacted',
-      'node/exec/execute.ts',
-      '  if (guard === undefined) return ran\n',
-      '  return ran\n',
-    ),
-    from: 34,
-  },
-  {
-    ...mutant(
-      'a read-only call runs a module that writes',
-      'node/exec/execute.ts',
-      "call.mode === 'readonly' && program.canWrite",
-      'false',
-    ),
-    from: 34,
-  },
+  mutant(
+    'a late deployment undoes the rollback of a module',
+    'node/exec/manage-modules.ts',
+    'since === undefined',
+    'true',
+  ),
+  mutant('a module with named types keeps the old format', 'node/exec/manage-modules.ts', 'if (isTyped)', 'if (false)'),
+  mutant(
+    'a redeployed module keeps running',
+    'node/exec/manage-modules.ts',
+    '  leaderState.modules.delete(name)\n',
+    '',
+  ),
+  mutant(
+    'a compiled module is never replaced',
+    'node/exec/stored-programs.ts',
+    'cached?.revision === revision && cached.hash === hash',
+    'cached !== undefined',
+  ),
+  mutant(
+    'a module is read from the merged state',
+    'node/exec/stored-programs.ts',
+    'layers.get(SUMMARY_PREFIX + name)',
+    'layers.view.get(SUMMARY_PREFIX + name)',
+  ),
+  mutant(
+    'a module replaced during parsing still runs',
+    'node/exec/stored-programs.ts',
+    'parsed?.text === text',
+    'parsed !== null',
+  ),
+  mutant('module grants are not checked', 'node/exec/execute.ts', 'guard?.mayCall(name) === false', 'false'),
+  mutant('module grants do not count as writing', 'node/access/token.ts', 'canWrite || call.length > 0', 'canWrite'),
+  mutant(
+    'a module call skips its record',
+    'node/exec/execute.ts',
+    'if (tryRespondFromRecord(leaderState, session, number,',
+    "if (call.type === 'program' && tryRespondFromRecord(leaderState, session, number,",
+  ),
+  mutant(
+    'a read-only module is called without a record',
+    'node/exec/execute.ts',
+    'const canWrite = !isRead(work)',
+    'const canWrite = !isRead(work) && (kind.type !== "call" || context.stored.latest(kind)?.canWrite !== false)',
+  ),
+  mutant(
+    'module grants are checked before the record',
+    'node/exec/execute.ts',
+    'const canWrite = !isRead(work)',
+    'const canWrite = !isRead(work) && (kind.type !== "call" || guard?.mayCall(kind.name) !== false)',
+  ),
+  mutant(
+    'module errors are not redacted',
+    'node/exec/execute.ts',
+    '  if (guard === undefined) return ran\n',
+    '  return ran\n',
+  ),
+  mutant(
+    'a read-only call runs a module that writes',
+    'node/exec/execute.ts',
+    "call.mode === 'readonly' && program.canWrite",
+    'false',
+  ),
   {
     name: 'aborted programs write',
     changes: [

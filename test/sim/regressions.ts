@@ -11,8 +11,8 @@ export interface Regression {
 
 /**
  * Seeds that guard against past bugs. Each run must pass, and must reach the situation that triggered its bug
- * (`witness`). A code change can steer a seed away from that situation. To find a new seed, run
- * `npm run sim -- --seeds 300 --nodes N`, which lists the seeds for each witness.
+ * (`witness`). A code change can steer a seed away from that situation. To find a new seed, try its variants (see
+ * `VARIANT_STEP`), or run `npm run sim -- --seeds 300 --nodes N`, which lists the seeds for each witness.
  */
 export const REGRESSIONS: readonly Regression[] = [
   {

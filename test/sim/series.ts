@@ -3,7 +3,7 @@ import { ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS } from './faults.ts'
 import type { RunResult } from './run.ts'
 import { RARE_WITNESSES, type RareWitnessName } from './witness.ts'
-import type { Report, WorkerData } from './worker.ts'
+import type { Job, Report } from './worker.ts'
 
 export interface SeriesOptions {
   readonly from: number
@@ -77,20 +77,24 @@ const COMMITTED_MIN = 30
 /** The size of a worker's young generation. Most objects in a run are short-lived, so a larger size saves GC time. */
 const YOUNG_GENERATION_MB = 192
 
+/** Starts a thread that runs `script`, which is a build of worker.ts. */
+export function startWorker(script: string | URL): Worker {
+  return new Worker(script, { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB } })
+}
+
 /** Runs the seeds in parallel on a pool of workers. */
 export async function runSeries(options: SeriesOptions): Promise<Series> {
   const { from, seeds, size, workers, msMax, failuresMax, onProgress } = options
   const series = new Series()
   const began = performance.now()
   let next = from
-  const data: WorkerData = { size }
   const work = (worker: Worker): Promise<void> =>
     new Promise((resolve, reject) => {
       const give = (): void => {
         const isOver =
           next >= from + seeds || series.failures.length >= failuresMax || performance.now() - began >= msMax
         if (isOver) return resolve()
-        worker.postMessage(next)
+        worker.postMessage({ seed: next, size } satisfies Job)
         next += 1
       }
       worker.on('message', (report: Report) => {
@@ -101,10 +105,8 @@ export async function runSeries(options: SeriesOptions): Promise<Series> {
       worker.on('error', reject)
       give()
     })
-  const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB }
-  const all = Array.from(
-    { length: Math.min(workers, seeds) },
-    () => new Worker(new URL('./worker.js', import.meta.url), { workerData: data, resourceLimits }),
+  const all = Array.from({ length: Math.min(workers, seeds) }, () =>
+    startWorker(new URL('./worker.js', import.meta.url)),
   )
   try {
     await Promise.all(all.map(work))

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { rounds } from '../support/rounds.ts'
-import { buildMutant } from './mutate.ts'
+import { buildMutants } from './mutate.ts'
 import { REGRESSIONS } from './regressions.ts'
 import { Series } from './series.ts'
 import type { WitnessName } from './witness.ts'
@@ -44,10 +44,14 @@ describe('a simulated cluster', () => {
   })
 
   it('diverges when the run is nondeterministic', async () => {
-    const { directory, remove } = buildMutant(PROJECT, {
-      name: 'a nondeterministic timeout',
-      changes: [{ file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' }],
-    })
+    const { directory, remove } = await buildMutants(PROJECT, [
+      {
+        name: 'a nondeterministic timeout',
+        changes: [
+          { file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' },
+        ],
+      },
+    ])
     try {
       const options = ['--seeds', String(rounds(4, 1)), '--workers', '1', '--hashes']
       const [one, other] = await Promise.all([simulate(directory, options), simulate(directory, options)])
@@ -58,12 +62,14 @@ describe('a simulated cluster', () => {
   })
 
   it('prints a command that reproduces a failure', async () => {
-    const { directory, remove } = buildMutant(PROJECT, {
-      name: 'quorum of one less than a majority',
-      changes: [
-        { file: 'node/core/types.ts', from: 'config.members.length / 2) + 1', to: 'config.members.length / 2)' },
-      ],
-    })
+    const { directory, remove } = await buildMutants(PROJECT, [
+      {
+        name: 'quorum of one less than a majority',
+        changes: [
+          { file: 'node/core/types.ts', from: 'config.members.length / 2) + 1', to: 'config.members.length / 2)' },
+        ],
+      },
+    ])
     try {
       const { output, status } = await simulate(directory, ['--seeds', '20', '--workers', '1'])
       expect(status).toBe(1)
@@ -75,6 +81,12 @@ describe('a simulated cluster', () => {
     } finally {
       remove()
     }
+  })
+
+  it('detects a mutant with a seed that passes without it', async () => {
+    const { output, status } = await simulate(BUILD, ['--mutants', 'A3 skipped'])
+    expect(output).toContain('1 of 1 mutants were detected')
+    expect(status).toBe(0)
   })
 
   it.each(REGRESSIONS)('passes under the conditions of a past bug: $bug', async ({ seed, nodes, witness }) => {

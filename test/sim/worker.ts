@@ -1,10 +1,13 @@
-import { parentPort, workerData } from 'node:worker_threads'
+import { parentPort } from 'node:worker_threads'
 import { Failure } from './failure.ts'
 import { type RunResult, run } from './run.ts'
 
-/** The data that a worker is created with. */
-export interface WorkerData {
+/** A request to run one seed. */
+export interface Job {
+  readonly seed: number
   readonly size: 3 | 5
+  /** Switches to the mutant with this index, or to the original code if null. See `buildMutants`. */
+  readonly mutant?: number | null
 }
 
 /** The result that a worker reports for each seed. */
@@ -12,13 +15,12 @@ export type Report =
   | { readonly type: 'passed'; readonly result: RunResult }
   | { readonly type: 'failed'; readonly seed: number; readonly checker: string; readonly message: string }
 
-const { size } = workerData as WorkerData
-
-parentPort?.on('message', async (seed: number) => {
-  parentPort?.postMessage(await report(seed))
+parentPort?.on('message', async (job: Job) => {
+  if (job.mutant !== undefined) Object.assign(globalThis, { activeMutant: job.mutant })
+  parentPort?.postMessage(await report(job))
 })
 
-async function report(seed: number): Promise<Report> {
+async function report({ seed, size }: Job): Promise<Report> {
   try {
     return { type: 'passed', result: await run(seed, size) }
   } catch (thrown) {
