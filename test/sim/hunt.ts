@@ -12,7 +12,7 @@ import type { Job, Report } from './worker.ts'
 
 /** The project's root directory. It is three levels up, because this file runs from dist/test/sim/. */
 const PROJECT = fileURLToPath(new URL('../../../', import.meta.url))
-/** Maps the name of each mutant to the seed that last detected it. */
+/** Maps the name of each mutant to the seed to try first. */
 const SEEDS_FILE = join(PROJECT, 'test/sim/mutant-seeds.json')
 /** One in this many attempts uses an unrelated seed, in case the recorded seed's settings no longer expose the bug. */
 const UNRELATED_EVERY = 5

@@ -505,8 +505,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'an interrupted expiry deletes an owner without all its keys',
     'node/exec/key-expiry.ts',
-    'if (layers.head(key)?.owner === owner) owned.add(key)',
-    'try { if (layers.head(key)?.owner === owner) owned.add(key) } catch { break }',
+    'if (orLost(() => layers.head(key)?.owner) === owner) owned.add(key)',
+    'try { if (orLost(() => layers.head(key)?.owner) === owner) owned.add(key) } catch { break }',
   ),
   mutant(
     'a deposed leader repeats its heartbeats',
@@ -698,7 +698,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'an expired key leaves its owned keys behind',
     'node/exec/key-expiry.ts',
-    'if (layers.head(key)?.owner === owner) owned.add(key)',
+    'if (orLost(() => layers.head(key)?.owner) === owner) owned.add(key)',
     '',
   ),
   mutant(
