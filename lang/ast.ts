@@ -18,11 +18,12 @@ export interface ProgramNode extends Node {
   readonly body: Block
 }
 
-/** A module: the `module name;` header followed by declarations of types and programs. */
+/** A module: the `module name;` header followed by declarations of types, keys and programs. */
 export interface ModuleNode extends Node {
   readonly type: 'module'
   readonly name: string
   readonly types: readonly TypeDeclaration[]
+  readonly keys: readonly KeyDeclaration[]
   readonly programs: readonly DeclarationNode[]
 }
 
@@ -30,6 +31,15 @@ export interface ModuleNode extends Node {
 export interface TypeDeclaration extends Node {
   readonly name: string
   readonly definition: TypeNode
+  /** The token index of the semicolon. */
+  readonly end: number
+}
+
+/** A declared key, `key name("literal", parameter: type): value;`. */
+export interface KeyDeclaration extends Node {
+  readonly name: string
+  readonly parts: readonly (Literal | FieldNode)[]
+  readonly value: TypeNode
   /** The token index of the semicolon. */
   readonly end: number
 }
@@ -92,6 +102,14 @@ export interface Declaration extends Omit<DeclarationNode, 'parameters' | 'resul
   readonly result: Type | null
   /** The variables that have a declared type. The type applies throughout the program. */
   readonly variables: ReadonlyMap<string, Type>
+}
+
+/** A key declaration whose types and literals have been resolved. */
+export interface DeclaredKey extends Omit<KeyDeclaration, 'parts' | 'value'> {
+  readonly parts: readonly (string | Field)[]
+  /** The parts that are not literals. */
+  readonly parameters: readonly Field[]
+  readonly value: Type
 }
 
 export type Block = readonly Statement[]
@@ -294,7 +312,7 @@ export interface Scan extends Node {
   readonly limit: Expression | null
 }
 
-/** A call to a program in the same module or, if no program has that name, to a built-in function. */
+/** A call to a program or declared key in the same module or, if none has that name, to a built-in function. */
 export interface CallExpression extends Node {
   readonly type: 'call'
   readonly name: string

@@ -7,6 +7,7 @@ import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { checkTypes } from '../types/check.ts'
+import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
 import { type ModulePart, outline } from './outline.ts'
@@ -50,7 +51,7 @@ export interface ExportedProgram extends Signature {
  * Checks a module's source and extracts a self-contained source text for each exported program. Throws a LanguageError
  * if the module is invalid.
  */
-export function compileModule(text: string): Module {
+export function compileModule(text: string, observe?: TypeObserver): Module {
   return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)
     const { shape, literals } = scan(text, source)
@@ -68,7 +69,7 @@ export function compileModule(text: string): Module {
         programs.flatMap(({ facts }) => facts.lints),
         literals,
       ),
-      findings: source.locate(checkTypes(programs, literals)),
+      findings: source.locate(checkTypes(programs, literals, observe)),
       usesTypeSyntax: module.usesTypeSyntax,
       usesCaller:
         module.programs.every(({ name }) => name !== 'caller') &&

@@ -10,6 +10,7 @@ import type {
   Expression,
   FieldNode,
   Get,
+  KeyDeclaration,
   Literal,
   Logic,
   MapEntry,
@@ -58,6 +59,7 @@ type Built =
   | Tree
   | DeclarationNode
   | TypeDeclaration
+  | KeyDeclaration
   | FieldNode
   | TypeNode
   | Statement
@@ -76,11 +78,19 @@ semantics.addOperation<Built>('tree', {
   Module: (_word, name, _stop, { children }, _end) => {
     const all = (rule: string) =>
       Object.freeze(children.filter((node) => node.ctorName === rule).map((node) => node.tree()))
-    const [types, programs] = [all('TypeDeclaration'), all('Declaration')]
-    return Object.freeze({ type: 'module', name: name.sourceString, types, programs, at: 0 })
+    const [types, keys, programs] = [all('TypeDeclaration'), all('KeyDeclaration'), all('Declaration')]
+    return Object.freeze({ type: 'module', name: name.sourceString, types, keys, programs, at: 0 })
   },
   TypeDeclaration: (word, name, _sign, type, end) =>
     Object.freeze({ name: name.sourceString, definition: type.tree(), at: tokenOf(word), end: tokenOf(end) }),
+  KeyDeclaration: (word, name, _open, parts, _comma, _close, value, end) =>
+    Object.freeze({
+      name: name.sourceString,
+      parts: parts.asIteration().tree(),
+      value: value.tree(),
+      at: tokenOf(word),
+      end: tokenOf(end),
+    }),
   Declaration: (exported, word, name, _open, parameters, _close, result, _begin, body, end) =>
     Object.freeze({
       name: name.sourceString,

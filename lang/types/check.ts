@@ -21,7 +21,7 @@ import {
   nameOf,
   without,
 } from './inferred.ts'
-import { Operations } from './operations.ts'
+import { Operations, type TypeObserver } from './operations.ts'
 import { Relations, TOO_COMPLEX } from './relations.ts'
 import { type Changes, NO_CHANGES, Scope } from './scope.ts'
 
@@ -32,11 +32,15 @@ export interface Finding {
 }
 
 /** Finds the type mistakes in a module's programs, in source order. See "The type checker" in docs/internals/language.md. */
-export function checkTypes(programs: readonly CheckedProgram[], literals: readonly Value[]): readonly Finding[] {
+export function checkTypes(
+  programs: readonly CheckedProgram[],
+  literals: readonly Value[],
+  observe?: TypeObserver,
+): readonly Finding[] {
   const relations = new Relations()
   const findings: Finding[] = []
   const summaryOf = memoize((program: CheckedProgram): Summary => {
-    const operations = new Operations(relations)
+    const operations = new Operations(relations, observe)
     const callees = new Map(Array.from(program.callees, ([name, callee]) => [name, summaryOf(callee)]))
     const expressions = new Expressions(program.declaration, callees, literals, operations)
     const summary = new ProgramCheck(program, expressions, operations).run()
@@ -99,7 +103,10 @@ class ProgramCheck {
       this.#isStable = true
       this.#operations.findings.clear()
       const scope = new Scope(this.#relations)
-      for (const { name, type } of parameters) scope.set(name, fromDeclared(type))
+      for (const { name, type, at } of parameters) {
+        scope.set(name, fromDeclared(type))
+        this.#operations.observe?.(at, fromDeclared(type))
+      }
       this.#block([...body, { type: 'return', value: null, at: end }], scope)
     }
     const nodes = flatten(body)
@@ -217,6 +224,7 @@ class ProgramCheck {
       // An assignment creates a missing map.
       const holder = caseOf(old, 'null') && !caseOf(old, 'list') ? relations.join(without(old, 'null'), EMPTY_MAP) : old
       holders.push(holder)
+      operations.observe?.(step.at - 1, holder)
       const isReplaced = operator === '=' && index === steps.length - 1
       old = isReplaced ? NEVER : operations.element(holder, keys[index] ?? ANY, step.at)
       place = expressions.facts.inside(place, step)
@@ -228,6 +236,8 @@ class ProgramCheck {
       part,
     )
     scope.set(name, this.#asDeclared(node, whole))
+    const last = steps.at(-1)
+    if (last?.type !== 'index') operations.observe?.(last ? last.at + 1 : at, last ? part : scope.get(name))
     expressions.facts.assigned(name, steps, part, scope)
     if (right === BOOL && whole === right) expressions.facts.assignedCondition(name, value, scope)
   }
@@ -263,6 +273,8 @@ class ProgramCheck {
     const iteration: Iteration = { start: scope.apply(scope.either([NO_CHANGES, carried])), break: [], continue: [] }
     const body = scope.branch()
     this.#expressions.enterLoop(loop, source, body)
+    for (const [index, name] of loop.names.entries())
+      this.#operations.observe?.(loop.at + 1 + 2 * index, body.get(name))
     this.#iterations.push(iteration)
     this.#block([...loop.body, { type: 'continue', at: loop.at }], body)
     this.#iterations.pop()

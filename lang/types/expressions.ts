@@ -89,7 +89,12 @@ export class Expressions {
     this.#relations.spend(1)
     const type = this.#infer(node, scope)
     this.#types.set(node, type)
+    if (node.type !== 'path') this.#observe(node.at, type)
     return type
+  }
+
+  #observe(at: number, type: Inferred): void {
+    if (!this.#isInStoredCondition) this.#operations.observe?.(at, type)
   }
 
   /** Infers a type, and reports it unless it has one of the `kinds`. */
@@ -245,6 +250,7 @@ export class Expressions {
   #path({ target, steps }: Path, scope: Scope): Inferred {
     let [type, place, skipped] = [this.infer(target, scope), this.facts.placeOf(target), NEVER]
     for (const step of steps) {
+      this.#observe(step.at - 1, type)
       if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
       type = this.#operations.element(
         type,
@@ -254,6 +260,7 @@ export class Expressions {
       )
       place = this.facts.inside(place, step)
       if (place !== undefined) type = this.#relations.restrict(type, scope.get(place.key))
+      if (step.type === 'member') this.#observe(step.at + 1, type)
     }
     return this.#relations.join(type, skipped)
   }

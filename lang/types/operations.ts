@@ -25,13 +25,21 @@ const ORDERED: readonly Kind[] = [...NUMBERS, 'string', 'bytes']
 /** A map with more fields is treated as a map with arbitrary keys when it is changed. */
 const COPIED_FIELDS_MAX = 256
 
+/**
+ * Receives the type of the variable, field name or expression at the token `at`. A token in a loop is reported several
+ * times, and the last report is the right one.
+ */
+export type TypeObserver = (at: number, type: Inferred) => void
+
 /** The rules for operators, indexes and loops, which mirror their run-time checks. Collects the findings. */
 export class Operations {
   /** The first finding at each token. */
   readonly findings = new Map<number, string>()
   readonly relations: Relations
+  readonly observe: TypeObserver | undefined
 
-  constructor(relations: Relations) {
+  constructor(relations: Relations, observe?: TypeObserver) {
+    this.observe = observe
     this.relations = relations
   }
 
