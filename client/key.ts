@@ -32,6 +32,9 @@ export function keyPrefix(...parts: readonly KeyPart[]): string {
   return parts.length === 0 ? '' : key(...parts, '')
 }
 
+/** A key or prefix from a module's generated file. `T` is the declared type, and the property exists only as a type. */
+export type TypedKey<T> = string & { readonly '~value': T }
+
 function invalid(index: number, what: string): DecreeError {
   const message = `part ${index + 1} of the key is ${what}; it must be a string, or a number of at most 64 bits`
   return new DecreeError('invalid_key', message)

@@ -12,6 +12,17 @@ export function joinKey(parts: readonly KeyPart[]): string {
   return parts.map(encodePart).join('/')
 }
 
+/** Puts `args` in the places of a declared key's parameters. The result ends before the first parameter without one. */
+export function fillParts<T>(parts: readonly (string | object)[], args: readonly T[]): (string | T)[] {
+  const filled: (string | T)[] = []
+  let next = 0
+  for (const part of parts) {
+    if (typeof part !== 'string' && next === args.length) break
+    filled.push(typeof part === 'string' ? part : (args[next++] as T))
+  }
+  return filled
+}
+
 /**
  * Returns undefined if `part` is a valid key part. Otherwise returns a phrase such as `a string with a lone surrogate`,
  * for use in an error message.

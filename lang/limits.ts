@@ -25,6 +25,8 @@ export const limits = {
    * calls, so without this limit a module could expand far beyond the size of its source.
    */
   exportsMax: 128,
+  /** The number of key declarations in a module. The checker compares every pair. */
+  declaredKeysMax: 256,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */

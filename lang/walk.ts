@@ -12,6 +12,13 @@ export function flatten(nodes: readonly (TreeNode | null)[], into: TreeNode[] = 
   return into
 }
 
+/** The variables that assignments and `for` statements set. */
+export function assignedNames(body: readonly Statement[]): ReadonlySet<string> {
+  return new Set(
+    flatten(body).flatMap((node) => (node.type === 'for' ? node.names : node.type === 'assignment' ? [node.name] : [])),
+  )
+}
+
 /** The statements and expressions directly inside a node, with null for omitted clauses. */
 export function childrenOf(node: TreeNode): readonly (TreeNode | null)[] {
   switch (node.type) {

@@ -50,10 +50,11 @@ function behaviourRows({ canWrite, reads, scans, writes, parameters, variables, 
   return rows.filter(([, text]) => text !== '')
 }
 
-function keysText({ keys, parameters, computed }: KeySet, end = ''): string {
+function keysText({ keys, parameters, computed, declared }: KeySet, end = ''): string {
   const shown = [...keys.map((key) => quoted(key)), ...parameters.map((name) => `$${name}`)]
   const all = shown.map((key) => key + end)
-  return [...all, ...(computed ? ['keys computed at run time'] : [])].join(', ')
+  const examples = declared ? `, including ${declared.map((name) => `${name}(…)`).join(', ')}` : ''
+  return [...all, ...(computed ? [`keys computed at run time${examples}`] : [])].join(', ')
 }
 
 function costText({ least, most, max, dependsOn }: Explanation['cost']): string {

@@ -5,14 +5,14 @@ import { typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 
-const key = define(
+export const key = define(
   'key(part, ...)',
   'string|number -> string',
   'a key made of strings and numbers, as in the library',
   build,
 )
 
-const keyPrefix = define(
+export const keyPrefix = define(
   'keyPrefix(...)',
   'string|number -> string',
   'the prefix of all keys that continue these parts',

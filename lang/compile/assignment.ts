@@ -30,7 +30,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
   const checked = (whole: Value, frame: Frame): Value => (declared ? conform(whole, declared, frame.spend) : whole)
   const checkedItems = (items: readonly Value[], path: readonly Value[], first: number, frame: Frame) =>
     declared ? items.map((item, index) => conformPart(item, [...path, first + index], declared, frame.spend)) : items
-  const isInPlace = isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name)
+  const isInPlace =
+    isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name) && !scope.keys?.has(assignment.value.name)
   const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile, declared) : compile(value)
   if (operator === '=' && steps.length === 0) {
     return (frame) => {

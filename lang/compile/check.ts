@@ -3,6 +3,7 @@ import type {
   CallExpression,
   Comprehension,
   Declaration,
+  DeclaredKey,
   Expression,
   Get,
   MapNode,
@@ -19,6 +20,7 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
+import { formatKey } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { isInPlaceUpdate } from './in-place.ts'
 
@@ -59,6 +61,10 @@ export interface Facts {
   readonly isStrict: boolean
   /** Maps each callee to the token index of its first call site. */
   readonly calls: ReadonlyMap<Declaration, number>
+  /** The declared keys that the program builds. */
+  readonly builtKeys: ReadonlySet<DeclaredKey>
+  /** The store accesses whose operand is a call of a declared key. They also count as `computedKeys`. */
+  readonly declaredKeyUses: readonly { readonly right: KeyUse['right']; readonly name: string }[]
   /** The variables whose list or map value may be updated in place. */
   readonly changed: ReadonlySet<string>
   /** Maps each parameter that the program uses to the token index of its first use. */
@@ -117,6 +123,8 @@ class Checker {
     locals: new Map<number, number>(),
     isStrict: false,
     calls: new Map<Declaration, number>(),
+    builtKeys: new Set<DeclaredKey>(),
+    declaredKeyUses: [] as Facts['declaredKeyUses'][number][],
     changed: new Set<string>(),
     parameters: new Map<string, number>(),
     keyParameters: new Map<string, number>(),
@@ -179,6 +187,7 @@ class Checker {
         this.#facts.canWrite = true
         if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
         this.#facts.computedKeys.add('write')
+        if (statement.key.prefix.type === 'call') this.#recordKeyUse(statement.key.prefix, 'write')
         this.#facts.deletesRanges = !this.#facts.isStrict
         return this.#expression(statement.key)
       case 'assignment':
@@ -320,10 +329,13 @@ class Checker {
   #recordKeyUse(key: Expression, right: KeyUse['right']): void {
     if (key.type === 'literal' || key.type === 'parameter') this.#facts.keyUses.push({ right, key })
     else this.#facts.computedKeys.add(right)
+    if (key.type === 'call' && this.#module?.keys.has(key.name))
+      this.#facts.declaredKeyUses.push({ right, name: key.name })
   }
 
   #scan({ prefix, from, to, after, limit }: Scan): void {
-    this.#expression(prefix)
+    if (prefix.type === 'call') this.#call(prefix, true)
+    else this.#expression(prefix)
     this.#recordKeyUse(prefix, 'scan')
     if (prefix.type === 'variable') this.#keyUses.add(prefix.at)
     if (prefix.type === 'parameter') recordFirstUse(this.#facts.prefixParameters, prefix)
@@ -346,8 +358,10 @@ class Checker {
     if (keys.length > Math.max(words.size, 1)) this.#facts.mapKeys.push(keys)
   }
 
-  #call({ name, args, at }: CallExpression): void {
+  #call({ name, args, at }: CallExpression, isPrefix = false): void {
     this.#all(args)
+    const key = this.#module?.keys.get(name)
+    if (key !== undefined) return this.#keyCall(key, args.length, isPrefix, at)
     const program = this.#module?.programs.get(name)
     if (program !== undefined) return this.#programCall(program, args.length, at)
     const builtin = builtins.get(name)
@@ -368,6 +382,17 @@ class Checker {
     )
   }
 
+  #keyCall(key: DeclaredKey, args: number, isPrefix: boolean, at: number): void {
+    this.#facts.builtKeys.add(key)
+    const { length } = key.parameters
+    if (isPrefix ? args < length : args === length) return
+    const problem =
+      args === length
+        ? 'is a single key here; use get, or give scan only the leading parts'
+        : `takes ${describeArgumentCount(length)}, not ${args}${args < length ? '; only scan can omit parts' : ''}`
+    throw new TokenError('syntax_error', `${abbreviate(formatKey(key), 200)} ${problem}`, at)
+  }
+
   #programCall(program: Declaration, args: number, at: number): void {
     const { name, parameters } = program
     if (!this.#facts.calls.has(program)) this.#facts.calls.set(program, at)
@@ -381,14 +406,15 @@ class Checker {
   }
 
   #unusedCallError({ name, at }: CallExpression): TokenError {
-    const sentence = builtins.has(name)
-      ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
-      : `there is no statement or program named ${abbreviate(name)}${this.#suggestProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
+    const sentence =
+      builtins.has(name) || this.#module?.keys.has(name)
+        ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
+        : `there is no statement or program named ${abbreviate(name)}${this.#suggestProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
     return new TokenError('syntax_error', sentence, at)
   }
 
   #suggestProgram(name: string): string {
-    return suggestion(name, this.#module?.programs.keys() ?? [])
+    return suggestion(name, this.#module ? [...this.#module.programs.keys(), ...this.#module.keys.keys()] : [])
   }
 
   #unassignedError(name: string, at: number): TokenError {
@@ -401,7 +427,7 @@ class Checker {
   }
 
   #adviceOnVariable(name: string, at: number): string {
-    const makesKeys = name === 'key' || this.#module?.programs.has(name)
+    const makesKeys = name === 'key' || this.#module?.keys.has(name) || this.#module?.programs.has(name)
     if (makesKeys && this.#keyUses.has(at)) return `; to use a call as this key, write (${abbreviate(name)}(…))`
     const near = suggestion(name, this.#facts.variables.keys())
     if (near !== '') return near

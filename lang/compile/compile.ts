@@ -4,6 +4,7 @@ import type { Frame } from '../runtime/frame.ts'
 import { isKeep, type Lifetime, ttlOf } from '../runtime/ttl.ts'
 import { compileAssignment } from './assignment.ts'
 import { ABORTED, compileResult } from './calls.ts'
+import { checkedValue, mayBeDeclared } from './declared-keys.ts'
 import type { Scope } from './evaluate.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
 import { isInPlaceUpdate } from './in-place.ts'
@@ -124,13 +125,14 @@ function compilePut(put: Put, scope: Scope): Perform {
   const key = compileKey(put.key, scope)
   const value = compileExpression(put.value, scope)
   const lifetime = compileLifetime(put.ttl, scope)
+  const isChecked = mayBeDeclared(put.key, scope)
   return (frame) => {
     frame.step(at)
     const name = key(frame)
     const written = value(frame)
     if (written === null && frame.isStrict)
       throw new TokenError('type_error', 'cannot put null; use delete to remove a key', at)
-    frame.put(name, written, at, lifetime(frame))
+    frame.put(name, isChecked ? checkedValue(name, written, frame, at) : written, at, lifetime(frame))
     return NEXT
   }
 }

@@ -8,6 +8,7 @@ import { typeName } from '../values.ts'
 import { compileRoutineCall } from './calls.ts'
 import { compileSharingRead } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
+import { checkedEntry, checkedValue, checkingEntries, compileKeyCall, mayBeDeclared } from './declared-keys.ts'
 import type { Evaluate, EvaluateBool, EvaluateKey, Scope } from './evaluate.ts'
 import { compileComprehension } from './loops.ts'
 import { choose, coalesce, compare, compileChain, minus, not, shortCircuit } from './operators.ts'
@@ -58,8 +59,10 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
     case 'expires':
       return compileGet(expression, scope)
     case 'scan':
-      return compileScan(expression, compile)
+      return checkingEntries(expression, compileScan(expression, compile), scope)
     case 'call': {
+      const key = scope.keys?.get(expression.name)
+      if (key !== undefined) return compileKeyCall(expression, key, compile)
       const routine = scope.routines?.get(expression.name)
       return routine === undefined ? compileCall(expression, scope) : compileRoutineCall(expression, routine, compile)
     }
@@ -178,7 +181,11 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
   const key = compileKey(expression, scope)
   switch (type) {
     case 'get':
-      return (frame) => frame.get(key(frame), at)
+      if (!mayBeDeclared(expression, scope)) return (frame) => frame.get(key(frame), at)
+      return (frame) => {
+        const name = key(frame)
+        return checkedValue(name, frame.get(name, at), frame, at)
+      }
     case 'exists':
       return (frame) => frame.exists(key(frame), at)
     case 'version':
@@ -197,10 +204,12 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
   if (builtin === undefined) throw new Error(`the checker accepted the unknown function ${name}`)
   const compile = INSPECTING_FUNCTIONS.has(name) ? compileBorrowed : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
+  const isChecked = name === 'entry' && mayBeDeclared(args[0], scope)
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, costs.call)
-    return builtin.call(values, frame, at)
+    const result = builtin.call(values, frame, at)
+    return isChecked ? checkedEntry(values[0] as string, result, frame, at) : result
   }
 }
 

@@ -61,6 +61,12 @@ const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
   // Modules.
   [DECLARATION, /export @ type /, 'all types are exported; write type Name = ...;'],
+  [DECLARATION, /export @ key /, 'all keys are exported; leave out "export"'],
+  [
+    ANYWHERE,
+    /[;}] key \w+ (\( [^)]*(\) )?)?@ (?![[|?])/,
+    'a key is declared outside programs, as in key user("user", id: string): User;',
+  ],
   [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
   [DECLARATION, /@ module /, 'a file can contain only one module'],

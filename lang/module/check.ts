@@ -11,6 +11,8 @@ export interface CheckedProgram {
   readonly facts: Facts
   /** The program's direct callees, by name. */
   readonly callees: ReadonlyMap<string, CheckedProgram>
+  /** All of the module's declared keys, by name. */
+  readonly keys: ResolvedModule['keys']
   /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
   /** A bound on stack usage: the depth of this program's syntax tree, plus the largest `nesting` of its callees. */
@@ -25,13 +27,14 @@ export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
   checkName(module)
   checkDistinct(module.programs, 'program')
   const programs = new Map(module.programs.map((declaration) => [declaration.name, declaration]))
+  const { keys } = module
   const checked = new Map<Declaration, CheckedProgram>()
 
   const visit = (declaration: Declaration, callers: readonly string[]): CheckedProgram => {
     const known = checked.get(declaration)
     if (known !== undefined) return known
     checkProgramName(declaration)
-    const facts = check(declaration, { declaration, programs })
+    const facts = check(declaration, { declaration, programs, keys })
     const chain = [...callers, declaration.name]
     const callees = new Map<string, CheckedProgram>()
     const ownNesting = treeDepth(declaration.body)
@@ -49,7 +52,7 @@ export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
         throw exceeded('callNestingMax', `nesting ${nesting} levels deep in a chain of calls`, nesting, at)
       }
     }
-    const program = { declaration, facts, callees, depth, nesting }
+    const program = { declaration, facts, callees, keys, depth, nesting }
     checked.set(declaration, program)
     return program
   }
@@ -83,6 +86,7 @@ export function transactionFacts(entry: CheckedProgram): Facts {
     keyLiterals: all.flatMap((facts) => facts.keyLiterals),
     prefixLiterals: all.flatMap((facts) => facts.prefixLiterals),
     keyUses: all.flatMap((facts) => facts.keyUses),
+    declaredKeyUses: all.flatMap((facts) => facts.declaredKeyUses),
     computedKeys: new Set(all.flatMap((facts) => [...facts.computedKeys])),
     mapKeys: all.flatMap((facts) => facts.mapKeys),
     canWrite: all.some((facts) => facts.canWrite),

@@ -116,9 +116,12 @@ export class EntryPoint {
 }
 
 /** Compiles a program and every program that it calls. Adds the results to `routines`. */
-function compileRoutine({ declaration, facts, callees }: CheckedProgram, routines: Map<string, Routine>): Routine {
+function compileRoutine(
+  { declaration, facts, callees, keys }: CheckedProgram,
+  routines: Map<string, Routine>,
+): Routine {
   for (const [name, callee] of callees) if (!routines.has(name)) compileRoutine(callee, routines)
-  const perform = compileBlock(declaration.body, { ...facts, routines, declaration })
+  const perform = compileBlock(declaration.body, { ...facts, routines, keys, declaration })
   const withoutReturn = compileResult(() => null, declaration, declaration.end)
   const run: Routine['run'] = (frame, args) => {
     const { variables, owned } = frame

@@ -1,4 +1,4 @@
-import type { Declaration, Type } from '../ast.ts'
+import type { Declaration, DeclaredKey, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
@@ -8,6 +8,7 @@ import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { checkTypes } from '../types/check.ts'
 import type { TypeObserver } from '../types/operations.ts'
+import type { Value } from '../value.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
 import { type ModulePart, outline } from './outline.ts'
@@ -22,14 +23,17 @@ export interface Module {
   readonly doc: string
   /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
-  /** The type checker's findings, in source order. They prevent a deployment only if `usesTypeSyntax` is set. */
+  /** The type checker's findings, in source order. */
   readonly findings: readonly Note[]
+  /** The findings that prevent a deployment. The others are warnings. */
+  readonly errors: ReadonlySet<Note>
   /** See `ResolvedModule.usesTypeSyntax`. */
   readonly usesTypeSyntax: boolean
   /** Whether the module calls the built-in function `caller`, which 0.2.0 lacks. */
   readonly usesCaller: boolean
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
+  readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
   readonly programs: readonly ExportedProgram[]
   readonly parts: readonly ModulePart[]
 }
@@ -41,8 +45,8 @@ export interface ExportedProgram extends Signature {
   /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
   /**
-   * The module's source, stripped down to this program, its helpers and their types. Each remaining token has the same line and
-   * column as in the original source.
+   * The module's source, stripped down to this program, its helpers, and their keys and types. Each remaining token has
+   * the same line and column as in the original source.
    */
   readonly text: string
 }
@@ -69,7 +73,7 @@ export function compileModule(text: string, observe?: TypeObserver): Module {
         programs.flatMap(({ facts }) => facts.lints),
         literals,
       ),
-      findings: source.locate(checkTypes(programs, literals, observe)),
+      ...findingsOf(module, programs, source, literals, observe),
       usesTypeSyntax: module.usesTypeSyntax,
       usesCaller:
         module.programs.every(({ name }) => name !== 'caller') &&
@@ -81,19 +85,39 @@ export function compileModule(text: string, observe?: TypeObserver): Module {
         doc: source.docBefore(at),
         type: module.definitions.get(name) ?? type,
       })),
+      keys: Array.from(module.keys.values(), (key) => ({ ...key, doc: source.docBefore(key.at) })),
       programs: exported.map((program) => extract(program, module, source)),
       parts: outline(module, programs, source, literals),
     }
   })
 }
 
+/**
+ * Runs the type checker. A module that an earlier release could deploy must remain deployable, so a finding is an error
+ * only if the first release with the module's syntax would report it.
+ */
+export function findingsOf(
+  module: ResolvedModule,
+  programs: readonly CheckedProgram[],
+  source: ModuleSource,
+  literals: readonly Value[],
+  observe?: TypeObserver,
+): Pick<Module, 'findings' | 'errors'> {
+  const findings = source.locate(checkTypes(programs, literals, observe))
+  if (module.keys.size > 0 || findings.length === 0) return { findings, errors: new Set(findings) }
+  const earlier = module.usesTypeSyntax ? source.locate(checkTypes(programs, literals, undefined, true)) : []
+  const lines = new Set(earlier.map(({ position }) => position.line))
+  return { findings, errors: new Set(findings.filter(({ position }) => lines.has(position.line))) }
+}
+
 function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSource): ExportedProgram {
   const { name, parameters, at } = entry.declaration
   const needed = withCallees(entry)
-  const types = module.typesUsedBy(needed.map(({ declaration }) => declaration))
+  const keys = new Set(needed.flatMap(({ facts }) => [...facts.builtKeys]))
+  const types = module.typesUsedBy([...keys, ...needed.map(({ declaration }) => declaration)])
   const ranges = [
     HEADER,
-    ...types.map(({ at, end }): TokenRange => [at, end]),
+    ...[...types, ...keys].map(({ at, end }): TokenRange => [at, end]),
     ...needed.map((program) => rangeOf(program.declaration, program === entry)),
   ].sort(([a], [b]) => a - b)
   const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)

@@ -1,13 +1,13 @@
 import type { Declaration, Expression } from '../ast.ts'
 import type { Value } from '../value.ts'
-import { flatten } from '../walk.ts'
+import { assignedNames, flatten } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 import type { ResolvedModule } from './resolve.ts'
 import { HEADER, type ModuleSource } from './source.ts'
 
 /** The header or a declaration of a module. It does not depend on the length or content of the other parts. */
 export interface ModulePart {
-  /** `module`, `type NAME` or `program NAME`. */
+  /** `module`, `type NAME`, `key NAME` or `program NAME`. */
   readonly id: string
   /** The ids of the parts that this part refers to directly. */
   readonly uses: readonly string[]
@@ -24,28 +24,32 @@ export function outline(
   source: ModuleSource,
   literals: readonly Value[],
 ): readonly ModulePart[] {
-  const part = (id: string, { at, end }: Pick<Declaration, 'at' | 'end'>, callees: readonly string[] = []) => ({
+  const part = (id: string, { at, end }: Pick<Declaration, 'at' | 'end'>, called: readonly string[] = []) => ({
     id,
     at,
-    uses: [
-      ...module.typesMentionedAt(at).map(({ name }) => `type ${name}`),
-      ...callees.map((name) => `program ${name}`),
-    ],
+    uses: [...module.typesMentionedAt(at).map(({ name }) => `type ${name}`), ...called],
     text: source.keepOnly([[at, end]], at - 1),
     abortCodes: [],
   })
   return [
     part('module', { at: HEADER[0], end: HEADER[1] }),
     ...Array.from(module.types.keys(), (type) => part(`type ${type.name}`, type)),
-    ...programs.map(({ declaration, callees }) => ({
-      ...part(`program ${declaration.name}`, declaration, [...callees.keys()]),
+    ...Array.from(module.keys.values(), (key) => part(`key ${key.name}`, key)),
+    ...programs.map(({ declaration, facts, callees }) => ({
+      ...part(`program ${declaration.name}`, declaration, [
+        ...Array.from(facts.builtKeys, ({ name }) => `key ${name}`),
+        ...Array.from(callees.keys(), (name) => `program ${name}`),
+      ]),
       abortCodes: abortCodesOf(declaration, literals),
     })),
   ].sort((a, b) => a.at - b.at)
 }
 
 function abortCodesOf({ body, parameters, variables }: Declaration, literals: readonly Value[]): (string | null)[] {
-  const declared = new Map([...parameters.map(({ name, type }) => [name, type] as const), ...variables])
+  // Unlike a typed variable, a parameter can be assigned a value of any type.
+  const assigned = assignedNames(body)
+  const unchanged = parameters.filter(({ name }) => !assigned.has(name))
+  const declared = new Map([...unchanged.map(({ name, type }) => [name, type] as const), ...variables])
   const codesIn = (node: Expression): readonly (string | null)[] => {
     switch (node.type) {
       case 'constant':

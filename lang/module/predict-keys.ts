@@ -1,5 +1,5 @@
 import type { CallExpression } from '../ast.ts'
-import { joinKey, keyPartProblem } from '../key-parts.ts'
+import { fillParts, joinKey, keyPartProblem } from '../key-parts.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
@@ -27,10 +27,16 @@ export function predictKeys(program: CheckedProgram, args: readonly Predicted[],
       const parts = args.map(visit)
       const callee = callees.get(name)
       if (callee !== undefined) return run(callee, parts)
+      const declared = program.keys.get(name)
+      if (declared !== undefined) return join(fillParts(declared.parts, parts))
       if (name === 'entry') return use(parts[0])
       if (name === 'str') return concatenate(parts)
-      if (name !== 'key' || !parts.every(isPart)) return undefined
-      stepsLeft -= parts.join('').length / KEY_UNITS_PER_STEP
+      return name === 'key' ? join(parts) : undefined
+    }
+
+    function join(parts: readonly Predicted[]): Predicted {
+      if (!parts.every(isPart)) return undefined
+      stepsLeft -= parts.join('/').length / KEY_UNITS_PER_STEP
       return stepsLeft > 0 ? joinKey(parts) : undefined
     }
 

@@ -1,8 +1,10 @@
 import type {
   Declaration,
   DeclarationNode,
+  DeclaredKey,
   Field,
   FieldNode,
+  KeyDeclaration,
   Literal,
   ModuleNode,
   Type,
@@ -32,31 +34,40 @@ export class ResolvedModule {
   readonly types = new Map<TypeDeclaration, Type>()
   /** The right-hand side of each type declaration, by name. */
   readonly definitions = new Map<string, Type>()
+  readonly keys: ReadonlyMap<string, DeclaredKey>
   readonly programs: readonly Declaration[]
-  /** Whether a type contains a string literal, so that the compiled code depends on that literal's value. */
+  /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
   readonly #literals: readonly Value[] | undefined
   readonly #declared: ReadonlyMap<string, TypeDeclaration>
-  /** The named types that each program or type mentions, by the token index of its declaration. */
+  /** The named types that each declaration mentions, by its token index. */
   readonly #mentions = new Map<number, Set<TypeDeclaration>>()
   /** The declarations that are being resolved, outermost first. */
-  readonly #open: (TypeDeclaration | DeclarationNode)[] = []
+  readonly #open: (TypeDeclaration | KeyDeclaration | DeclarationNode)[] = []
   readonly #depths = new Map<Type, number>()
 
   /** Throws a TokenError if a type is invalid. Without `literals`, omits the checks that depend on their values. */
-  constructor({ name, at, types, programs }: ModuleNode, literals?: readonly Value[]) {
+  constructor({ name, at, types, keys, programs }: ModuleNode, literals?: readonly Value[]) {
     this.name = name
     this.at = at
     this.#literals = literals
     checkDistinct(types, 'type')
     this.#declared = new Map(types.map((type) => [type.name, type]))
     for (const type of types) this.#named(type, 0)
+    checkDistinct(keys, 'key')
+    const excess = keys[limits.declaredKeysMax]
+    if (excess) throw exceeded('declaredKeysMax', `declaring ${keys.length} keys`, keys.length, excess.at)
+    this.keys = new Map(keys.map((key) => [key.name, this.#key(key)]))
     this.programs = programs.map((program) => this.#program(program))
   }
 
-  /** Whether the module uses named types, string unions, quoted field names or typed variables, which 0.2.0 rejects. */
+  /** Whether the module uses syntax that 0.2.0 rejects: named types, unions, quoted fields, typed variables or keys. */
   get usesTypeSyntax(): boolean {
-    return this.hasLiterals || this.types.size > 0 || this.programs.some(({ variables }) => variables.size > 0)
+    return (
+      this.hasLiterals ||
+      this.types.size + this.keys.size > 0 ||
+      this.programs.some(({ variables }) => variables.size > 0)
+    )
   }
 
   /** Returns the named types that appear in the declaration that starts at the token `at`. */
@@ -64,14 +75,34 @@ export class ResolvedModule {
     return [...(this.#mentions.get(at) ?? [])]
   }
 
-  /** Returns the named types that the programs need, directly or through other types. */
-  typesUsedBy(programs: readonly Declaration[]): readonly TypeDeclaration[] {
-    const found = new Set(programs.flatMap(({ at }) => this.typesMentionedAt(at)))
+  /** Returns the named types that the programs or keys need, directly or through other types. */
+  typesUsedBy(users: readonly Named[]): readonly TypeDeclaration[] {
+    const found = new Set(users.flatMap(({ at }) => this.typesMentionedAt(at)))
     for (const { at } of found) for (const type of this.typesMentionedAt(at)) found.add(type)
     return [...found]
   }
 
+  #key(node: KeyDeclaration): DeclaredKey {
+    const { name, at } = node
+    checkName(node)
+    if (['key', 'keyPrefix', 'expires'].includes(name)) throw syntaxError(`a key cannot be named ${name}`, at)
+    this.#open.push(node)
+    const parts = node.parts.map((part) =>
+      'slot' in part ? this.#text(part) : { ...part, type: this.#type(part.type, 0) },
+    )
+    const value = this.#type(node.value, 0)
+    this.#open.pop()
+    const parameters = parts.filter((part) => typeof part !== 'string')
+    checkDistinct(parameters, 'part')
+    const invalid = parameters.find(({ type }) => !['string', 'int', 'float', 'union'].includes(type.kind))
+    if (invalid) throw syntaxError('a part of a key must be string, int, float or a union of strings', invalid.at)
+    if (value.kind === 'optional')
+      throw syntaxError('a key cannot hold null, and get returns null if the key is absent; remove the ?', node.end - 1)
+    return { ...node, parts, parameters, value }
+  }
+
   #program(node: DeclarationNode): Declaration {
+    if (this.keys.has(node.name)) throw syntaxError(`a key and a program are both named ${node.name}`, node.at)
     this.#open.push(node)
     const parameters = this.#fields(node.parameters, 'parameter', 0)
     const result = node.result && this.#type(node.result, 0)

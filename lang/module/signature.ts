@@ -1,4 +1,4 @@
-import type { Field, Type } from '../ast.ts'
+import type { DeclaredKey, Field, Type } from '../ast.ts'
 
 /** A program's name, parameters and result type. */
 export interface Signature {
@@ -12,6 +12,11 @@ export interface Signature {
 /** Formats a signature as it is declared, such as `balance(name: string): int`. */
 export function formatSignature({ name, parameters, result }: Signature): string {
   return `${name}(${formatFields(parameters)})${result === null ? '' : `: ${formatType(result)}`}`
+}
+
+/** Formats a key's name and parts, such as `account("account", name: string)`. */
+export function formatKey({ name, parts }: DeclaredKey): string {
+  return `${name}(${parts.map((part) => (typeof part === 'string' ? JSON.stringify(part) : formatFields([part]))).join(', ')})`
 }
 
 /** Formats a type as it is written in a module. */

@@ -1,3 +1,4 @@
+import type { Type } from '../ast.ts'
 import type { CallContext, OwnedPage } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
@@ -54,6 +55,8 @@ export class Frame implements CallContext {
    * map, we check it only once.
    */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
+  /** The value type of each key that came from a declaration (see `compile/declared-keys.ts`). */
+  keyTypes: Map<string, Type> | undefined = undefined
   /** The cost so far. */
   cost = 0
   /** The value passed to `return` or `abort`, or null if there is none. */

@@ -101,7 +101,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
   const before = textOf(text, last)
   const outline = outlineOf(text, spans)
-  if (outline?.place === 'top') return before === 'export' ? words('program') : words('export', 'program', 'type')
+  if (outline?.place === 'top')
+    return before === 'export' ? words('program') : words('export', 'program', 'type', 'key')
   if (outline !== undefined && outline.place !== 'body')
     return outline.expectsType ? words(...typeWords, ...(outlineOf(text, highlight(text))?.types ?? [])) : []
   if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []
@@ -109,24 +110,22 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const current = outline?.programs.at(-1)
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current && [...current.parameters, ...current.variables])
-  const programs = current === undefined ? [] : programsExcept(current.name, text)
+  const whole = current && outlineOf(text, highlight(text))
+  // Recursion is not allowed, so the current program is left out.
+  const others = whole?.programs.filter(({ name }) => name !== current?.name) ?? []
+  const programs = others.map(({ name }): Candidate => ({ text: `${name}(`, kind: 'program' }))
+  const keys = (whole?.keys ?? []).map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
   // The user most likely wants an existing key here. Functions would crowd out the keys, so offer them only once the
   // user starts typing a word.
-  if (expectsKey(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
+  if (expectsKey(text, spans)) return [...keys, ...(isBegun ? [...KEY_FUNCTIONS, ...programs] : []), ...names]
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
   const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && before !== 'reverse'
   if (isOperator || before.endsWith('{') || isAfterPutKey(text, spans)) {
-    return [...(before === 'ttl' ? words('keep') : []), ...EXPRESSIONS, ...FUNCTIONS, ...programs, ...names]
+    return [...(before === 'ttl' ? words('keep') : []), ...EXPRESSIONS, ...FUNCTIONS, ...keys, ...programs, ...names]
   }
   return isInList(text, spans) ? [...words('for', 'if'), ...AFTER_OPERANDS] : AFTER_OPERANDS
-}
-
-/** Returns the module's programs as completion candidates. `caller` is excluded, because recursion is not allowed. */
-function programsExcept(caller: string, text: string): readonly Candidate[] {
-  const programs = outlineOf(text, highlight(text))?.programs ?? []
-  return programs.filter(({ name }) => name !== caller).map(({ name }) => ({ text: `${name}(`, kind: 'program' }))
 }
 
 /** Whether a key can follow the last span. */

@@ -57,8 +57,10 @@ export class ModuleCosts {
   readonly #programs: ReadonlyMap<string, CheckedProgram>
   readonly #literals: readonly Value[]
   readonly #callees = new Map<string, Callee>()
+  readonly keys: CheckedProgram['keys']
 
   constructor(programs: readonly CheckedProgram[], literals: readonly Value[]) {
+    this.keys = programs[0]?.keys ?? new Map()
     this.#programs = new Map(programs.map((program) => [program.declaration.name, program]))
     this.#literals = literals
   }
@@ -184,7 +186,7 @@ class Estimator {
         return sumCosts(costs.step, this.#call(statement.call))
       case 'put': {
         const parts = [statement.key, statement.value, statement.ttl]
-        return sumCosts(costs.step, ...this.#all(parts), this.#write(statement.key))
+        return sumCosts(costs.step, ...this.#all(parts), this.#write(statement.key), this.#keyChecks(1))
       }
       case 'delete': {
         const key = this.#expression(statement.key)
@@ -283,7 +285,7 @@ class Estimator {
         return sumCosts(costs.step * (1 + expression.entries.length), ...this.#all(parts))
       }
       case 'get':
-        return this.#get(expression)
+        return sumCosts(0, this.#get(expression), this.#keyChecks(1))
       case 'exists':
       case 'version':
       case 'revision':
@@ -327,7 +329,8 @@ class Estimator {
     this.#reasons.add('values')
     const cost = sumCosts(costs.call, ...this.#all(args))
     const callee = this.#module?.callee(name)
-    if (callee === undefined) return cost
+    if (callee === undefined)
+      return sumCosts(0, cost, this.#keyChecks(name === 'entry' || this.#module?.keys.has(name) ? args.length : 0))
     for (const reason of callee.dependsOn) this.#reasons.add(reason)
     if (callee.canAbort) this.#abortingCalls += 1
     // Assume that the callee may have accessed any key.
@@ -348,6 +351,11 @@ class Estimator {
       least,
       most: optional === -1 ? most : most + this.#conditionally(() => costOf(steps.slice(optional))).most,
     }
+  }
+
+  /** The cost of checking `count` values or parts, which may belong to declared keys. */
+  #keyChecks(count: number): Cost {
+    return { least: 0, most: this.#module?.keys.size ? count * costs.step : 0 }
   }
 
   #indexes(steps: readonly Step[]): readonly Cost[] {

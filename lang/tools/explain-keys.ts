@@ -10,6 +10,8 @@ export interface KeySet {
   readonly parameters: readonly string[]
   /** Whether the set also includes keys computed at run time, such as `"user/" + id`. */
   readonly computed: boolean
+  /** The computed keys that are direct calls of a declared key, by name. Absent if there are none. */
+  readonly declared?: readonly string[]
 }
 
 /** The keys that a program may access, including keys in branches that never run. */
@@ -34,10 +36,12 @@ export function keySets(programs: readonly Facts[], literals: readonly Value[]):
     const used = keyUses.flatMap(({ right, key }) => (right === wanted ? [key] : []))
     const keys = used.flatMap((key) => (key.type === 'literal' ? [String(literals[key.slot])] : []))
     const parameters = used.flatMap((key) => (key.type === 'parameter' ? [key.name] : []))
+    const declared = programs.flatMap((facts) => facts.declaredKeyUses).filter(({ right }) => right === wanted)
     return {
       keys: [...new Set(keys)].sort(compareKeys),
       parameters: [...new Set(parameters)],
       computed: programs.some(({ computedKeys }) => computedKeys.has(wanted)),
+      ...(declared.length > 0 && { declared: [...new Set(declared.map(({ name }) => name))] }),
     }
   }
   return { reads: setOf('read'), scans: setOf('scan'), writes: setOf('write') }

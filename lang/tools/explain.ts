@@ -5,13 +5,13 @@ import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { limits } from '../limits.ts'
 import { checkExports, checkModule, transactionFacts } from '../module/check.ts'
+import { findingsOf } from '../module/module.ts'
 import { calledName } from '../module/names.ts'
 import { ResolvedModule } from '../module/resolve.ts'
 import { formatSignature } from '../module/signature.ts'
 import { ModuleSource } from '../module/source.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
-import { checkTypes } from '../types/check.ts'
 import { type CostEstimate, costOfAny, estimateCost, ModuleCosts } from './explain-cost.ts'
 import { type KeySets, keySets } from './explain-keys.ts'
 import { formatShape } from './format.ts'
@@ -95,9 +95,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
   const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
-  const findings = source
-    .locate(checkTypes(checked, literals))
-    .map((note) => ({ ...note, isError: module.usesTypeSyntax }))
+  const { findings, errors } = findingsOf(module, checked, source, literals)
   const costs = new ModuleCosts(checked, literals)
   const programs = exported.map((program) => ({
     name: program.declaration.name,
@@ -108,9 +106,10 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
     shape: formatShape(tree, text),
     module: { name: tree.name, programs },
     ...behaviourOf(transactions, literals, costOfAny(programs.map(({ cost }) => cost))),
-    notes: [...notesOf(text, lints, literals), ...findings].sort(
-      ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
-    ),
+    notes: [
+      ...notesOf(text, lints, literals),
+      ...findings.map((note) => ({ ...note, isError: errors.has(note) })),
+    ].sort(({ position: a }, { position: b }) => a.line - b.line || a.column - b.column),
     ...measure(text, scanned, 'module'),
   }
 }

@@ -1,4 +1,4 @@
-import type { DeclarationNode, FieldNode, TypeNode } from '../ast.ts'
+import type { DeclarationNode, FieldNode, KeyDeclaration, Literal, TypeNode } from '../ast.ts'
 import type { ExpressionLayouts } from './format-expression.ts'
 import { bracketed, closing, group, indent, type Layout, line, separated } from './layout.ts'
 
@@ -14,11 +14,25 @@ export function signatureLayout(
   ]
 }
 
-function fieldsLayout(open: string, fields: readonly FieldNode[], close: string, layouts: ExpressionLayouts): Layout {
+/** Returns the layout of a key declaration, without its semicolon. */
+export function keyLayout({ name, parts, value }: KeyDeclaration, layouts: ExpressionLayouts): Layout {
+  return [fieldsLayout(`key ${name}(`, parts, ')', layouts), ': ', typeLayout(value, layouts)]
+}
+
+function fieldsLayout(
+  open: string,
+  fields: readonly (FieldNode | Literal)[],
+  close: string,
+  layouts: ExpressionLayouts,
+): Layout {
   return bracketed(
     open,
     separated(
-      fields.map(({ name, quoted, type }) => [quoted ? layouts.of(quoted) : name, ': ', typeLayout(type, layouts)]),
+      fields.map((field) =>
+        'slot' in field
+          ? layouts.of(field)
+          : [field.quoted ? layouts.of(field.quoted) : field.name, ': ', typeLayout(field.type, layouts)],
+      ),
     ),
     closing(','),
     close,

@@ -1,4 +1,4 @@
-import type { Block, DeclarationNode, For, If, Statement, Tree, TypeDeclaration } from '../ast.ts'
+import type { Block, DeclarationNode, For, If, KeyDeclaration, Statement, Tree, TypeDeclaration } from '../ast.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
@@ -7,7 +7,7 @@ import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
-import { signatureLayout, typeLayout } from './format-signature.ts'
+import { keyLayout, signatureLayout, typeLayout } from './format-signature.ts'
 import { group, INDENT, indent, type Layout, renderLayout } from './layout.ts'
 import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 
@@ -57,7 +57,7 @@ function placeholder({ written, kind }: WrittenLiteral): string {
 
 /** A syntax element that starts on a new line in the formatted output. */
 type Part = Statement | Header | (DeclarationNode & { readonly type: 'declaration' }) | TypePart
-type TypePart = TypeDeclaration & { readonly type: 'type' }
+type TypePart = (TypeDeclaration & { readonly type: 'type' }) | (KeyDeclaration & { readonly type: 'key' })
 
 /** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
 interface Header {
@@ -70,11 +70,16 @@ function header(text: string): Header {
   return { type: 'header', at: 0, text }
 }
 
+function isTypePart({ type }: Part): boolean {
+  return type === 'type' || type === 'key'
+}
+
 function partsOf(tree: Tree): readonly Part[] {
   if (tree.type === 'program') return tree.body
   const types = tree.types.map((type): Part => ({ ...type, type: 'type' }))
+  const keys = tree.keys.map((key): Part => ({ ...key, type: 'key' }))
   const programs = tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))
-  return [header(`module ${tree.name}`), ...types, ...programs].sort((a, b) => a.at - b.at)
+  return [header(`module ${tree.name}`), ...types, ...keys, ...programs].sort((a, b) => a.at - b.at)
 }
 
 /** A formatted statement or comment, which takes up one or more complete output lines. */
@@ -140,7 +145,7 @@ class Formatter {
         ...inner.map((comment, index) => this.#comment(comment, level, isAfterEmptyLine && index === 0)),
         { text: text + trailing.join(''), isAfterEmptyLine: isAfterEmptyLine && inner.length === 0 },
       ]
-      const isApart = part.type === 'declaration' || (part.type === 'type' && parts[index - 1]?.type !== 'type')
+      const isApart = part.type === 'declaration' || (isTypePart(part) && parts[index - 1]?.type !== part.type)
       items.push(isApart ? { ...first, isAfterEmptyLine: true } : first, ...rest)
       previous = end
     }
@@ -153,7 +158,7 @@ class Formatter {
     if (part.type === 'if') return this.#if(part, level)
     if (part.type === 'for') return this.#for(part, level)
     const end = this.#lastTokenOf(part.at)
-    if (part.type === 'type' && this.#commentsBetween(part.at, end).length > 0) {
+    if (isTypePart(part) && this.#commentsBetween(part.at, end).length > 0) {
       // Comments in a type describe its fields and must stay beside them, so keep the author's layout.
       const { text, tokens } = this.#lexemes
       return { end, text: text.slice(tokens[part.at]?.start, tokens[end]?.end), inner: [] }
@@ -305,6 +310,8 @@ function simpleStatementLayout(statement: Exclude<Statement, If | For> | TypePar
   switch (statement.type) {
     case 'type':
       return [`type ${statement.name} = `, typeLayout(statement.definition, layouts)]
+    case 'key':
+      return keyLayout(statement, layouts)
     case 'getStatement':
       return layouts.of(statement.get)
     case 'callStatement':

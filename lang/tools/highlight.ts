@@ -191,7 +191,7 @@ class Spans implements ScanListener {
 function styleInDeclaration(word: string, next: string, { place, expectsType, types }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
-  if (place === 'top') return ['export', 'program', 'type'].includes(word) ? 'keyword' : 'name'
+  if (place === 'top') return ['export', 'program', 'type', 'key'].includes(word) ? 'keyword' : 'name'
   return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'
 }
 

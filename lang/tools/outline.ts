@@ -17,9 +17,12 @@ export class Outline {
   readonly programs: OutlinedProgram[] = []
   /** The named types. */
   readonly types: string[] = []
+  /** The names of the declared keys. */
+  readonly keys: string[] = []
   /**
    * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
-   * after the keyword `program`. `type` is a type declaration, and `variable` is the type of a variable.
+   * after the keyword `program` or `key`. `type` is the rest of a type or key declaration, and `variable` is the type of
+   * a variable.
    */
   place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'variable' = 'header'
   /** The open brackets, outermost first. A block is recorded as `;`, to tell it from a map. */
@@ -54,7 +57,7 @@ export class Outline {
         break
       case 'top':
         this.#isExported = this.#previous === 'export'
-        if (token === 'program') this.place = 'name'
+        if (token === 'program' || token === 'key') this.place = 'name'
         if (token === 'type') this.place = 'type'
         break
       case 'type':
@@ -65,8 +68,9 @@ export class Outline {
         if (token === '=' || token === ';') this.place = 'body'
         break
       case 'name':
-        this.programs.push({ name: token, isExported: this.#isExported, variables: [], parameters: [], start })
-        this.place = 'signature'
+        if (this.#previous === 'key') this.keys.push(token)
+        else this.programs.push({ name: token, isExported: this.#isExported, variables: [], parameters: [], start })
+        this.place = this.#previous === 'key' ? 'type' : 'signature'
         break
       case 'signature':
         if (token === ':' && this.#brackets === '(') this.programs.at(-1)?.parameters.push(this.#previous)

@@ -138,8 +138,10 @@ function merged(a: Case, b: Case, at: number, operations: Operations): Inferred 
   const { relations } = operations
   const fields = new Map<string, Inferred>()
   for (const name of new Set([...(a.fields?.keys() ?? []), ...(b.fields?.keys() ?? [])])) {
-    const later = b.declared === undefined ? relations.field(b, name) : (b.fields?.get(name) ?? ABSENT)
+    let later = b.declared === undefined ? relations.field(b, name) : (b.fields?.get(name) ?? ABSENT)
     const earlier = relations.field(a, name)
+    // In a patch, an optional field is assumed to be omitted rather than null.
+    if (b.declared && caseOf(later, 'null') && a.fields?.has(name)) later = [...without(later, 'null'), ...ABSENT]
     if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
     fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }

@@ -6,12 +6,13 @@ import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import type { Value } from '../value.ts'
-import { flatten } from '../walk.ts'
+import { assignedNames, flatten } from '../walk.ts'
 import { Expressions, type Summary } from './expressions.ts'
 import {
   ANY,
   BOOL,
   caseOf,
+  declarationsOf,
   fromDeclared,
   type Inferred,
   mapOf,
@@ -21,7 +22,10 @@ import {
   nameOf,
   without,
 } from './inferred.ts'
+import { Layouts } from './key-layouts.ts'
+import { checkKeyUses } from './key-uses.ts'
 import { Operations, type TypeObserver } from './operations.ts'
+import { PartOrder } from './part-order.ts'
 import { Relations, TOO_COMPLEX } from './relations.ts'
 import { type Changes, NO_CHANGES, Scope } from './scope.ts'
 
@@ -36,19 +40,28 @@ export function checkTypes(
   programs: readonly CheckedProgram[],
   literals: readonly Value[],
   observe?: TypeObserver,
+  isLenient = false,
 ): readonly Finding[] {
-  const relations = new Relations()
+  const relations = new Relations(isLenient)
+  const keys = [...(programs[0]?.keys.values() ?? [])]
+  const layouts = new Layouts(keys, relations)
+  const order = keys.length > 0 ? new PartOrder(programs, relations) : undefined
   const findings: Finding[] = []
   const summaryOf = memoize((program: CheckedProgram): Summary => {
     const operations = new Operations(relations, observe)
     const callees = new Map(Array.from(program.callees, ([name, callee]) => [name, summaryOf(callee)]))
-    const expressions = new Expressions(program.declaration, callees, literals, operations)
+    const expressions = new Expressions(program, callees, literals, operations)
     const summary = new ProgramCheck(program, expressions, operations).run()
+    if (order !== undefined) {
+      checkKeyUses({ program, literals, layouts, expressions, operations })
+      order.check(program, operations)
+    }
     for (const [at, sentence] of operations.findings) findings.push({ at, sentence })
     return summary
   })
   for (const program of programs) {
     try {
+      if (program === programs[0]) findings.push(...layouts.collisions())
       summaryOf(program)
     } catch (thrown) {
       if (thrown !== TOO_COMPLEX) throw thrown
@@ -87,6 +100,7 @@ class ProgramCheck {
   #isStable = false
   /** The types of the parameters when the program returns. */
   #returned: readonly Inferred[] | null = null
+  #result = NEVER
 
   constructor(program: CheckedProgram, expressions: Expressions, operations: Operations) {
     this.#program = program
@@ -112,15 +126,15 @@ class ProgramCheck {
     const nodes = flatten(body)
     const assignments = nodes.filter((node) => node.type === 'assignment')
     this.#reportUnread(assignments)
-    const assigned = new Set(
-      nodes.flatMap((node) => (node.type === 'for' ? node.names : node.type === 'assignment' ? [node.name] : [])),
-    )
+    const assigned = assignedNames(body)
     // A helper that takes `any` and can abort may be a guard against null.
     const ofAny = nodes.some(({ type }) => type === 'abort') ? NOT_NULL : ANY
     const guarantees = this.#returned?.map((type, index) =>
       assigned.has(parameters[index]?.name ?? '') ? ANY : type === ANY ? ofAny : type,
     )
-    return { declaration, guarantees: guarantees ?? null }
+    const declared = declaration.result === null ? ANY : fromDeclared(declaration.result)
+    const result = withKeysOf(this.#result, declared)
+    return { declaration, guarantees: guarantees ?? null, result, writes: this.#expressions.writes }
   }
 
   #reportUnread(assignments: readonly Assignment[]): void {
@@ -153,11 +167,14 @@ class ProgramCheck {
       case 'put':
         return this.#put(node, scope)
       case 'delete': {
-        if (node.key.type === 'scan') return void expressions.scan(node.key, scope, true)
-        const { hazard } = caseOf(expressions.expect(node.key, ['string'], 'a key', scope), 'string') ?? {}
+        const deleted =
+          node.key.type === 'scan'
+            ? expressions.scan(node.key, scope, true)
+            : expressions.expect(node.key, ['string'], 'a key', scope)
+        const { hazard } = caseOf(deleted, 'string') ?? {}
         if (hazard !== undefined)
           this.#operations.report(hazard, 'this bound may be null, and then does not limit which keys are deleted')
-        return
+        return expressions.written('delete', scope)
       }
       case 'assignment':
         return this.#assign(node, scope)
@@ -180,21 +197,38 @@ class ProgramCheck {
   }
 
   #put({ key, value, ttl }: Put, scope: Scope): void {
-    this.#expressions.expect(key, ['string'], 'a key', scope)
-    if (caseOf(this.#expressions.infer(value, scope), 'null'))
+    const expressions = this.#expressions
+    const declarations = declarationsOf(expressions.expect(key, ['string'], 'a key', scope))
+    const type = expressions.infer(value, scope)
+    if (caseOf(type, 'null'))
       this.#operations.report(value.at, 'null cannot be stored, but this value may be null; use delete to remove a key')
-    if (ttl === null || (isKeep(ttl) && !this.#program.facts.variables.has('keep'))) return
+    for (const { name, value: declared } of declarations) {
+      const reported = this.#operations.findings.size
+      expressions.checkFit(value, declared, `at the key ${name}, the value`)
+      const extra = reported === this.#operations.findings.size && this.#relations.extraField(type, declared)
+      if (extra)
+        this.#operations.report(value.at, `the key ${name} holds ${nameOf(declared)}, which has no field ${extra}`)
+    }
+    const [lifetime, other] = this.#ttl(ttl, scope)
+    const { facts } = expressions
+    expressions.written('put', scope)
+    facts.narrow(facts.stored(key), NOT_NULL, scope)
+    if (lifetime?.kind === 'int' && !other) facts.narrow(facts.stored(key, 'expires'), NOT_NULL, scope)
+  }
+
+  #ttl(ttl: Put['ttl'], scope: Scope): Inferred {
+    if (ttl === null || (isKeep(ttl) && !this.#program.facts.variables.has('keep'))) return NULL
     if (isKeep(ttl))
       this.#operations.report(
         ttl.at,
         'keep is a variable here, so ttl keep uses its value instead of keeping the expiry; rename the variable',
       )
-    this.#expressions.expect(ttl, ['int', 'string', 'null'], 'a ttl', scope)
+    return this.#expressions.expect(ttl, ['int', 'string', 'null'], 'a ttl', scope)
   }
 
   #end({ type, value, at }: EndStatement, scope: Scope): void {
-    const { result, parameters, end } = this.#declaration
-    if (value !== null) this.#expressions.infer(value, scope)
+    const { result, parameters, end, isExported } = this.#declaration
+    const given = value === null ? NULL : this.#expressions.infer(value, scope)
     if (type === 'return' && result !== null) {
       if (value !== null) this.#expressions.checkFit(value, result, 'the result')
       else if (scope.isReachable && this.#relations.misfit(NULL, result) !== undefined)
@@ -202,11 +236,19 @@ class ProgramCheck {
           at,
           `${at === end ? 'the program can end here without a return' : 'this returns nothing'}, but the result must be ${nameOf(result)}`,
         )
+      const leaked = isExported && !this.#relations.isLenient && this.#relations.leakedField(given, result)
+      if (leaked)
+        this.#operations.report(
+          value?.at ?? at,
+          `the caller also receives the result${leaked}; declare that field, or use a named type, which drops other fields`,
+        )
     }
-    if (type === 'return' && scope.isReachable)
+    if (type === 'return' && scope.isReachable) {
+      this.#result = this.#relations.join(this.#result, given)
       this.#returned = parameters.map(({ name }, index) =>
         this.#relations.join(this.#returned?.[index] ?? NEVER, scope.get(name)),
       )
+    }
     scope.apply(null)
   }
 
@@ -239,7 +281,8 @@ class ProgramCheck {
     const last = steps.at(-1)
     if (last?.type !== 'index') operations.observe?.(last ? last.at + 1 : at, last ? part : scope.get(name))
     expressions.facts.assigned(name, steps, part, scope)
-    if (right === BOOL && whole === right) expressions.facts.assignedCondition(name, value, scope)
+    if ((right === BOOL || (value.type === 'get' && operator === '=' && steps.length === 0)) && whole === right)
+      expressions.facts.assignedCondition(name, value, scope)
   }
 
   /** Checks a variable's new value against its declared type, if any. Returns the variable's new type. */
@@ -250,9 +293,12 @@ class ProgramCheck {
     if (operator === '=' && steps.length === 0) this.#expressions.checkFit(value, declared, abbreviate(name))
     else if (problem !== undefined) this.#operations.report(at, abbreviate(name) + problem)
     const type = fromDeclared(declared)
-    if (problem === undefined && whole !== ANY) return this.#relations.restrict(type, whole)
+    if (problem === undefined && whole !== ANY) return withKeysOf(whole, this.#relations.restrict(type, whole))
+    const fallback = value.type === 'logic' ? value.operands.at(-1) : undefined
     const hasDefault =
-      value.type === 'logic' && value.operands.at(-1)?.type !== 'constant' && value.operands.at(-1)?.type !== 'get'
+      fallback !== undefined &&
+      fallback.type !== 'get' &&
+      (this.#relations.isLenient || !caseOf(this.#expressions.typeOf(fallback), 'null'))
     return hasDefault || steps.length > 0 || operator !== '=' ? without(type, 'null') : type
   }
 
@@ -286,4 +332,11 @@ class ProgramCheck {
     }
     scope.apply(scope.either([NO_CHANGES, carried, ...iteration.break]))
   }
+}
+
+/** Lets a key keep its declaration in a variable or result of the type `string`. */
+function withKeysOf(value: Inferred, declared: Inferred): Inferred {
+  const keys = declarationsOf(value)
+  if (keys.length === 0) return declared
+  return declared === ANY ? value : declared.map((one) => (one.kind === 'string' ? { ...one, keys } : one))
 }

@@ -4,8 +4,10 @@ import type {
   Comprehension,
   Conditional,
   Declaration,
+  DeclaredKey,
   Expression,
   For,
+  Get,
   Logic,
   MapNode,
   Path,
@@ -15,15 +17,18 @@ import type {
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { memoize } from '../lru.ts'
+import type { CheckedProgram } from '../module/check.ts'
 import { partType, required } from '../module/conform.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 import { callBuiltin } from './builtins.ts'
-import { Facts } from './facts.ts'
+import { Facts, type Place } from './facts.ts'
 import {
   ANY,
   BOOL,
   caseOf,
+  declarationsOf,
   describe,
   fromDeclared,
   INT,
@@ -46,6 +51,9 @@ export interface Summary {
   readonly declaration: Declaration
   /** What is known about each argument once the program has returned, or null if the program always aborts. */
   readonly guarantees: readonly Inferred[] | null
+  readonly result: Inferred
+  /** The kinds of writes in the program and its callees. */
+  readonly writes: ReadonlySet<'put' | 'delete'>
 }
 
 /** What is known if a condition is true, and if it is false. */
@@ -62,6 +70,8 @@ export class Expressions {
   readonly facts: Facts
   /** The variables that the program reads. */
   readonly reads = new Set<string>()
+  readonly writes = new Set<'put' | 'delete'>()
+  readonly #keys: CheckedProgram['keys']
   readonly #operations: Operations
   readonly #relations: Relations
   readonly #literals: readonly Value[]
@@ -72,7 +82,7 @@ export class Expressions {
   #isInStoredCondition = false
 
   constructor(
-    { parameters, variables }: Declaration,
+    { declaration: { parameters, variables }, keys }: CheckedProgram,
     callees: ReadonlyMap<string, Summary>,
     literals: readonly Value[],
     operations: Operations,
@@ -80,6 +90,7 @@ export class Expressions {
     this.#operations = operations
     this.#relations = operations.relations
     this.#literals = literals
+    this.#keys = keys
     this.#callees = callees
     this.#declared = new Map([...parameters.map(({ name, type }) => [name, type] as const), ...variables])
     this.facts = new Facts(this.#relations, literals)
@@ -91,6 +102,16 @@ export class Expressions {
     this.#types.set(node, type)
     if (node.type !== 'path') this.#observe(node.at, type)
     return type
+  }
+
+  /** The type that was last inferred for an expression. */
+  typeOf(node: Expression): Inferred {
+    return this.#types.get(node) ?? ANY
+  }
+
+  written(statement: 'put' | 'delete', scope: Scope): void {
+    this.writes.add(statement)
+    this.facts.written(statement, scope)
   }
 
   #observe(at: number, type: Inferred): void {
@@ -148,8 +169,7 @@ export class Expressions {
       case 'version':
       case 'revision':
       case 'expires':
-        this.expect(node.key, ['string'], 'a key', scope)
-        return node.type === 'exists' ? BOOL : node.type === 'revision' ? INT : ANY
+        return this.#read(node, scope)
       case 'scan':
         return this.scan(node, scope, false)
       case 'call':
@@ -175,6 +195,33 @@ export class Expressions {
     }
   }
 
+  #read(node: Get, scope: Scope): Inferred {
+    const key = this.expect(node.key, ['string'], 'a key', scope)
+    if (node.type === 'exists' || node.type === 'revision') return node.type === 'exists' ? BOOL : INT
+    return this.#orNull(node, node.type === 'get' ? this.#storedAt(key, fromDeclared) : INT, scope)
+  }
+
+  /** Applies `typeOf` to the type of the value that a key holds. */
+  #storedAt(key: Inferred, typeOf: (value: Type) => Inferred): Inferred {
+    const types = declarationsOf(key).map(({ value }) => typeOf(value))
+    return types.length === 0 ? typeOf(UNDECLARED) : this.#relations.joinAll(types)
+  }
+
+  /** Adds null to the type of a read, unless the program has ruled it out. */
+  #orNull(node: Expression, type: Inferred, scope: Scope): Inferred {
+    if (type === ANY || this.#relations.isLenient) return ANY
+    const place = this.#presenceOf(node)
+    return place && scope.get(place.key) !== ANY ? type : this.#relations.join(type, NULL)
+  }
+
+  /** The place for the fact that a read from the store, or `caller()`, is not null. */
+  #presenceOf(node: Expression): Place | undefined {
+    if (node.type === 'get' || node.type === 'version') return this.facts.stored(node.key)
+    if (node.type === 'expires') return this.facts.stored(node.key, 'expires')
+    const key = this.#argumentOf(node, 'entry')
+    return key ? this.facts.stored(key) : this.builtinOf(node) === 'caller' ? CALLER : undefined
+  }
+
   #map({ entries }: MapNode, scope: Scope): Inferred {
     const fields = new Map<string, Inferred>()
     const others: Inferred[] = []
@@ -195,18 +242,33 @@ export class Expressions {
       if (bound !== after && caseOf(type, 'null') !== undefined) hazard = bound.at
     }
     if (limit !== null) this.expect(limit, ['int'], 'the limit of a scan', scope)
-    return listOf(listOf(ANY, [[{ kind: 'string', hazard }], ANY]))
+    const key: Inferred = [{ kind: 'string', hazard, keys: caseOf(this.typeOf(prefix), 'string')?.keys }]
+    const pair = [key, this.#storedAt(key, fromDeclared)]
+    return listOf(listOf(this.#relations.joinAll(pair), pair))
+  }
+
+  #keyCall({ name, args }: CallExpression, key: DeclaredKey, scope: Scope): Inferred {
+    for (const [index, arg] of args.entries()) {
+      const part = key.parameters[index]
+      this.infer(arg, scope)
+      if (part) this.checkFit(arg, part.type, `in the key ${name}, the part ${abbreviate(part.name)}`)
+    }
+    return [{ kind: 'string', keys: [key] }]
   }
 
   #call(node: CallExpression, scope: Scope): Inferred {
+    const key = this.#keys.get(node.name)
+    if (key !== undefined) return this.#keyCall(node, key, scope)
     const [callee, builtin] = [this.#callees.get(node.name), builtins.get(node.name)]
     if (callee === undefined) {
       const args = node.args.map((arg) => this.infer(arg, scope))
-      return builtin
+      const result = builtin
         ? callBuiltin(builtin, { ...node, position: this.position(node.args[1]) }, args, this.#operations)
         : ANY
+      if (node.name === 'entry') return this.#orNull(node, this.#storedAt(args[0] ?? ANY, entryOf), scope)
+      return node.name === 'caller' && !this.#relations.isLenient ? this.#orNull(node, result, scope) : result
     }
-    const { declaration, guarantees } = callee
+    const { declaration, guarantees, result, writes } = callee
     const learned = node.args.map((arg, index): Changes => {
       const parameter = declaration.parameters[index]
       const guarantee = guarantees?.[index] ?? ANY
@@ -222,7 +284,8 @@ export class Expressions {
       return isGuarded ? (this.#assume(arg, NOT_NULL, scope) ?? NO_CHANGES) : NO_CHANGES
     })
     for (const changes of guarantees === null ? [null] : learned) scope.apply(changes)
-    return guarantees === null ? NEVER : declaration.result === null ? ANY : fromDeclared(declaration.result)
+    for (const statement of writes) this.written(statement, scope)
+    return guarantees === null ? NEVER : result
   }
 
   #conditional({ choices, otherwise }: Conditional, scope: Scope): Inferred {
@@ -285,13 +348,20 @@ export class Expressions {
       scope.set(name, types[index] ?? ANY)
       this.facts.assigned(name, [], ANY, scope)
     }
-    if (this.facts.placeOf(map)?.path[0] !== names[0])
-      this.#assumeKey({ type: 'variable', name: names[0], at: each.at }, map, scope)
+    const key: Expression = { type: 'variable', name: names[0], at: each.at }
+    if (this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
+    if (map.type === 'scan' || this.builtinOf(map) === 'owned')
+      this.facts.narrow(this.facts.stored(key), NOT_NULL, scope)
+  }
+
+  /** The name of the built-in function that `node` calls, or an empty string. */
+  builtinOf(node: Expression): string {
+    return node.type === 'call' && !this.#callees.has(node.name) && !this.#keys.has(node.name) ? node.name : ''
   }
 
   /** The first argument, if `node` calls one of these built-in functions. */
   #argumentOf(node: Expression, ...names: readonly string[]): Expression | undefined {
-    return node.type === 'call' && names.includes(node.name) && !this.#callees.has(node.name) ? node.args[0] : undefined
+    return node.type === 'call' && names.includes(this.builtinOf(node)) ? node.args[0] : undefined
   }
 
   /** Checks a condition, and returns what it implies. */
@@ -306,7 +376,8 @@ export class Expressions {
     if (type.length === 0) return [NO_CHANGES, NO_CHANGES]
     const stored =
       node.type === 'variable' && !this.#isInStoredCondition ? this.facts.conditionIn(node.name, scope) : undefined
-    if (stored === undefined) return [this.#assume(node, TRUE, scope), this.#assume(node, FALSE, scope)]
+    if (stored === undefined || stored.type === 'get')
+      return [this.#assume(node, TRUE, scope), this.#assume(node, FALSE, scope)]
     this.#isInStoredCondition = true
     const outcomes = this.condition(stored, scope)
     this.#isInStoredCondition = false
@@ -359,7 +430,7 @@ export class Expressions {
 
   /** Whether a test for null is a mistake. A test that only repeats an earlier one is not. */
   #isNeverNull(node: Expression, type: Inferred): boolean {
-    if (type === ANY || type.length === 0 || caseOf(type, 'null')) return false
+    if (type === ANY || type.length === 0 || caseOf(type, 'null') || this.#presenceOf(node)) return false
     const [name, ...steps] = this.facts.placeOf(node)?.path ?? []
     if (name === undefined) return node.type === 'call' || NULL_TESTS.has(node.type)
     let declared = this.#declared.get(name)
@@ -412,7 +483,7 @@ export class Expressions {
   /** Records that a map has a key. */
   #assumeKey(key: Expression, container: Expression, scope: Scope): void {
     const [map, other] = this.#types.get(container) ?? ANY
-    if (map?.kind !== 'map' || other !== undefined || caseOf(this.#relations.parts(map), 'null') || map.declared) return
+    if (map?.kind !== 'map' || other !== undefined || caseOf(this.#relations.parts(map), 'null')) return
     this.facts.narrow(
       this.facts.inside(this.facts.placeOf(container), { type: 'index', index: key, at: key.at }),
       NOT_NULL,
@@ -430,6 +501,9 @@ export class Expressions {
       return this.#assume(value, allowed, scope)
     const inner = scope.branch()
     this.facts.narrow(this.facts.placeOf(node), allowed, inner)
+    if (node.type === 'exists' && allowed === TRUE) this.facts.narrow(this.facts.stored(node.key), NOT_NULL, inner)
+    const source = (node.type === 'variable' && this.facts.conditionIn(node.name, scope)) || node
+    if (!caseOf(allowed, 'null')) this.facts.narrow(this.#presenceOf(source), NOT_NULL, inner)
     if (node.type === 'path' && !caseOf(allowed, 'null')) {
       // If `a?.b` is not null, neither is `a`.
       let place = this.facts.placeOf(node.target)
@@ -442,6 +516,26 @@ export class Expressions {
   }
 }
 
+const UNDECLARED: Type = { kind: 'any' }
+const CALLER: Place = { key: '[caller]', path: ['caller()', ''], inputs: [] }
+const ZERO: Inferred = [{ kind: 'int', isZero: true }]
+
+/** The result of the built-in function `entry`, for a key that exists. */
+const entryOf = memoize((value: Type): Inferred => {
+  const int: Type = { kind: 'int' }
+  const optional = (of: Type): Type => ({ kind: 'optional', of })
+  const types = {
+    value,
+    version: int,
+    revision: int,
+    created: optional(int),
+    expires: optional(int),
+    owner: optional({ kind: 'string' }),
+  }
+  const fields = Object.entries(types).map(([name, type]) => ({ name, type, at: 0 }))
+  return fromDeclared({ kind: 'record', name: 'entry(key)', fields })
+})
+
 const NULL_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
   ['variable', '; add ? to its type if the value may be absent'],
   ['exists', '; write !exists key'],
@@ -451,6 +545,7 @@ const NULL_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
 
 function typeOfConstant(value: Value): Inferred {
   if (typeof value === 'string') return [{ kind: 'string', values: new Set([value]) }]
+  if (value === 0n) return ZERO
   return typeof value === 'boolean' ? BOOL : typeof value === 'bigint' ? INT : [{ kind: typeName(value) }]
 }
 

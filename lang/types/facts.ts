@@ -36,7 +36,9 @@ export class Facts {
     const text = JSON.stringify(index, (name, value) =>
       name === 'at' ? undefined : name === 'slot' ? String(this.#literals[value]) : value,
     )
-    return { text, inputs: nodes.flatMap((node) => (node.type === 'variable' ? [node.name] : [])) }
+    const inputs = nodes.flatMap((node) => (node.type === 'variable' ? [node.name] : []))
+    const readsStore = nodes.some((node) => 'key' in node || (node.type === 'call' && node.name === 'entry'))
+    return { text, inputs: readsStore ? [...inputs, 'put'] : inputs }
   })
 
   constructor(relations: Relations, literals: readonly Value[]) {
@@ -51,6 +53,20 @@ export class Facts {
   placeOf(node: Expression): Place | undefined {
     if (node.type === 'variable') return this.variable(node.name)
     return node.type === 'path' ? node.steps.reduce(this.inside, this.placeOf(node.target)) : undefined
+  }
+
+  /**
+   * The place for the fact that a key exists, or that it expires. Such a fact belongs to an imaginary variable, which
+   * is named after the statement that can make the fact false.
+   */
+  stored(key: Expression, property: 'exists' | 'expires' = 'exists'): Place | undefined {
+    const variable = this.variable(property === 'exists' ? 'delete' : 'put')
+    return this.inside(variable, { type: 'index', index: key, at: key.at })
+  }
+
+  /** Forgets the facts about the store that a write can make false. */
+  written(statement: 'put' | 'delete', scope: Scope): void {
+    if (!this.#relations.isLenient) for (const name of new Set(['put', statement])) this.assigned(name, [], ANY, scope)
   }
 
   readonly inside = (place: Place | undefined, step: Step): Place | undefined => {
@@ -101,7 +117,7 @@ export class Facts {
     }
   }
 
-  /** Remembers that a variable holds the result of a condition, until any of their variables changes. */
+  /** Remembers that a variable holds the result of a condition or `get`, until any of their variables changes. */
   assignedCondition(name: string, condition: Expression, scope: Scope): void {
     const { inputs } = this.#describe(condition)
     if (inputs.includes(name)) return

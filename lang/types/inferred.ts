@@ -1,4 +1,4 @@
-import type { Type } from '../ast.ts'
+import type { DeclaredKey, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -27,6 +27,10 @@ export interface Case {
    * is a scan's bound that may be null. For a list, it is the addition of a list that may be null.
    */
   readonly hazard?: number | undefined
+  /** Set if a string is certainly a key of one of these declarations. */
+  readonly keys?: readonly DeclaredKey[] | undefined
+  /** Set if an int is certainly 0, so that dividing it drops no fraction. */
+  readonly isZero?: true | undefined
 }
 
 /** Fits everything. Its case never appears beside other cases, so compare with `===`. */
@@ -100,6 +104,11 @@ export function caseOf(type: Inferred, kind: Kind): Case | undefined {
 
 export function without(type: Inferred, kind: Kind): Inferred {
   return caseOf(type, kind) === undefined ? type : type.filter((one) => one.kind !== kind)
+}
+
+/** The declarations that a key comes from. Empty if the key may be any other string. */
+export function declarationsOf(type: Inferred): readonly DeclaredKey[] {
+  return caseOf(type, 'string')?.keys ?? []
 }
 
 /** The string that a value is certain to be, if any. */

@@ -7,6 +7,7 @@ import {
   describe,
   FLOAT,
   fromDeclared,
+  INT,
   type Inferred,
   type Kind,
   listOf,
@@ -74,10 +75,14 @@ export class Operations {
       Inferred,
       Inferred,
     ]
-    if (a !== ANY && b !== ANY)
-      return this.relations.mapCases(a, (one) =>
+    if (a !== ANY && b !== ANY) {
+      const result = this.relations.mapCases(a, (one) =>
         this.relations.mapCases(b, (other) => this.#apply(operator, one, other, at)),
       )
+      if (caseOf(result, 'int')?.hazard !== at || !caseOf(result, 'float') || this.relations.isLenient) return result
+      this.report(at, 'a float here may still be an int, and a division of ints drops the fraction; write float(a) / b')
+      return FLOAT
+    }
     const known = a === ANY ? b : a
     if (caseOf(known, 'string') === undefined) return ANY
     return caseOf(known, 'null') === undefined ? STRING : this.report(at, `cannot add string and null${NULL_ADVICE}`)
@@ -85,6 +90,8 @@ export class Operations {
 
   #apply(operator: string, a: Case, b: Case, at: number): Inferred {
     const hazard = a.hazard ?? b.hazard
+    if (b.kind === 'int' && a.isZero && '*/'.includes(operator)) return [a]
+    if (b.isZero && a.kind === 'int' && operator === '/') return INT
     if (a.kind === 'int' && b.kind === 'int') return [{ kind: 'int', hazard: operator === '/' ? at : hazard }]
     if (NUMBERS.includes(a.kind) && NUMBERS.includes(b.kind)) {
       if (hazard !== undefined) this.report(at, `an operand of ${operator} ${INT_DIVISION}`)
@@ -194,7 +201,7 @@ export class Operations {
       if (one.declared !== undefined && name !== undefined) {
         const problem = relations.misfit(value, partType(one.declared, name))
         if (problem !== undefined) this.report(at, `the field ${abbreviate(name)}${problem}`)
-        return [one]
+        return problem === undefined ? relations.withInts([one], mapOf(new Map([[name, value]]), NEVER)) : [one]
       }
       const { of = NEVER, fields = new Map<string, Inferred>() } = one
       if (fields.size > COPIED_FIELDS_MAX) return mapOf(undefined, ANY)

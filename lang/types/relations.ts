@@ -3,7 +3,7 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
-import { formatStep, required } from '../module/conform.ts'
+import { formatStep, partType, required } from '../module/conform.ts'
 import {
   ABSENT,
   ANY,
@@ -29,6 +29,13 @@ export class Relations {
   #steps = 0
   readonly #joins = memoize((a: Case) => memoize((b: Case) => this.#joinCases(a, b)))
   readonly #misfits = memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type)))
+  readonly #widened = memoize((one: Case) => memoize((given: Case) => this.#caseWithInts(one, given)))
+  /** Turns off the rules that 0.3.0 lacks (see `findingsOf`). */
+  readonly isLenient: boolean
+
+  constructor(isLenient = false) {
+    this.isLenient = isLenient
+  }
 
   spend(steps: number): void {
     this.#steps += steps
@@ -64,8 +71,8 @@ export class Relations {
 
   #joinCases(a: Case, b: Case): Case {
     this.spend(10)
-    if (this.#isInstance(b, a)) return a
-    if (this.#isInstance(a, b)) return b
+    if (this.#isInstance(b, a)) return this.#widened(a)(b)
+    if (this.#isInstance(a, b)) return this.#widened(b)(a)
     const items =
       a.items?.length === b.items?.length
         ? a.items?.map((item, index) => this.join(item, b.items?.[index] ?? NEVER))
@@ -77,8 +84,38 @@ export class Relations {
       items: items?.every((item, index) => item === a.items?.[index]) ? a.items : items,
       fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
       hazard: a.hazard ?? b.hazard,
+      keys: b.keys?.every((key) => a.keys?.includes(key))
+        ? a.keys
+        : a.keys && b.keys && [...new Set([...a.keys, ...b.keys])],
+      isZero: a.isZero && b.isZero,
     }
     return Object.entries(both).every(([name, value]) => a[name as keyof Case] === value) ? a : both
+  }
+
+  /** Adds the ints that `given` has where `type` has floats. They remain ints until a run-time check converts them. */
+  withInts(type: Inferred, given: Inferred): Inferred {
+    this.spend(1)
+    if (this.isLenient || type === given) return type
+    const int = caseOf(given, 'int')
+    if (int && caseOf(type, 'float')) return this.join(type, [int])
+    const cases = type.map((one) => (one.of ? this.#widened(one)(caseOf(given, one.kind) ?? one) : one))
+    return cases.every((one, index) => one === type[index]) ? type : cases
+  }
+
+  #caseWithInts(one: Case, given: Case): Case {
+    const { fields, of = NEVER } = one
+    if (fields === undefined) {
+      const widened = this.withInts(of, this.parts(given))
+      return widened === of ? one : { ...one, of: widened }
+    }
+    const changed = [...(given.fields ?? [])].flatMap(([name, value]) => {
+      const old = fields.get(name) ?? NEVER
+      const widened = this.withInts(old, value)
+      return widened === old ? [] : [[name, widened] as const]
+    })
+    if (changed.length === 0) return one
+    this.spend(fields.size)
+    return { ...one, fields: new Map([...fields, ...changed]) }
   }
 
   /** Whether `record` is a declared record that describes all fields of `one`. */
@@ -123,9 +160,12 @@ export class Relations {
     return caseOf(field, 'absent') === undefined ? field : this.join(without(field, 'absent'), NULL)
   }
 
-  /** The type of a list's elements or a map's values. */
-  readonly parts = memoize(({ fields, of = NEVER }: Case) =>
-    without(this.joinAll([of, ...(fields?.values() ?? [])]), 'absent'),
+  /** The type of a list's elements or a map's values. A record's undeclared fields are assumed to be absent. */
+  readonly parts = memoize(({ declared, fields, of = NEVER }: Case) =>
+    without(
+      this.joinAll([declared && fields?.size && !this.isLenient ? NEVER : of, ...(fields?.values() ?? [])]),
+      'absent',
+    ),
   )
 
   /** Keeps the kinds and values that `allowed` also has. */
@@ -202,6 +242,29 @@ export class Relations {
       if (problem !== undefined) return formatStep(name) + problem
     }
     return undefined
+  }
+
+  /** The path to a field that a value has and a type does not declare, such as `.user.hash`. */
+  readonly extraField = this.#extraFieldFinder(() => true)
+  /** Like `extraField`, but skips named types, whose undeclared fields a caller does not receive. */
+  readonly leakedField = this.#extraFieldFinder((type) => (type.name ?? required(type).name) === undefined)
+
+  #extraFieldFinder(isSearched: (type: Type) => boolean) {
+    const find = (value: Inferred, type: Type): string | undefined =>
+      isSearched(type) ? value.map(inCase(required(type))).find(Boolean) : undefined
+    const inCase = memoize((type: Type) =>
+      memoize((one: Case): string | undefined => {
+        this.spend(1 + (one.fields?.size ?? 0))
+        if ('of' in type) return find(this.parts(one), type.of)?.replace(/^/, '[…]')
+        if (type.kind !== 'record' || type.fields.length === 0) return undefined
+        for (const [name, field] of one.fields ?? []) {
+          const rest = fromDeclared(type)[0]?.fields?.has(name) ? find(field, partType(type, name)) : ''
+          if (rest !== undefined && without(field, 'absent').length > 0) return formatStep(name) + rest
+        }
+        return undefined
+      }),
+    )
+    return find
   }
 
   /** Returns a suffix that suggests one of the `known` strings, or an empty string. */

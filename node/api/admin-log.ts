@@ -34,7 +34,7 @@ export function describeAdminCall(
   // A restore takes many calls. Its first and last ones are enough.
   const isLast = response.restored === request.entries
   if (method === 'Restore' && why === undefined && !isLast && (request.undo || request.from !== 0)) return null
-  const module = request.module ?? request.typedModule
+  const module = request.module ?? request.typedModule ?? request.keyedModule
   const { read, write, call, admin } = request.token ?? {}
   const texts = {
     [method.includes('Module') ? 'module' : 'name']: module?.name ?? request.token?.name ?? request.name,

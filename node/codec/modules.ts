@@ -1,6 +1,6 @@
 import type { Value } from '../../lang/value.ts'
 import { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEY_PREFIX, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 
 // A module is stored as two entries, a small summary and the full module, which are updated in the same transaction.
 // Calls and listings read the summary. The full module is read only to compile a program or to show the source.
@@ -49,7 +49,7 @@ export function decodeModule(value: Value): StoredModule {
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {
-    return key === GRANTS_KEY || key === TYPES_KEY || keysOfModule(decodeModule(value).name).includes(key)
+    return key === GRANTS_KEY || SYNTAX_MARKERS.has(key) || keysOfModule(decodeModule(value).name).includes(key)
   } catch {
     return false
   }

@@ -2,8 +2,8 @@ import { hash } from 'node:crypto'
 import { LOST, limits, orLost, type Value } from '../../lang/index.ts'
 import { opened } from '../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
-import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../proto/wire/modules.ts'
+import { DECLARED_KEYS_KEY, type SyntaxFeature, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { MODULE_LIMITS, type ModuleRequest, NO_MODULE, syntaxOf } from '../../proto/wire/modules.ts'
 import { type Caller, isName } from '../access/index.ts'
 import {
   decodeModule,
@@ -33,7 +33,7 @@ interface Change {
   readonly name: string
   readonly summary: Value
   readonly whole: Value
-  readonly isTyped?: boolean
+  readonly syntax?: SyntaxFeature | undefined
 }
 
 /**
@@ -51,7 +51,9 @@ export function manageModules(
   const decision =
     checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(leaderState) ?? decide(layers, request, context)
   if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
-  const { name, summary, whole, isTyped } = decision
+  const { name, summary, whole, syntax } = decision
+  const isTyped = syntax !== undefined
+  const marker = syntax === 'declaredKeys' ? DECLARED_KEYS_KEY : TYPES_KEY
   const [summaryKey, wholeKey] = keysOfModule(name)
   const removals =
     summary === null
@@ -64,7 +66,7 @@ export function manageModules(
     (removals ? entryBytes(GRANTS_KEY, removals) : 0) +
     entryBytes(summaryKey, summary) +
     entryBytes(wholeKey, whole) +
-    (isTyped ? entryBytes(TYPES_KEY, true) : 0)
+    (isTyped ? entryBytes(marker, true) : 0)
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
   building.revision += 1
@@ -72,7 +74,7 @@ export function manageModules(
   building.count += 1
   layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
   layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
-  if (isTyped) layers.put(TYPES_KEY, { revision: building.revision, version: 0, value: true })
+  if (isTyped) layers.put(marker, { revision: building.revision, version: 0, value: true })
   if (removals) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: removals })
   leaderState.modules.delete(name)
   building.responses.push({ respond, response: listing(layers, [summary]) })
@@ -93,11 +95,8 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
   }
 }
 
-function deploy(
-  layers: Layers,
-  { typedModule, module = typedModule, expectedHash, unchangedSince }: DeployModuleRequest,
-  context: ChangeContext,
-): Result | Change {
+function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeContext): Result | Change {
+  const { module = request.typedModule ?? request.keyedModule, expectedHash, unchangedSince } = request
   if (module === undefined) return failed('invalid_argument', NO_MODULE)
   const invalid = checkModule(module)
   if (invalid !== null) return invalid
@@ -108,15 +107,15 @@ function deploy(
   if (current?.hash === stored.hash) return listing(layers, [encodeModule(current)])
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
-  const isTyped = typedModule !== undefined
+  const syntax = syntaxOf(request)
   const rejection =
     checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
     checkLimit('the size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('the number of modules', count, MODULE_LIMITS.modulesMax) ??
-    checkFeature(isTyped ? 'types' : 'modules', layers.view, context.memberBelow) ??
+    checkFeature(syntax ?? 'modules', layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
-  return rejection ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, isTyped }
+  return rejection ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, syntax }
 }
 
 function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {

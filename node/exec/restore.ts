@@ -1,5 +1,5 @@
 import { keyProblem } from '../../lang/keys.ts'
-import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -104,8 +104,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const rejection =
-    (patch.entries.has(TYPES_KEY) ? checkFeature('types', layers.view, limits.memberBelow) : null) ??
-    (hasModules ? checkFeature('modules', layers.view, limits.memberBelow) : null) ??
+    (hasModules ? checkFeature(markedSyntax(patch.entries) ?? 'modules', layers.view, limits.memberBelow) : null) ??
     checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
     (patch.entries.has(ACCESS_KEY) ? checkFeature('tokens', layers.view, limits.memberBelow) : null)
   if (rejection !== null) return respondWhenChosen(rejection)
@@ -248,7 +247,7 @@ function hasEntries(layers: Layers, prefix: string): boolean {
 
 /** Whether the key stores access tokens or is a marker. Unlike user keys, these may already exist before a restore. */
 function mayPreexist(key: string): boolean {
-  return key === ACCESS_KEY || key === GRANTS_KEY || key === TYPES_KEY
+  return key === ACCESS_KEY || key === GRANTS_KEY || SYNTAX_MARKERS.has(key)
 }
 
 /** Whether all of the chunk's entries already exist in the cluster and are unchanged. */

@@ -1,5 +1,5 @@
-import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
-import type { ModuleRequest } from '../../proto/wire/modules.ts'
+import { markedSyntax } from '../../proto/wire/entries-format.ts'
+import { type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
 import {
   changeTokens,
@@ -45,7 +45,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
 export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
   return {
     keys: [],
-    needsTypes: request.type === 'deploy' && request.typedModule !== undefined,
+    syntax: request.type === 'deploy' ? syntaxOf(request) : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
@@ -64,7 +64,7 @@ export function restoreTask(chunk: RestoreChunk & { readonly undo: boolean }, re
     // has not been fetched restarts the task, and a restart is unsafe at that point.
     keys: [...keys, RESTORED_ACCESS_KEY],
     restores: true,
-    needsTypes: keys.includes(TYPES_KEY),
+    syntax: markedSyntax(new Set(keys)),
     change: (leaderState, outdated) => {
       if (chunk.undo) undoRestore(leaderState, chunk, respond, contextOf(leaderState))
       else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))

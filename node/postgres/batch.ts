@@ -1,7 +1,7 @@
 import type { Program, ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
-import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, markedSyntax, type SyntaxFeature } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, type Tokens } from '../access/index.ts'
 import { SUMMARY_PREFIX } from '../codec/modules.ts'
 import { isOfKind } from '../codec/session-name.ts'
@@ -55,8 +55,8 @@ export interface Task {
    * any saved restore progress before the task runs.
    */
   readonly restores?: boolean
-  /** Whether the task needs `FEATURES.types`. If so, `change` receives the name of a process that lacks it, if any. */
-  readonly needsTypes?: boolean
+  /** The feature that the task needs. `change` receives the name of a process that lacks it, if any. */
+  readonly syntax?: SyntaxFeature | undefined
   /**
    * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
    * must therefore finish all reads before it changes anything.
@@ -300,8 +300,8 @@ class Batch {
   }
 
   async #runTask(leaderState: LeaderState, task: Task): Promise<void> {
-    const { outdated } = this.#connection.statements
-    const [row] = task.needsTypes && outdated !== null ? await this.#connection.run(outdated) : []
+    const outdated = task.syntax && this.#connection.statements[`${task.syntax}Outdated`]
+    const [row] = outdated ? await this.#connection.run(outdated) : []
     for (;;) {
       try {
         return task.change(leaderState, row && `The client of PostgreSQL's process ${row.pid}`)
@@ -487,7 +487,8 @@ class Batch {
       for (const key of this.#orderKeys) layers.put(key, { revision: building.revision, version: 0, value: null })
       const entries = sortedByKey(building.entries)
       if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
-      if (building.entries.has(TYPES_KEY)) sent.push(this.#connection.run(statements.useTypesFormat))
+      const syntax = markedSyntax(building.entries)
+      if (syntax) sent.push(this.#connection.run(statements[`${syntax}Format`]))
       sent.push(
         this.#runInChunks(
           statements.writeEntries,

@@ -25,11 +25,17 @@ export const STRIPED_PREFIX = 'striped '
  */
 const FORMAT_SUFFIX = ', format '
 
-/** Names our connections. Version 0.2.0 uses the name `decree`, by which `Statements.outdated` recognizes it. */
+/** Names our connections, so that `findOutdated` can recognize older versions. Version 0.2.0 uses the name `decree`. */
 export const APPLICATION_NAME = `decree level ${LATEST.level}`
 
 function raiseFormat(meta: string, format: number): string {
   return `UPDATE ${meta} SET format = ${format}, store = store || '${FORMAT_SUFFIX}${format}' WHERE id = 1 AND format < ${format}`
+}
+
+/** Selects a row if raising the format would lock out a running process with one of the application `names`. */
+function findOutdated(meta: string, format: number, names: string): string {
+  return `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${format}
+    AND datname = current_database() AND application_name IN (${names}) LIMIT 1`
 }
 
 /** The id of a store, from the column `meta.store`. */
@@ -120,11 +126,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ],
     meta: `SELECT format, store FROM ${meta}`,
     useModulesFormat: raiseFormat(meta, baseFormat + FEATURES.modules.postgres),
-    useTypesFormat: raiseFormat(meta, baseFormat + FEATURES.types.postgres),
-    /** Returns a row if `useTypesFormat` might lock out a running process. */
-    outdated: isPostgres
-      ? `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${FEATURES.types.postgres}
-      AND datname = current_database() AND application_name = 'decree' LIMIT 1`
+    typesFormat: raiseFormat(meta, baseFormat + FEATURES.types.postgres),
+    typesOutdated: isPostgres ? findOutdated(meta, FEATURES.types.postgres, `'decree'`) : null,
+    declaredKeysFormat: raiseFormat(meta, baseFormat + FEATURES.declaredKeys.postgres),
+    declaredKeysOutdated: isPostgres
+      ? findOutdated(meta, FEATURES.declaredKeys.postgres, `'decree', 'decree level ${FEATURES.types.level}'`)
       : null,
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,

@@ -1,4 +1,4 @@
-import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { HeldStatus, NodeStatus } from '../api/index.ts'
 import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -118,7 +118,7 @@ function countHiddenEntries(view: ReadView): number {
   if (!view.features.has('modules')) return tokens
   return (
     tokens +
-    [GRANTS_KEY, TYPES_KEY].filter((key) => view.get(key) !== undefined).length +
+    [GRANTS_KEY, ...SYNTAX_MARKERS.keys()].filter((key) => view.get(key) !== undefined).length +
     2 * [...view.scan(SUMMARY_PREFIX, '')].length
   )
 }

@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
-import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import type { FeatureName } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
@@ -28,8 +28,7 @@ const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 /** Adds the features that an entry uses. An owned key also counts as `expiry`, because both use the same index. */
 export function addFeaturesOf(features: Set<FeatureName>, key: string, entry: Omit<Entry, 'slot'>): void {
   if (key === ACCESS_KEY) features.add('tokens')
-  if (isModuleKey(key)) features.add('modules')
-  if (key === TYPES_KEY) features.add('types')
+  if (isModuleKey(key)) features.add('modules').add(SYNTAX_MARKERS.get(key) ?? 'modules')
   if (entry.created !== undefined || entry.owner !== undefined) features.add('owners')
   if (lifetimeOf(entry) !== undefined) features.add('expiry')
 }

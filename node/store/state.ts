@@ -111,6 +111,7 @@ export function readState(
         owners: format === FEATURES.owners.disk || record.tracked === true,
         modules: format >= FEATURES.modules.disk,
         types: format >= FEATURES.types.disk,
+        declaredKeys: format >= FEATURES.declaredKeys.disk,
       }),
       collectedRevision,
       damaged: record.damaged,

@@ -13,6 +13,24 @@ export const MODULE_KEY_PREFIX = '\0module'
 /** A marker key, written with each module that needs `FEATURES.types`. It sorts before the modules in a backup. */
 export const TYPES_KEY = `${MODULE_KEY_PREFIX} types`
 
+/** The same for `FEATURES.declaredKeys`. */
+export const DECLARED_KEYS_KEY = `${MODULE_KEY_PREFIX} keys`
+
+/** The features that add syntax to modules. */
+export type SyntaxFeature = 'types' | 'declaredKeys'
+
+/** The feature that each marker key stands for, newest first. */
+export const SYNTAX_MARKERS: ReadonlyMap<string, SyntaxFeature> = new Map([
+  [DECLARED_KEYS_KEY, 'declaredKeys'],
+  [TYPES_KEY, 'types'],
+])
+
+/** The newest feature whose marker is among the keys. */
+export function markedSyntax(keys: Pick<ReadonlySet<string>, 'has'>): SyntaxFeature | undefined {
+  for (const [marker, feature] of SYNTAX_MARKERS) if (keys.has(marker)) return feature
+  return undefined
+}
+
 /**
  * In place of a prefix, makes a watch include the hidden keys and report the time of each batch. It needs an
  * administrator's token. Older nodes reject it, so they cannot cause an incomplete backup.
@@ -30,7 +48,7 @@ export function isModuleKey(key: string): boolean {
 export function formatFor(entries: Iterable<readonly [key: string, traits: EntryAttributes]>): number {
   let format: number = FEATURES.base.entries
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
-    if (isModuleKey(key)) format = Math.max(format, FEATURES[key === TYPES_KEY ? 'types' : 'modules'].entries)
+    if (isModuleKey(key)) format = Math.max(format, FEATURES[SYNTAX_MARKERS.get(key) ?? 'modules'].entries)
     else if (created !== 0 || owner !== '') format = Math.max(format, FEATURES.owners.entries)
     else if (key.startsWith('\0')) format = Math.max(format, FEATURES.tokens.entries)
     else if (expiresMs !== 0) format = Math.max(format, FEATURES.expiry.entries)

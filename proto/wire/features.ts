@@ -28,12 +28,14 @@ export const FEATURES = {
     postgres: 3,
     name: 'named types, string unions, typed variables and caller()',
   },
+  /** The same. Version 0.3.0 rejects a backup with `DECLARED_KEYS_KEY`. */
+  declaredKeys: { level: 6, entries: 7, disk: 10, postgres: 4, name: 'declared keys' },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.types
+export const LATEST = FEATURES.declaredKeys
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
 

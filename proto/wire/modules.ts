@@ -1,4 +1,5 @@
 import type { DeployModuleRequest, GetModuleRequest, RemoveModuleRequest } from '../gen/decree/v1/store.ts'
+import type { SyntaxFeature } from './entries-format.ts'
 
 /** A request to manage stored modules. Each `type` corresponds to a method of the `Admin` service. */
 export type ModuleRequest =
@@ -7,8 +8,13 @@ export type ModuleRequest =
   | ({ readonly type: 'deploy' } & DeployModuleRequest)
   | ({ readonly type: 'remove' } & RemoveModuleRequest)
 
-/** The rejection of a deployment without a module. Version 0.2.0 also responds with it to `typedModule`. */
+/** The rejection of a deployment without a module. Older versions also respond with it to a field that they lack. */
 export const NO_MODULE = 'The request contains no module.'
+
+/** The feature that a deployment needs in addition to `modules`. */
+export function syntaxOf({ typedModule, keyedModule }: DeployModuleRequest): SyntaxFeature | undefined {
+  return keyedModule ? 'declaredKeys' : typedModule ? 'types' : undefined
+}
 
 /** The leader enforces these limits when a module is deployed. */
 export const MODULE_LIMITS = {

@@ -33,6 +33,7 @@ const TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any', 'list', 'map', 
 const MODULE_CONSTRUCTS = [
   ...['callStatement', 'committed call', 'aborted call', 'shadowed function', 'omitted argument'],
   ...['put null', 'null + string', 'null + bytes', 'null bound'],
+  ...['value of a declared key', 'scan of a declared key'],
   ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
 ]
 

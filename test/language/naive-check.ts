@@ -55,6 +55,7 @@ class Checker implements NaiveFacts {
   #assigned = new Set<string>()
   /** The programs that the current program calls. */
   #callees: string[] = []
+  #keys: ModuleNode['keys'] = []
   #loops = 0
 
   readonly #types: NaiveTypes
@@ -68,10 +69,12 @@ class Checker implements NaiveFacts {
     return this.#keeps.has(ttl)
   }
 
-  module({ types, programs }: ModuleNode): void {
+  module({ types, keys, programs }: ModuleNode): void {
+    this.#keys = keys
+    for (const { value } of keys) this.#type(value)
     for (const { definition } of types) this.#type(definition)
     this.#programs = programs
-    this.#distinct(programs)
+    this.#distinct([...keys, ...programs])
     const calls = new Map<string, readonly string[]>()
     for (const { name, parameters, result, body } of programs) {
       this.#type({ kind: 'record', fields: parameters })
@@ -222,7 +225,13 @@ class Checker implements NaiveFacts {
     }
   }
 
-  #call({ name, args, at }: CallExpression): void {
+  #call({ name, args, at }: CallExpression, isScanned = false): void {
+    const parts = this.#keys.find((key) => key.name === name)?.parts.filter((part) => !('slot' in part))
+    if (parts !== undefined) {
+      if (isScanned ? args.length >= parts.length : args.length !== parts.length)
+        this.faults.push(new NaiveFault('syntax_error', at))
+      return this.#expressions(args)
+    }
     const parameters = this.#programs?.find((program) => program.name === name)?.parameters
     if (parameters !== undefined) this.#callees.push(name)
     const count =
@@ -276,7 +285,8 @@ class Checker implements NaiveFacts {
   #prefix(node: Expression): void {
     if (node.type === 'parameter') this.parameterPrefixes.add(node.name)
     if (node.type !== 'constant') this.#checkStaticKey(node, isPrefix)
-    this.#expression(node)
+    if (node.type === 'call') this.#call(node, true)
+    else this.#expression(node)
   }
 
   /** Records an `invalid_key` error if `node` is a literal that cannot be used as a key or prefix. */

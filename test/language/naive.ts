@@ -7,6 +7,7 @@ import type {
   Expression,
   For,
   Get,
+  KeyDeclaration,
   Logic,
   MapNode,
   ModuleNode,
@@ -24,6 +25,7 @@ import { add, arithmetic, negate } from './naive-arithmetic.ts'
 import { type BuiltinContext, contains, naiveBuiltins, textOf } from './naive-builtins.ts'
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
+import { joinKey } from './naive-key.ts'
 import { type Lifetime, NaiveStore, type State } from './naive-store.ts'
 import { NaiveTypes, typedVariables } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
@@ -146,6 +148,8 @@ class Run {
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
   #declared = new Map<string, TypeNode>()
+  /** The value types of the keys that declarations have built or scanned. */
+  readonly #keyTypes = new Map<Value, TypeNode>()
   readonly #types: NaiveTypes
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
@@ -226,14 +230,49 @@ class Run {
     return new Completion('committed', value, ending.at)
   }
 
+  #declarationOf(node: Expression): KeyDeclaration | undefined {
+    const { program } = this.#case
+    return program.type === 'module' && node.type === 'call'
+      ? program.keys.find(({ name }) => name === node.name)
+      : undefined
+  }
+
+  #declaredKey(declaration: KeyDeclaration, node: CallExpression, args: readonly Value[]): string {
+    const parts: Value[] = []
+    let used = 0
+    for (const part of declaration.parts) {
+      if ('slot' in part) parts.push(this.#value(part))
+      else if (used === args.length) return parts.length === 0 ? '' : joinKey([...parts, ''], node.at)
+      else {
+        this.#types.convert(args[used] as Value, part.type, node.args[used]?.at ?? null)
+        parts.push(args[used++] as Value)
+      }
+    }
+    const key = joinKey(parts, node.at)
+    this.#keyTypes.set(key, declaration.value)
+    return key
+  }
+
+  /** Checks a value against the declaration that its key came from. `operand` is the key as it is written. */
+  #stored(operand: Expression | undefined, key: Value, value: Value, at: number): Value {
+    const type = this.#keyTypes.get(key)
+    if (type === undefined || value === null || (operand?.type === 'call' && operand.name === 'key')) return value
+    this.#reached.add('value of a declared key')
+    return this.#types.convert(value, type, at)
+  }
+
   #call(node: CallExpression): Value {
     const args = node.args.map((arg) => this.#value(arg))
+    const declaration = this.#declarationOf(node)
+    if (declaration !== undefined) return this.#declaredKey(declaration, node, args)
     const { program } = this.#case
     const callee = program.type === 'module' ? program.programs.find(({ name }) => name === node.name) : undefined
     const builtin = naiveBuiltins.get(node.name)
     if (callee === undefined) {
       if (builtin === undefined) throw new Error(`${node.name} was not checked`)
-      return builtin.call(args, node.at, this.#world)
+      const result = builtin.call(args, node.at, this.#world)
+      if (node.name !== 'entry' || !(result instanceof Map)) return result
+      return new Map(result).set('value', this.#stored(node.args[0], args[0] as Value, result.get('value'), node.at))
     }
     const ending = this.#invoke(callee, args, node.args)
     this.#reached.add(`${ending.status} call`)
@@ -264,7 +303,7 @@ class Run {
         return
       case 'put': {
         const key = this.#key(statement.key)
-        const value = this.#value(statement.value)
+        const value = this.#stored(statement.key, key, this.#value(statement.value), statement.at)
         if (value === null) this.#forbidInModule('put null', 'type_error', statement.at)
         this.#store.put(key, value, this.#lifetime(statement, key, value))
         return
@@ -424,7 +463,13 @@ class Run {
       case 'expires':
         return this.#get(node)
       case 'scan':
-        return this.#scan(node)
+        return this.#scan(node).map(([key, value]) => {
+          const declaration = this.#declarationOf(node.prefix)
+          if (declaration === undefined) return [key, value]
+          this.#keyTypes.set(key, declaration.value)
+          this.#reached.add('scan of a declared key')
+          return [key, this.#stored(node.prefix, key, value, node.at)]
+        })
       case 'call':
         return this.#call(node)
       case 'unary': {
@@ -527,7 +572,7 @@ class Run {
     switch (node.type) {
       case 'get':
         this.#read.add(key)
-        return entry?.value ?? null
+        return this.#stored(node.key, key, entry?.value ?? null, node.at)
       case 'exists':
         return entry !== undefined
       case 'version':

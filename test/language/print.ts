@@ -102,7 +102,13 @@ class Layout {
         definition: this.#type(definition),
         end: this.#emit(';'),
       }))
-      return { ...tree, types, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
+      const keys = tree.keys.map(({ name, parts, value }) => {
+        const at = this.#emit('key', name, '(')
+        const laidOut = this.#items(parts, (part) => ('slot' in part ? this.#string(part) : this.#field(part)), ')')
+        this.#emit(':')
+        return { name, at, parts: laidOut, value: this.#type(value), end: this.#emit(';') }
+      })
+      return { ...tree, types, keys, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
     }
     const body = this.#block(tree.body)
     this.#maybeDropSemicolon()
@@ -121,13 +127,14 @@ class Layout {
   }
 
   #fields(fields: readonly FieldNode[], close: string): FieldNode[] {
-    const field = ({ name, quoted, type }: FieldNode): FieldNode => {
-      const literal = quoted && this.#string(quoted)
-      const at = literal?.at ?? this.#emit(name)
-      this.#emit(':')
-      return { at, name, ...(literal && { quoted: literal }), type: this.#type(type) }
-    }
-    return this.#items(fields, field, close)
+    return this.#items(fields, (field) => this.#field(field), close)
+  }
+
+  #field({ name, quoted, type }: FieldNode): FieldNode {
+    const literal = quoted && this.#string(quoted)
+    const at = literal?.at ?? this.#emit(name)
+    this.#emit(':')
+    return { at, name, ...(literal && { quoted: literal }), type: this.#type(type) }
   }
 
   #string(literal: Literal): Literal {

@@ -1,5 +1,15 @@
 import type fc from 'fast-check'
-import type { DeclarationNode, Field, ModuleNode, Statement, Type, TypeDeclaration } from '../../lang/ast.ts'
+import type {
+  DeclarationNode,
+  Expression,
+  Field,
+  KeyDeclaration,
+  Literal,
+  ModuleNode,
+  Statement,
+  Type,
+  TypeDeclaration,
+} from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { arbitraryFrom, type Choices } from './choices.ts'
 import { layOut } from './print.ts'
@@ -31,6 +41,19 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
   const signatures: Signature[] = []
   const types: TypeDeclaration[] = []
   const annotate = (type: Type) => annotationOf(choices, type, literals, types)
+  const literal = (value: Value): Literal => ({ type: 'literal', slot: literals.push(value) - 1, at: 0 })
+  const keys: KeyDeclaration[] = []
+  if (choices.chance(25)) {
+    const id = { name: 'id', type: annotate({ kind: choices.pick(['int', 'float', 'int', 'string']) }), at: 0 }
+    const parts = choices.pick([() => [literal('row'), id], () => [literal('a/'), id, literal('b')], () => [id]])()
+    keys.push({
+      name: 'row',
+      parts,
+      value: annotate({ kind: choices.pick(['float', 'int', 'any', 'string']) }),
+      at: 0,
+      end: 0,
+    })
+  }
   const declare = (name: string, isExported: boolean): Signature => {
     const parameters = randomFields(choices, PARAMETERS, 2)
     const signature = { name, parameters, result: choices.chance(60) ? randomType(choices, 2) : null }
@@ -42,7 +65,7 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
       parameters: parameters.map((field) => ({ ...field, type: annotate(field.type) })),
       result: signature.result && annotate(signature.result),
       isExported,
-      body: [...body, ...uses],
+      body: [...keys.flatMap(() => accesses(choices, literal)), ...body, ...uses],
       at: 0,
       end: 0,
     }
@@ -54,11 +77,34 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
     if (choices.chance(30)) declare(choices.chance(1) ? 'helper' : name, exportsHelpers && choices.chance(50))
   }
   const parameters = argumentsFor(choices, declare('main', true).parameters)
-  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), types, programs, at: 0 }
+  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), types, keys, programs, at: 0 }
   const style = styled ? choices : null
   const laidOut = layOut(module, literals, style)
   const text = render(laidOut.tokens, style)
   return { ...laidOut, text, entry: 'main', state: randomState(choices), parameters, nowMs: 1_700_000_000_000 }
+}
+
+/** Writes the declared key `row`, reads it in some way, and stores the result where the test compares it. */
+function accesses(choices: Choices, literal: (value: Value) => Literal): readonly Statement[] {
+  const call = (name: string, ...args: Expression[]): Expression => ({ type: 'call', name, args, at: 0 })
+  const put = (key: Expression, value: Expression): Statement => ({ type: 'put', key, value, ttl: null, at: 0 })
+  const key = () => (choices.chance(30) ? call('key', literal('row'), literal(1n)) : call('row', literal(1n)))
+  const read = choices.pick<() => Expression>([
+    () => ({ type: 'get', key: key(), at: 0 }),
+    () => ({ type: 'get', key: call('str', key()), at: 0 }),
+    () => call('entry', key()),
+    () => ({
+      type: 'scan',
+      prefix: call('row'),
+      from: null,
+      to: null,
+      after: null,
+      limit: null,
+      isReverse: false,
+      at: 0,
+    }),
+  ])
+  return [put(key(), literal(2n)), put(literal('seen'), { type: 'list', items: [read()], at: 0 })]
 }
 
 /**

@@ -2,9 +2,9 @@ import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import { type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { type DeployModuleRequest, type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
-import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../../proto/wire/modules.ts'
+import { MODULE_LIMITS, type ModuleRequest, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
@@ -25,7 +25,7 @@ export interface AdminModules {
    *
    * Throws the compiler's error if compilation fails. Throws `invalid_argument` in these cases:
    * - The compiler warns about probable mistakes.
-   * - The module uses named types, string unions, quoted field names or typed variables, and either has type errors or
+   * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
    * - The change could break existing callers, and `force` is not set.
    * - A concurrent deployment changed the module first.
@@ -123,11 +123,10 @@ export function administerModules(send: Send): AdminModules {
       if (current !== undefined && options.force !== true) checkCompatible(current, module)
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
-      const stored = encode(module, source)
-      const content =
-        module.usesTypeSyntax || module.usesCaller ? { module: undefined, typedModule: stored } : { module: stored }
-      const [deployed] = (await send({ type: 'deploy', ...content, ...conditions }, options).catch(explainOldLeader))
-        .modules
+      const field =
+        module.keys.length > 0 ? 'keyedModule' : module.usesTypeSyntax || module.usesCaller ? 'typedModule' : 'module'
+      const request = { type: 'deploy', module: undefined, [field]: encode(module, source), ...conditions } as const
+      const [deployed] = (await send(request, options).catch((error) => explainOldLeader(error, request))).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       return { name, hash: deployed.hash, previousHash, ...found }
     },
@@ -167,8 +166,8 @@ export async function compileChecked(source: string, purpose: 'deployed' | 'run'
   // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   const module = convertLanguageErrors(() => compileModule(source))
-  const { name, findings, usesTypeSyntax } = module
-  const notes = [...module.notes, ...(usesTypeSyntax ? findings : [])]
+  const { name, errors } = module
+  const notes = [...module.notes, ...errors]
   const problem = deploymentProblem(module, source)
   if (problem !== undefined) throw invalid(problem)
   if (notes.length === 0) return module
@@ -181,9 +180,11 @@ function listNotes(notes: readonly Note[]): string {
   return escapeInvisible(notes.map(({ message }) => `\n  ${message}`).join(''))
 }
 
-function explainOldLeader(error: unknown): never {
+function explainOldLeader(error: unknown, request: DeployModuleRequest): never {
   if (!(error instanceof DecreeError) || error.message !== NO_MODULE) throw error
-  throw invalid(`the leader runs a version without ${FEATURES.types.name}; upgrade all nodes first`)
+  throw invalid(
+    `the leader runs a version without ${FEATURES[syntaxOf(request) ?? 'modules'].name}; upgrade all nodes first`,
+  )
 }
 
 /** Explains why a module that compiles cannot be deployed. Returns undefined if it can be. */

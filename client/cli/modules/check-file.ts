@@ -31,7 +31,6 @@ export function readSource(file: string, encoding?: string): string {
 
 /**
  * Compiles a file that contains either a module or a plain program. For a module, compiler notes are treated as errors.
- * The type checker's findings are only warnings if version 0.2.0 accepts the module's syntax.
  * Throws `UsageError` if the file cannot be read.
  */
 export async function compileFile(file: string, encoding?: string): Promise<CompiledFile> {
@@ -42,8 +41,13 @@ export async function compileFile(file: string, encoding?: string): Promise<Comp
     if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileModule(text)
     const problems = [
-      ...locate(file, text, 'error', module.notes),
-      ...locate(file, text, module.usesTypeSyntax ? 'error' : 'warning', module.findings),
+      ...locate(file, text, 'error', [...module.notes, ...module.errors]),
+      ...locate(
+        file,
+        text,
+        'warning',
+        module.findings.filter((finding) => !module.errors.has(finding)),
+      ),
     ].sort((a, b) => a.line - b.line || a.column - b.column)
     return problems.some(isError) ? { problems } : { module: { ...module, source: text }, problems }
   } catch (error) {

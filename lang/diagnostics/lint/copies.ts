@@ -24,9 +24,10 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     if (!uses.some(observes)) {
       suspect(at, (literals) => `this change is lost, because ${explainLoss(change, scope, literals)}`)
       reported.add(name)
-    } else if (isUpdateOfStoredField(change) && uses.every((use) => !observes(use) || isReturned(use))) {
-      // In a module, the program may be a preview, or its caller may store the result.
-      if (scope !== undefined) continue
+    } else if (
+      (scope ? isUpdateOfDeclaredValue(change, scope) : isUpdateOfStoredField(change)) &&
+      uses.every((use) => !observes(use) || isReturned(use))
+    ) {
       suspect(
         at,
         (literals) =>
@@ -54,6 +55,7 @@ function explainLoss(change: Change, scope: ModuleScope | undefined, literals: r
   if (origin === undefined && scope?.declaration.parameters.some((parameter) => parameter.name === assignment.name)) {
     return `the parameter ${name} is a copy of the argument; store or return it`
   }
+  if (scope && isUpdateOfDeclaredValue(change, scope)) return `${name} is a copy; store it with put`
   return `${name} is not used afterwards; store or return it`
 }
 
@@ -75,6 +77,15 @@ function isUpdateOfStoredField(change: Change): boolean {
   const first = value.type === 'sum' ? value.first : undefined
   if (first?.type !== 'path' || first.target.type !== 'variable' || first.target.name !== name) return false
   return fieldOf(steps) !== undefined && fieldOf(steps) === fieldOf(first.steps)
+}
+
+/** Whether an exported program changes a field of a declared key's value. A helper's caller may store the result. */
+function isUpdateOfDeclaredValue(change: Change, { declaration, programs, keys }: ModuleScope): boolean {
+  if (!declaration.isExported || change.assignment.steps.length === 0 || change.isRepeated) return false
+  const source = sourceOf(change)
+  if (source?.type === 'get') return source.key.type === 'call' && keys.has(source.key.name)
+  const result = source?.type === 'call' ? programs.get(source.name)?.result : undefined
+  return [...keys.values()].some(({ value }) => value === result)
 }
 
 /** Returns the field path, such as `a.b` for `u.a.b`, or undefined if any step is an index. */

@@ -1,0 +1,86 @@
+import type { DeclaredKey } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { fillParts } from '../key-parts.ts'
+import { formatKey } from '../module/signature.ts'
+import { ANY, fromDeclared, type Inferred, onlyString } from './inferred.ts'
+import { quote, type Relations } from './relations.ts'
+
+/** The types of the parts of a key or prefix. */
+export type Layout = readonly Inferred[]
+
+/** The layout of a declared key, or of the prefix that arguments of the types `args` give. */
+export function layoutOf(
+  { parts, parameters }: DeclaredKey,
+  args = parameters.map(({ type }) => fromDeclared(type)),
+): Layout {
+  return fillParts(parts, args).map((part) => (typeof part === 'string' ? literalPart(part) : part))
+}
+
+export function literalPart(text: string): Inferred {
+  return [{ kind: 'string', values: new Set([text]) }]
+}
+
+/** Compares keys and prefixes with a module's key declarations. */
+export class Layouts {
+  readonly #declared: readonly { readonly key: DeclaredKey; readonly layout: Layout }[]
+  readonly #relations: Relations
+
+  constructor(keys: readonly DeclaredKey[], relations: Relations) {
+    this.#declared = keys.map((key) => ({ key, layout: layoutOf(key) }))
+    this.#relations = relations
+  }
+
+  /** Reports each declaration that can produce the same key as an earlier one. */
+  collisions(): readonly { readonly at: number; readonly sentence: string }[] {
+    return this.#declared.flatMap(({ key, layout }) => {
+      const [first = key] = this.matching(layout, false)
+      const sentence = `${key.name} and ${describeKey(first)} can be the same key; give them different strings at the same position`
+      return first === key ? [] : [{ at: key.at + 1, sentence }]
+    })
+  }
+
+  /** The declarations that can produce this key, or a key with this prefix. */
+  matching(given: Layout, isPrefix: boolean): readonly DeclaredKey[] {
+    this.#relations.spend(this.#declared.length)
+    return this.#declared
+      .filter(({ layout }) => (isPrefix ? layout.length > given.length : layout.length === given.length))
+      .filter(({ layout }) => given.every((part, index) => this.canEqual(part, layout[index] ?? ANY)))
+      .map(({ key }) => key)
+  }
+
+  canEqual(a: Inferred, b: Inferred): boolean {
+    this.#relations.spend(1)
+    return this.#relations.restrict(a, b).length > 0 || this.#relations.restrict(b, a).length > 0
+  }
+
+  /** Explains why a key or prefix that is spelled out probably means a declared key. */
+  misspelling(given: Layout, isPrefix: boolean): string | undefined {
+    const texts = given.map(onlyString)
+    const words = texts.filter((text) => text !== undefined)
+    if (words.length === 0) return undefined
+    const [covering, second] = this.matching(given, isPrefix).filter(({ parts }) =>
+      texts.some((text, index) => text === parts[index]),
+    )
+    // Only a spelled-out prefix can span several declarations.
+    if (isPrefix && second) return undefined
+    if (covering)
+      return `this spells out the declared key ${describeKey(covering)}; write ${isPrefix ? 'scan ' : ''}${covering.name}(…)`
+    for (const { key } of this.#declared) {
+      this.#relations.spend(words.length * key.parts.length)
+      if (words.every((word) => key.parts.includes(word) || word === key.name))
+        return `these parts do not match the declared key ${describeKey(key)}`
+      if (isPrefix ? key.parts.length <= given.length : key.parts.length !== given.length) continue
+      const [wrong, another] = texts.flatMap((text = '', index) => {
+        const part = key.parts[index]
+        return typeof part === 'string' && part !== text ? [{ text, part }] : []
+      })
+      if (wrong && !another && this.#relations.suggest(wrong.text, [wrong.part], wrong.part.length > 5 ? 2 : 1))
+        return `no declared key has ${quote(wrong.text)} here; did you mean ${describeKey(key)}? Otherwise, declare this key too`
+    }
+    return undefined
+  }
+}
+
+export function describeKey(key: DeclaredKey): string {
+  return abbreviate(formatKey(key), 200)
+}

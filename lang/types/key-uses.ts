@@ -1,0 +1,136 @@
+import type { CallExpression, DeclaredKey, Expression, Logic, Scan } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import type { CheckedProgram } from '../module/check.ts'
+import type { Value } from '../value.ts'
+import { flatten } from '../walk.ts'
+import type { Expressions } from './expressions.ts'
+import { ANY, caseOf, declarationsOf, describe, onlyString, without } from './inferred.ts'
+import { describeKey, type Layouts, layoutOf, literalPart } from './key-layouts.ts'
+import type { Operations } from './operations.ts'
+
+interface Context {
+  readonly program: CheckedProgram
+  readonly literals: readonly Value[]
+  readonly layouts: Layouts
+  readonly expressions: Expressions
+  readonly operations: Operations
+}
+
+/** Stands for a computed piece in the text of a key. No key contains this character. */
+const HOLE = '\0'
+
+/** Finds the keys and scans that disagree with the module's declarations. The program's types must have been inferred. */
+export function checkKeyUses(context: Context): void {
+  const nodes = flatten(context.program.declaration.body)
+  // The latest assignment in source order is a good enough guess at what a variable holds.
+  const assigned = new Map<string, Expression>()
+  const resolve = (node: Expression) => (node.type === 'variable' && assigned.get(node.name)) || node
+  const bounds = new Set(nodes.flatMap((node) => (node.type === 'scan' ? [node.from, node.to] : [])))
+  for (const node of nodes) {
+    if (node.type === 'assignment') {
+      if (node.operator === '=' && node.steps.length === 0) assigned.set(node.name, node.value)
+      else assigned.delete(node.name)
+    } else if ('names' in node) for (const name of node.names) assigned.delete(name)
+    else if (node.type === 'call' && !bounds.has(node)) checkCall(node, context)
+    else if (node.type === 'logic') checkDefault(node, context)
+    else if (node.type === 'scan') checkScan(node, resolve(node.prefix), context)
+    else if ('key' in node) checkKey(resolve(node.key), context)
+  }
+}
+
+function checkCall(node: CallExpression, { program, layouts, expressions, operations }: Context): void {
+  const builtin = expressions.builtinOf(node)
+  const types = node.args.map((arg) => expressions.typeOf(arg))
+  const problem = (builtin === 'key' || builtin === 'keyPrefix') && layouts.misspelling(types, builtin === 'keyPrefix')
+  if (problem) operations.report(node.at, problem)
+  for (const [index, { name }] of program.keys.get(node.name)?.parameters.entries() ?? []) {
+    const [whole] = declarationsOf(types[index] ?? ANY)
+    if (whole && !/key$/i.test(name))
+      operations.report(
+        node.args[index]?.at ?? node.at,
+        `this is a whole key of ${whole.name}, but ${node.name} expects only the part ${abbreviate(name)}`,
+      )
+  }
+}
+
+function checkDefault({ operator, operands: [read, fallback] }: Logic, { expressions, operations }: Context): void {
+  if (operator !== '??' || read?.type !== 'get' || fallback === undefined) return
+  const [stored = ANY, given = ANY] = [read, fallback].map((node) => without(expressions.typeOf(node), 'null'))
+  const kinds = given.map(({ kind }) => ({ kind }))
+  if (given !== ANY && given.length > 0 && operations.relations.restrict(stored, kinds).length === 0)
+    operations.report(fallback.at, `the key holds ${describe(stored)}, but this default is ${describe(given)}`)
+}
+
+function checkKey(node: Expression, context: Context): void {
+  const { program, expressions, operations } = context
+  if (declarationsOf(expressions.typeOf(node)).length > 0) return
+  if (expressions.builtinOf(node) === 'keyPrefix') operations.report(node.at, 'this is a prefix, not a key; use scan')
+  checkText(node, false, context)
+  if (node.type !== 'variable' || /key$/i.test(node.name)) return
+  const isNamed = ({ name }: { readonly name: string }) => name === node.name
+  const { isExported, parameters } = program.declaration
+  const isPart = () => [...program.keys.values()].some((key) => key.parameters.some(isNamed))
+  if (/(^id|Id|_id)$/.test(node.name) || (isExported && parameters.some(isNamed) && isPart()))
+    operations.report(node.at, `${abbreviate(node.name)} looks like a part of a key, but is used as a whole key`)
+}
+
+/** Checks a key or prefix that is a string, a template or a concatenation. */
+function checkText(node: Expression, isPrefix: boolean, { literals, layouts, expressions, operations }: Context): void {
+  const textOf = (piece: Expression): string => {
+    if (piece.type === 'template') return piece.texts.map(({ slot }) => literals[slot]).join(HOLE)
+    if (piece.type === 'sum') return [piece.first, ...piece.terms.map(({ operand }) => operand)].map(textOf).join('')
+    return onlyString(expressions.typeOf(piece)) ?? HOLE
+  }
+  const parts = textOf(node).split(/[/:]/)
+  if (isPrefix && parts.at(-1) === '') parts.pop()
+  const problem = layouts.misspelling(
+    parts.map((part) => (part.includes(HOLE) ? ANY : literalPart(part))),
+    isPrefix,
+  )
+  if (problem) operations.report(node.at, problem)
+}
+
+function checkScan(scan: Scan, source: Expression, context: Context): void {
+  const { program, expressions, operations } = context
+  const { prefix } = scan
+  const key = prefix.type === 'call' && program.keys.get(prefix.name)
+  if (key) checkDeclaredScan(scan, prefix, key, context)
+  else if (declarationsOf(expressions.typeOf(prefix)).length > 0 || expressions.builtinOf(source) === 'key')
+    operations.report(
+      prefix.at,
+      'this is a whole key, not a prefix; give scan the leading parts of a declared key, or use keyPrefix',
+    )
+  else checkText(source, true, context)
+}
+
+function checkDeclaredScan(
+  { from, to, after }: Scan,
+  prefix: CallExpression,
+  key: DeclaredKey,
+  { layouts, expressions, operations }: Context,
+): void {
+  const layout = layoutOf(
+    key,
+    prefix.args.map((arg) => expressions.typeOf(arg)),
+  )
+  const other = layouts.matching(layout, true).find((each) => each !== key)
+  if (other) operations.report(prefix.at, `this scan of ${key.name} can also meet the keys of ${describeKey(other)}`)
+  const partsOf = (node: Expression) => (node.type === 'call' && expressions.builtinOf(node) === 'key' ? node.args : [])
+  const next = layoutOf(key)[layout.length] ?? ANY
+  const name = abbreviate(key.parameters[prefix.args.length]?.name ?? '')
+  for (const bound of [from, to].filter((node) => node !== null)) {
+    const [first] = partsOf(bound)
+    const isText = bound.type === 'literal' || bound.type === 'template' || expressions.builtinOf(bound) === 'str'
+    const type = expressions.typeOf(first ?? bound)
+    const isWrongKind = (first || isText) && type !== ANY && !caseOf(type, 'string') !== !caseOf(next, 'string')
+    if (isWrongKind || declarationsOf(type).length > 0)
+      operations.report(
+        bound.at,
+        `from and to take what follows the prefix; write key(${name}), where ${name} is ${describe(next)}`,
+      )
+  }
+  if (after === null) return
+  const isPartial = partsOf(after).length > 0 && partsOf(after).length <= layout.length
+  if (isPartial || declarationsOf(expressions.typeOf(after)).some((each) => each !== key))
+    operations.report(after.at, `after takes a whole key of ${key.name}`)
+}
