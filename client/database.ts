@@ -250,7 +250,7 @@ export class Database implements AsyncDisposable {
    *
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
-  scan<T>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T & Value>, void, undefined>
+  scan<T>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
   scan(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry, void, undefined>
   scan(prefix: string, options: KeysOptions): AsyncGenerator<ScanKey, void, undefined>
   scan<T extends Value>(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>

@@ -19,7 +19,7 @@ describe('a completion', () => {
 test.each([
   ['mod|', ['module']],
   ['call |', []],
-  ['module m; /* a */ |', ['export', 'program', 'type']],
+  ['module m; /* a */ |', ['export', 'program', 'type', 'key']],
   ['module m; program a() {} export |', ['program']],
   ['module m; program a(b|', []],
   ['module m; program a(x: [b|', ['bool', 'bytes']],

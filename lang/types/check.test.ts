@@ -89,11 +89,33 @@ it.each([
   'w: {ok: bool, n: int}? = get "k"; if w?.ok ?? false { return w.n; }',
   'if s == t { return len(t); }',
   'w: User = get "k"; w = unset(w, "legacy"); take(w);',
+  'patch: {name: string?, seats: int?} = get "k"; take(merge(u, patch));',
+  'if caller() != null && expires s != null { return len(caller()) * expires s; }',
+  'w: {a: int, b: int} = get "k"; return [w[k] * sum(values(w)) for k in w];',
+  ': float { total = 0; for _ in xs { total += 1.5; } return total / n; }',
   'x = n; x = str(x); return x + s;',
   'x = []; for _ in xs { x = [x]; } return x;',
   'for k, _ in scan "a/" after t limit n { delete k; }',
 ])('accepts %s', (rest) => {
   expect(findingsOf(rest)).toEqual([])
+})
+
+it.each([
+  ['{ tax = given ?? {percent: 19}; return tax.percent / 100; }', 'may still be an int'],
+  ['{ user.taxes[0].percent = 19; return user.taxes[0].percent / 100; }', 'may still be an int'],
+  ['{ tax: Tax? = get "k" ?? given; return tax.percent; }', 'may be null'],
+  ['{ return sum(values(user)); }', 'each element'],
+  ['{ return entry("k")?.revison; }', 'did you mean "revision"?'],
+  ['{ return expires "k" - now(); }', 'may be null'],
+  ['{ return upper(version "k" ?? 0); }', 'must be string, not int'],
+  ['{ return len(caller()); }', 'may be null'],
+  [': [{taxes: [Tax]}] { return [user]; }', 'also receives the result[…].hash'],
+])('warns about %s, and rejects it only in a module with keys', (rest, finding) => {
+  const text = `module m; type Tax = {percent: float}; export program f(given: Tax?, user: {hash: string, taxes: [Tax]}) ${rest}`
+  const { findings, errors } = compileModule(text)
+  expect(findings).toMatchObject([{ message: expect.stringContaining(finding) }])
+  expect(errors.size).toBe(0)
+  expect([...compileModule(`${text} key other("other"): int;`).errors]).toEqual(findings)
 })
 
 it('reports every mistake with its position', () => {

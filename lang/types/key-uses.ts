@@ -2,7 +2,7 @@ import type { CallExpression, DeclaredKey, Expression, Logic, Scan } from '../as
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
-import { flatten } from '../walk.ts'
+import { flatten, type TreeNode } from '../walk.ts'
 import type { Expressions } from './expressions.ts'
 import { ANY, caseOf, declarationsOf, describe, onlyString, without } from './inferred.ts'
 import { describeKey, type Layouts, layoutOf, literalPart } from './key-layouts.ts'
@@ -19,6 +19,8 @@ interface Context {
 /** Stands for a computed piece in the text of a key. No key contains this character. */
 const HOLE = '\0'
 
+const ID = /(^id|Id|_id)$/
+
 /** Finds the keys and scans that disagree with the module's declarations. The program's types must have been inferred. */
 export function checkKeyUses(context: Context): void {
   const nodes = flatten(context.program.declaration.body)
@@ -27,6 +29,11 @@ export function checkKeyUses(context: Context): void {
   const resolve = (node: Expression) => (node.type === 'variable' && assigned.get(node.name)) || node
   const bounds = new Set(nodes.flatMap((node) => (node.type === 'scan' ? [node.from, node.to] : [])))
   for (const node of nodes) {
+    const tested = testedForNull(node)
+    const source = tested && !caseOf(context.expressions.typeOf(tested), 'null') ? resolve(tested) : undefined
+    if (source?.type === 'call' && context.program.keys.has(source.name))
+      context.operations.report(node.at, `a key is never null; to read its value, write get ${source.name}(…)`)
+    if (node.type === 'put' && node.ttl !== null) checkText(resolve(node.ttl), false, context)
     if (node.type === 'assignment') {
       if (node.operator === '=' && node.steps.length === 0) assigned.set(node.name, node.value)
       else assigned.delete(node.name)
@@ -38,8 +45,16 @@ export function checkKeyUses(context: Context): void {
   }
 }
 
-function checkCall(node: CallExpression, { program, layouts, expressions, operations }: Context): void {
+/** Returns `x` for `x ?? y` and `x == null`. */
+function testedForNull(node: TreeNode): Expression | undefined {
+  if (node.type === 'logic' && node.operator === '??') return node.operands[0]
+  return node.type === 'comparison' && node.right.type === 'constant' ? node.left : undefined
+}
+
+function checkCall(node: CallExpression, context: Context): void {
+  const { program, layouts, expressions, operations } = context
   const builtin = expressions.builtinOf(node)
+  if ((builtin === 'entry' || builtin === 'owned') && node.args[0]) checkKey(node.args[0], context)
   const types = node.args.map((arg) => expressions.typeOf(arg))
   const problem = (builtin === 'key' || builtin === 'keyPrefix') && layouts.misspelling(types, builtin === 'keyPrefix')
   if (problem) operations.report(node.at, problem)
@@ -66,11 +81,11 @@ function checkKey(node: Expression, context: Context): void {
   if (declarationsOf(expressions.typeOf(node)).length > 0) return
   if (expressions.builtinOf(node) === 'keyPrefix') operations.report(node.at, 'this is a prefix, not a key; use scan')
   checkText(node, false, context)
-  if (node.type !== 'variable' || /key$/i.test(node.name)) return
+  if (node.type !== 'variable' || /(key|^name|^path)$/i.test(node.name)) return
   const isNamed = ({ name }: { readonly name: string }) => name === node.name
   const { isExported, parameters } = program.declaration
   const isPart = () => [...program.keys.values()].some((key) => key.parameters.some(isNamed))
-  if (/(^id|Id|_id)$/.test(node.name) || (isExported && parameters.some(isNamed) && isPart()))
+  if (ID.test(node.name) || (isExported && parameters.some(isNamed) && isPart()))
     operations.report(node.at, `${abbreviate(node.name)} looks like a part of a key, but is used as a whole key`)
 }
 
@@ -130,7 +145,8 @@ function checkDeclaredScan(
       )
   }
   if (after === null) return
-  const isPartial = partsOf(after).length > 0 && partsOf(after).length <= layout.length
+  const { length } = partsOf(after)
+  const isPartial = after.type === 'variable' ? ID.test(after.name) : length > 0 && length <= layout.length
   if (isPartial || declarationsOf(expressions.typeOf(after)).some((each) => each !== key))
     operations.report(after.at, `after takes a whole key of ${key.name}`)
 }

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { limits, type Value } from '../../lang/index.ts'
-import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, callerWith, type Token } from '../access/index.ts'
@@ -142,16 +142,19 @@ describe('deployment', () => {
     expect(await remove()).toMatchObject(COMMITTED)
   })
 
-  it('deploys a module with named types only if all members support them', async () => {
-    const typedModule = storedModule('module m; type N = int; export program f(): N { return 1; }')
-    const deployTyped = () => manage({ type: 'deploy', module: undefined, typedModule })
-    leader.outdatedBelow = FEATURES.types.level
+  it.each([
+    ['types', 'typedModule'],
+    ['declaredKeys', 'keyedModule'],
+  ] as const)('deploys a module with %s only if all members support them', async (feature, field) => {
+    const stored = storedModule('module m; type N = int; export program f(): N { return 1; }')
+    const deployTyped = () => manage({ type: 'deploy', module: undefined, [field]: stored })
+    leader.outdatedBelow = FEATURES[feature].level
     expect(await deploy()).toMatchObject(COMMITTED)
     expect(await deployTyped()).toMatchObject({ code: 'version_mismatch' })
-    expect(leader.view.features.has('types')).toBe(false)
+    expect(leader.view.features.has(feature)).toBe(false)
     leader.outdatedBelow = Number.POSITIVE_INFINITY
     expect(await deployTyped()).toMatchObject(COMMITTED)
-    expect(leader.view.features.has('types')).toBe(true)
+    expect(leader.view.features.has(feature)).toBe(true)
   })
 
   it('requires all members to support modules and grants, and changes the format only on first use', async () => {
@@ -392,9 +395,9 @@ describe('a restore', () => {
     expect(await restore()).toMatchObject({ code: 'version_mismatch' })
   })
 
-  it('waits until all members support named types', async () => {
-    backup = [[TYPES_KEY, { revision: 1, version: 0, value: true }]]
-    leader.outdatedBelow = FEATURES.types.level
+  it.each([...SYNTAX_MARKERS])('waits until all members support the marker %j', async (marker, feature) => {
+    backup = [[marker, { revision: 1, version: 0, value: true }]]
+    leader.outdatedBelow = FEATURES[feature].level
     expect(await restore()).toMatchObject({ code: 'version_mismatch' })
     leader.outdatedBelow = Number.POSITIVE_INFINITY
     expect(await restore()).toMatchObject(COMMITTED)

@@ -68,6 +68,7 @@ const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   moduleBytesMax: true,
   moduleTokensMax: true,
   exportsMax: true,
+  declaredKeysMax: true,
   callNestingMax: true,
   typeStepsMax: true,
 }

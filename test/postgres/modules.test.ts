@@ -73,17 +73,21 @@ test('the first deployment changes both columns that older servers check, but ke
   expect(await (await engineOn('fence')).status()).toMatchObject({ cluster: id })
 })
 
-test('a module with named types is rejected while version 0.2.0 is connected, and then locks it out', async () => {
-  const typed = `${counter(1)} type N = int;`
-  await using db = await connectTo('typed')
-  const old = new Client({ connectionString: server.url(), application_name: 'decree' })
+test.each([
+  ['type N = int;', 'decree', '3'],
+  ['key other("other"): int;', 'decree level 5', '4'],
+])('a module with %s is rejected while %s is connected, and then locks it out', async (declaration, name, format) => {
+  const typed = `${counter(1)} ${declaration}`
+  const schema = `typed${format}`
+  await using db = await connectTo(schema)
+  const old = new Client({ connectionString: server.url(), application_name: name })
   await old.connect()
   await db.modules.deploy(counter(1))
-  const id = metaOf('typed', 'store')
+  const id = metaOf(schema, 'store')
   await expect(db.modules.deploy(typed).finally(() => old.end())).rejects.toThrow('upgrade all nodes first')
   await vi.waitFor(() => db.modules.deploy(typed), 10_000)
-  expect(metaOf('typed', 'format')).toBe('3')
-  expect(metaOf('typed', 'store')).not.toBe(id)
+  expect(metaOf(schema, 'format')).toBe(format)
+  expect(metaOf(schema, 'store')).not.toBe(id)
   expect(await db.call('counter.add', { name: 'a' })).toMatchObject({ value: 1 })
 })
 

@@ -99,3 +99,12 @@ test('a leader that knows only the fields of version 0.2.0 does not receive a mo
   })
   await expect(modules.deploy(`${version(1)} type N = int;`)).rejects.toThrow('upgrade all nodes first')
 })
+
+test('a leader of version 0.3.0 does not receive a module with declared keys', async () => {
+  const modules = administerModules(async (request) => {
+    if (request.type === 'deploy' && !request.module && !request.typedModule)
+      throw invalid('The request contains no module.')
+    return { leader: '', why: '', temporary: false, modules: [] }
+  })
+  await expect(modules.deploy(`${version(1)} key other("other"): int;`)).rejects.toThrow('without declared keys')
+})

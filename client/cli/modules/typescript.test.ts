@@ -8,6 +8,7 @@ import { compileModule } from '../../../lang/index.ts'
 import { ROOT } from '../../../test/docs/blocks.ts'
 import { compilerOptions, formatDiagnostics } from '../../../test/docs/snippets.ts'
 import type { CallResult, Database, ModuleOptions } from '../../index.ts'
+import * as library from '../../key.ts'
 import { openLocal } from '../../local.ts'
 import { failure } from '../../testing/connections.ts'
 import { type TypeScriptOptions, typeScriptOf } from './typescript.ts'
@@ -50,7 +51,10 @@ function load(
 ): Record<string, (db: Pick<Database, 'call'>, options?: ModuleOptions) => Methods> {
   const exports = {}
   const options = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 }
-  new Function('exports', ts.transpile(typeScriptOf(compileModule(source), given), options))(exports)
+  new Function('exports', 'require', ts.transpile(typeScriptOf(compileModule(source), given), options))(
+    exports,
+    () => library,
+  )
   return exports
 }
 
@@ -118,6 +122,21 @@ test('changes to different programs merge in the generated file', () => {
   expect(String(execFileSync('git', ['merge-file', '-p', ...Object.keys(versions)], { cwd }))).toBe(generate(a, b))
 })
 
+const SEATS = `module seats;
+type Seat = {tier: string};
+key seat(class: string, "se/at", row: int): Seat;
+key count("count"): int;
+export program add(): string { put seat("a/b", 7) {tier: "box"}; return seat("a/b", 7); }`
+
+test('generated functions build the same keys as the programs', async () => {
+  await using db = await openLocal()
+  const generated = load(SEATS)
+  const build = (name: string, ...parts: unknown[]) => Reflect.apply(generated[name]!, undefined, parts)
+  expect(build('seatKey', 'a/b', 7)).toBe(await generated.seatsClient!(db).add!())
+  expect([build('seatPrefix'), build('seatPrefix', 'a/b'), build('countKey')]).toEqual(['', 'a%2Fb/se%2Fat/', 'count'])
+  expect(() => build('seatPrefix', undefined)).toThrow('part 1 of the key')
+})
+
 test('documentation comments are kept', () => {
   expect(typeScriptOf(compileModule(BANK))).toContain('/** Pays into accounts/*\\/balance. */\n    pay(')
 })
@@ -125,6 +144,12 @@ test('documentation comments are kept', () => {
 const APPLICATION = `import { connect } from 'decree'
 import { bank } from './bank.mts'
 import { type Plan, PlansAbort, plansClient } from './plans.mts'
+import { seatKey, seatPrefix } from './seats.mts'
+const db = await connect()
+void ((await db.get(seatKey('a', 1)))?.tier satisfies string | undefined)
+for await (const { value } of db.scan(seatPrefix('a'))) value.tier satisfies string
+// @ts-expect-error: a whole key is not a prefix
+seatPrefix('a', 1)
 const plans = plansClient(await connect())
 const plan: Plan = await plans.save({ plan: { seats: 1, status: 'active', 'x-y': 'z' } })
 await plans.save({ plan: { ...plan, seats: plan.seats + 1 } }).catch((error: unknown) => {
@@ -165,6 +190,7 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     bank: typeScriptOf(compileModule(BANK)),
     odd: typeScriptOf(compileModule(ODD_NAMES)),
     plans: typeScriptOf(compileModule(PLANS), { int: 'number' }),
+    seats: typeScriptOf(compileModule(SEATS)),
     APPLICATION,
   }
   const files = Object.entries(texts).map(([name, text]) => {

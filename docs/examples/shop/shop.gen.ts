@@ -2,6 +2,20 @@
 
 import type * as decree from 'decree'
 
+import { key as $key, keyPrefix as $keyPrefix } from 'decree'
+
+type $Key<T> = string & { readonly '~value': T }
+
+const $keys = {
+  key: $key,
+  /** Replaces each null in the layout with the next part, and stops when none is left. */
+  prefix(layout: (string | null)[], parts: (string | number | bigint)[]): string {
+    let left = parts.length
+    const end = layout.findIndex((literal) => literal === null && left-- === 0)
+    return $keyPrefix(...layout.slice(0, end).map((literal) => literal ?? (parts.shift() as string)))
+  },
+}
+
 /** Maps each item to its quantity. */
 export type Cart = { readonly [key: string]: number }
 
@@ -15,6 +29,66 @@ export type Job = {
   readonly email: string
   readonly number: number
   readonly cart: Cart
+}
+
+export function accountKey(email: string) {
+  return $keys.key("account", email) as $Key<Credentials>
+}
+
+export function accountPrefix(...parts: []) {
+  return $keys.prefix(["account", null], parts) as $Key<Credentials>
+}
+
+export function loginsKey(email: string, minute: number) {
+  return $keys.key("logins", email, minute) as $Key<number>
+}
+
+export function loginsPrefix(...parts: [] | [email: string]) {
+  return $keys.prefix(["logins", null, null], parts) as $Key<number>
+}
+
+export function sessionKey(id: string) {
+  return $keys.key("session", id) as $Key<string>
+}
+
+export function sessionPrefix(...parts: []) {
+  return $keys.prefix(["session", null], parts) as $Key<string>
+}
+
+export function cartKey(email: string) {
+  return $keys.key("cart", email) as $Key<Cart>
+}
+
+export function cartPrefix(...parts: []) {
+  return $keys.prefix(["cart", null], parts) as $Key<Cart>
+}
+
+export function stockKey(item: string) {
+  return $keys.key("stock", item) as $Key<number>
+}
+
+export function stockPrefix(...parts: []) {
+  return $keys.prefix(["stock", null], parts) as $Key<number>
+}
+
+export function ordersKey() {
+  return $keys.key("orders") as $Key<number>
+}
+
+export function jobKey(number: number) {
+  return $keys.key("job", number) as $Key<Job>
+}
+
+export function jobPrefix(...parts: []) {
+  return $keys.prefix(["job", null], parts) as $Key<Job>
+}
+
+export function takenKey(number: number) {
+  return $keys.key("taken", number) as $Key<boolean>
+}
+
+export function takenPrefix(...parts: []) {
+  return $keys.prefix(["taken", null], parts) as $Key<boolean>
 }
 
 /**
@@ -216,7 +290,6 @@ export type ShopAbortCode =
   | "sold_out"
   // program takeJob
   // program finishJob
-  // program cartOf
   | never
 
 /** The program aborted, and wrote nothing. */
@@ -311,49 +384,90 @@ type Cart = {[string]: int};`,
 
 type Job = {email: string, number: int, cart: Cart};`,
   },
-  'program register': {
+  'key account': {
     uses: ['type Credentials'],
+    text: `
+
+key account("account", email: string): Credentials;`,
+  },
+  'key logins': {
+    uses: [],
+    text: `
+key logins("logins", email: string, minute: int): int;`,
+  },
+  'key session': {
+    uses: [],
+    text: `
+key session("session", id: string): string;`,
+  },
+  'key cart': {
+    uses: ['type Cart'],
+    text: `
+key cart("cart", email: string): Cart;`,
+  },
+  'key stock': {
+    uses: [],
+    text: `
+key stock("stock", item: string): int;`,
+  },
+  'key orders': {
+    uses: [],
+    text: `
+key orders("orders"): int;`,
+  },
+  'key job': {
+    uses: ['type Job'],
+    text: `
+key job("job", number: int): Job;`,
+  },
+  'key taken': {
+    uses: [],
+    text: `
+key taken("taken", number: int): bool;`,
+  },
+  'program register': {
+    uses: ['type Credentials', 'key account'],
     text: `
 
 
 export program register(email: string, account: Credentials) {
-  if exists key("account", email) {
+  if exists account(email) {
     abort "address_taken";
   }
-  put key("account", email) account;
+  put account(email) account;
 }`,
   },
   'program attemptLogin': {
-    uses: ['type Credentials'],
+    uses: ['type Credentials', 'key logins', 'key account'],
     text: `
 
 
 export program attemptLogin(email: string): Credentials? {
-  counter = key("logins", email, now() / 1m);
+  counter = logins(email, now() / 1m);
   attempts = get counter ?? 0;
   if attempts >= 5 {
     abort "too_often";
   }
   put counter attempts + 1 ttl 1m;
-  return get key("account", email);
+  return get account(email);
 }`,
   },
   'program saveSession': {
-    uses: [],
+    uses: ['key session'],
     text: `
 
 
 export program saveSession(session: string, email: string) {
-  put key("session", session) email ttl 1h;
+  put session(session) email ttl 1h;
 }`,
   },
   'program customerOf': {
-    uses: ['program saveSession'],
+    uses: ['key session', 'program saveSession'],
     text: `
 
 
 export program customerOf(session: string): string? {
-  email = get key("session", session);
+  email = get session(session);
   if email != null {
     saveSession(session, email);
   }
@@ -361,76 +475,66 @@ export program customerOf(session: string): string? {
 }`,
   },
   'program putInCart': {
-    uses: ['type Cart', 'program cartOf'],
+    uses: ['type Cart', 'key cart'],
     text: `
 
 
 export program putInCart(email: string, item: string, count: int): Cart {
-  cart = unset(cartOf(email), item);
+  cart = unset(get cart(email) ?? {}, item);
   if count > 0 {
     cart[item] = count;
   }
-  put key("cart", email) cart ttl 7d;
+  put cart(email) cart ttl 7d;
   return cart;
 }`,
   },
   'program order': {
-    uses: ['type Job', 'program cartOf'],
+    uses: ['key cart', 'key stock', 'key orders', 'key job'],
     text: `
 
 
 export program order(email: string): int {
-  cart = cartOf(email);
+  cart = get cart(email) ?? {};
   if len(cart) == 0 {
     abort {code: "empty_cart"};
   }
   for item, count in cart {
-    stock: int = get $"stock/{item}" ?? 0;
-    if stock < count {
+    left = get stock(item) ?? 0;
+    if left < count {
       abort {code: "sold_out", item: item};
     }
-    put $"stock/{item}" stock - count;
+    put stock(item) left - count;
   }
-  delete key("cart", email);
-  number = (get "orders" ?? 0) + 1;
-  put "orders" number;
-  job: Job = {email: email, number: number, cart: cart};
-  put key("job", number) job;
+  delete cart(email);
+  number = (get orders() ?? 0) + 1;
+  put orders() number;
+  put job(number) {email: email, number: number, cart: cart};
   return number;
 }`,
   },
   'program takeJob': {
-    uses: ['type Job'],
+    uses: ['type Job', 'key job', 'key taken'],
     text: `
 
 
 export program takeJob(leaseMs: int): Job? {
-  for _, job in scan keyPrefix("job") limit 100 {
-    if exists key("taken", job.number) {
-      continue;
+  for _, job in scan job() limit 100 {
+    if !exists taken(job.number) {
+      put taken(job.number) true ttl leaseMs;
+      return job;
     }
-    put key("taken", job.number) true ttl leaseMs;
-    return job;
   }
   return null;
 }`,
   },
   'program finishJob': {
-    uses: [],
+    uses: ['key job', 'key taken'],
     text: `
 
 
 export program finishJob(number: int) {
-  delete key("job", number);
-  delete key("taken", number);
-}`,
-  },
-  'program cartOf': {
-    uses: ['type Cart'],
-    text: `
-
-program cartOf(email: string): Cart {
-  return get key("cart", email) ?? {};
+  delete job(number);
+  delete taken(number);
 }`,
   },
 }

@@ -2,8 +2,8 @@
 
 import { randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import type { Database } from 'decree'
-import { type Cart, type Job, shop, shopClient } from './shop.gen.js'
+import { type Database, parseKey } from 'decree'
+import { type Cart, type Job, jobPrefix, shop, shopClient, stockPrefix } from './shop.gen.js'
 
 const JOB_MS = 30_000
 
@@ -47,8 +47,8 @@ export class Shop {
 
   /** Yields the current stock, and then every change to it. */
   async *stock(signal: AbortSignal): AsyncGenerator<Record<string, unknown>> {
-    for await (const { changes } of this.#db.watch('stock/', { after: 0, signal })) {
-      yield Object.fromEntries(changes.map(({ key, value }) => [key.slice('stock/'.length), value]))
+    for await (const { changes } of this.#db.watch(stockPrefix(), { after: 0, signal })) {
+      yield Object.fromEntries(changes.map(({ key, value }) => [parseKey(key)[1], value]))
     }
   }
 
@@ -75,7 +75,7 @@ export class Shop {
   async #newJob(after: bigint, signal: AbortSignal): Promise<void> {
     const enough = AbortSignal.any([signal, AbortSignal.timeout(JOB_MS)])
     try {
-      for await (const { changes } of this.#db.watch('job/', { after, signal: enough })) {
+      for await (const { changes } of this.#db.watch(jobPrefix(), { after, signal: enough })) {
         if (changes.some(({ value }) => value !== null)) return
       }
     } catch (error) {

@@ -79,11 +79,11 @@ function isUpdateOfStoredField(change: Change): boolean {
   return fieldOf(steps) !== undefined && fieldOf(steps) === fieldOf(first.steps)
 }
 
-/** Whether an exported program changes a field of a declared key's value. A helper's caller may store the result. */
+/** Whether an exported program in a module with keys changes a stored record. A helper's caller may store it. */
 function isUpdateOfDeclaredValue(change: Change, { declaration, programs, keys }: ModuleScope): boolean {
   if (!declaration.isExported || change.assignment.steps.length === 0 || change.isRepeated) return false
   const source = sourceOf(change)
-  if (source?.type === 'get') return source.key.type === 'call' && keys.has(source.key.name)
+  if (source?.type === 'get') return keys.size > 0
   const result = source?.type === 'call' ? programs.get(source.name)?.result : undefined
   return [...keys.values()].some(({ value }) => value === result)
 }

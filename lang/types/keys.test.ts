@@ -1,0 +1,91 @@
+import { expect, it } from 'vitest'
+import { compileModule } from '../module/module.ts'
+
+const PRELUDE = `module m;
+type Seat = {id: string, event: string, price: float};
+key seat("seat", event: string, id: string): Seat;
+key sold("sold", event: string, id: string): int;
+key order("order", number: int): {id: string};
+key line("order", order: int, "line", n: int): bool;
+key friend("friend", user: string, other: string): bool;
+program load(event: string, id: string): Seat { return get seat(event, id) ?? {id: id, event: event, price: 0}; }
+program keyOf(id: string): string { return seat("e", id); }
+program drop(k: string) { delete k; }`
+
+function problemsOf(body: string, more = ''): readonly string[] {
+  const { notes, errors } = compileModule(
+    `${PRELUDE} ${more} export program f(event: string, id: string, n: int, s: Seat, t: string?) { ${body} }`,
+  )
+  return [...notes, ...errors].map(({ message }) => message)
+}
+
+it.each([
+  ['a: Seat = get seat(event, id);', 'may be null'],
+  ['k = seat(event, id); return (get k)?.prize;', 'Seat has no field "prize"'],
+  ['k: string = keyOf(id); put k n;', 'at the key seat, the value must be Seat, not int'],
+  ['for k in [seat(event, id), sold(event, id)] { put k s; }', 'must be int, not Seat'],
+  ['return [x.prize for _, x in scan seat(event)];', 'Seat has no field "prize"'],
+  ['for k, _ in scan sold() { put k s; }', 'must be int, not Seat'],
+  ['return entry(seat(event, id))?.value.prize;', 'Seat has no field "prize"'],
+  ['put order(n) s;', 'has no field .event'],
+  ['put seat(event, id) merge(s, {cost: 1});', 'has no field .cost'],
+  ['return get sold(event, id) ?? "0";', 'this default is string'],
+  ['if exists order(n) { drop(id); return (get order(n)).id; }', 'may be null'],
+  ['if exists order(n) { n += 1; return (get order(n)).id; }', 'may be null'],
+  ['had = exists order(n); delete order(1); if had { return (get order(n)).id; }', 'may be null'],
+  ['delete order(id);', 'the part number must be int'],
+  ['delete scan seat(t);', 'may be null'],
+  ['delete seat(id, event);', 'this looks like event, but seat takes id here'],
+  ['delete sold(s.id, s.event);', 'check the order'],
+  ['return load(id, event);', 'check the order'],
+  ['seatId = id; return scan seat(seatId);', 'check the order'],
+  ['for k, _ in scan seat(event) { delete sold(event, k); }', 'expects only the part id'],
+  ['o = order(n); return o == null;', 'write get order(…)'],
+  ['put "k" 1 ttl $"order/{n}";', 'write order(…)'],
+  ['delete id;', 'is used as a whole key'],
+  ['delete key("seat", event, id);', 'write seat(…)'],
+  ['k = $"seat/{event}/{id}"; delete k;', 'write seat(…)'],
+  ['delete ("order:" + id);', 'write order(…)'],
+  ['delete key("saet", event, id);', 'did you mean seat('],
+  ['delete key("seat", id);', 'do not match the declared key seat'],
+  ['return scan "seats/";', 'did you mean seat('],
+  ['return scan keyPrefix("seat", event);', 'write scan seat(…)'],
+  ['return scan key("other", event);', 'not a prefix'],
+  ['k = order(n); return scan k;', 'not a prefix'],
+  ['delete scan order();', 'can also meet the keys of line'],
+  ['return scan line(n) from str(n);', 'write key(n)'],
+  ['return scan seat(event) from seat(event, id);', 'write key(id)'],
+  ['return scan seat(event) after sold(event, id);', 'a whole key of seat'],
+  ['return scan seat(event) after id;', 'a whole key of seat'],
+  ['x = load(event, id); x.price = 1.5; return x;', 'returned but not stored'],
+])('reports %s', (body, problem) => {
+  expect(problemsOf(body)).toEqual([expect.stringContaining(problem)])
+})
+
+it.each([
+  'if !exists order(n) { abort 0; } put sold(event, id) n; return [(get order(n)).id, -version order(n)];',
+  'k = order(n); o = get k; if o == null { abort 0; } return entry(k).revision;',
+  'on = get line(n, 1); if on != null && on { return 1; }',
+  'put sold(event, id) get sold(event, id) + 1 ttl 1h; return expires sold(event, id) - now();',
+  'for k, x in scan seat(event) after t limit n { x.price += 1; put k x; }',
+  'return [entry(k).revision for k, _ in scan line(n) from key(1) to key(n)];',
+  'return sort(scan seat(event), "price")[0][1].id;',
+  'user = id; other = event; put friend(user, other) true; put friend(other, user) true;',
+  'user = id; return exists friend(event, user);',
+  'delete scan keyPrefix("order");',
+  'key = key("audit", id); put key 1; put "orders" 1; put key("next", "order") 1;',
+  'x = load(event, id); x.price = 1; put seat(event, id) x; return x;',
+  'return get key("order", n); // decree-ignore\n',
+])('accepts %s', (body) => {
+  expect(problemsOf(body)).toEqual([])
+})
+
+it.each([
+  ['key other("seat", a: string, "x"): int;', true],
+  ['key other(a: string, b: float): int;', true],
+  ['key other(a: "seat" | "x", b: string, c: string): int;', true],
+  ['key other(a: "x" | "y", b: string, c: string): int;', false],
+  ['key other("order", "next"): int;', false],
+])('finds whether %s collides', (declaration, collides) => {
+  expect(problemsOf('', declaration)).toEqual(collides ? [expect.stringContaining('can be the same key')] : [])
+})
