@@ -185,7 +185,7 @@ export class Database implements AsyncDisposable {
    * Returns the value of a key, or null if the key does not exist. To read a past value, pass a revision as the `at`
    * option. `get<User>(key)` types the value as `User` without checking it. Throws `DecreeError` on failure.
    */
-  get<T>(key: TypedKey<T>, options?: ReadOptions): Promise<T | null>
+  get<T = Value>(key: TypedKey<T>, options?: ReadOptions): Promise<T | null>
   get(key: string, options?: ReadOptions): Promise<Value>
   get<T extends Value>(key: string, options?: ReadOptions): Promise<T | null>
   get(key: string, options?: ReadOptions): Promise<Value> {
@@ -250,7 +250,7 @@ export class Database implements AsyncDisposable {
    *
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
-  scan<T>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
+  scan<T = Value>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
   scan(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry, void, undefined>
   scan(prefix: string, options: KeysOptions): AsyncGenerator<ScanKey, void, undefined>
   scan<T extends Value>(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
