@@ -3,7 +3,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { FEATURES, featuresWhere, LATEST, newestOf } from '../../../proto/wire/features.ts'
+import { FEATURES, featuresWhere, newestOf } from '../../../proto/wire/features.ts'
 import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
@@ -53,7 +53,7 @@ export function formatTrailer({ entries, sha256 }: BackupTrailer): string {
 export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)
   if (head?.decree !== 'backup' || typeof head.format !== 'number') return null
-  if (head.format < FEATURES.base.entries || head.format > LATEST.entries) return head.format
+  if (head.format < FEATURES.base.entries || head.format > FEATURES.types.entries) return head.format
   const { cluster, slot, revision, time } = head
   const timeMs = Date.parse(String(time))
   if (typeof cluster !== 'string' || !isCount(slot) || !isCount(revision) || !isCount(timeMs)) return null

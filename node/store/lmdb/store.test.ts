@@ -143,11 +143,11 @@ describe('a data directory', () => {
     await tamper(
       'state',
       Buffer.from('state'),
-      State.encode({ ...State.decode(new Uint8Array()), format: 10 }).finish(),
+      State.encode({ ...State.decode(new Uint8Array()), format: 11 }).finish(),
     )
     const error = await rejection()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 10.* formats up to 9/)
+    expect(error.message).toMatch(/format 11.* formats up to 10/)
   })
 
   it('is rejected if the state record is corrupt', async () => {
