@@ -33,7 +33,6 @@ const TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any', 'list', 'map', 
 const MODULE_CONSTRUCTS = [
   ...['callStatement', 'committed call', 'aborted call', 'shadowed function', 'omitted argument'],
   ...['put null', 'null + string', 'null + bytes', 'null bound'],
-  ...['value of a declared key', 'scan of a declared key'],
   ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
 ]
 
@@ -86,7 +85,7 @@ describe('the production interpreter', () => {
   })
 
   test('agrees with the naive interpreter on random modules', { timeout: 300_000 }, () => {
-    const { share, reached } = countOutcomes(randomModules(false), MODULES)
+    const { share, reached } = countOutcomes(randomModules(false, 24, 0), MODULES)
     expect([...CONSTRUCTS, ...MODULE_CONSTRUCTS].filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
     expect(share('wrote')).toBeGreaterThan(0.05)
@@ -106,3 +105,9 @@ describe('the production interpreter', () => {
     for (const name of [...naiveBuiltins.keys(), ...signs]) expect(succeeded).toContain(name)
   })
 })
+
+test('both interpreters agree on modules with declared keys', () => {
+  const { reached, share } = countOutcomes(randomModules(false, 8, 100), MODULES / 5)
+  expect([...reached]).toEqual(expect.arrayContaining(['value of a declared key', 'scan of a declared key']))
+  for (const ending of ['wrote', 'type_error'] as const) expect(share(ending)).toBeGreaterThan(0.05)
+}, 600_000)

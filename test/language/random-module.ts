@@ -25,17 +25,23 @@ const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__
 
 /**
  * Generates random modules that export only `main`, along with arguments for `main`. `size` is the approximate number
- * of syntax tree nodes per program.
+ * of syntax tree nodes per program. `keysPercent` of the modules declare a key and write to it.
  */
-export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCase> {
-  return arbitraryFrom((choices) => randomModule(choices, styled, size))
+export function randomModules(styled: boolean, size = 24, keysPercent?: number): fc.Arbitrary<RandomCase> {
+  return arbitraryFrom((choices) => randomModule(choices, styled, size, false, keysPercent))
 }
 
 /**
  * Generates a random module and its inputs. By default, the module exports only `main`. If `exportsHelpers` is set, it
  * may also export helper programs, as real source files do.
  */
-export function randomModule(choices: Choices, styled: boolean, size: number, exportsHelpers = false): RandomCase {
+export function randomModule(
+  choices: Choices,
+  styled: boolean,
+  size: number,
+  exportsHelpers = false,
+  keysPercent = 25,
+): RandomCase {
   const literals: Value[] = []
   const programs: DeclarationNode[] = []
   const signatures: Signature[] = []
@@ -43,7 +49,7 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
   const annotate = (type: Type) => annotationOf(choices, type, literals, types)
   const literal = (value: Value): Literal => ({ type: 'literal', slot: literals.push(value) - 1, at: 0 })
   const keys: KeyDeclaration[] = []
-  if (choices.chance(25)) {
+  if (choices.chance(keysPercent)) {
     const id = { name: 'id', type: annotate({ kind: choices.pick(['int', 'float', 'int', 'string']) }), at: 0 }
     const parts = choices.pick([() => [literal('row'), id], () => [literal('a/'), id, literal('b')], () => [id]])()
     keys.push({
