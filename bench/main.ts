@@ -5,6 +5,7 @@ import { exitWithUsage } from '../client/cli/usage.ts'
 import { Keys } from '../test/harness/callers/keys.ts'
 import { WORKLOAD_DESCRIPTIONS } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
+import { benchEditor } from './editor.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
@@ -44,8 +45,8 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)
-  if (args[0] === 'lang' && args.length === 1) {
-    process.stdout.write(`${benchLanguage()}\n`)
+  if ((args[0] === 'lang' || args[0] === 'editor') && args.length === 1) {
+    process.stdout.write(`${args[0] === 'lang' ? benchLanguage() : benchEditor()}\n`)
     return
   }
   const options = await parseOptions(args).catch(exitWithUsage)

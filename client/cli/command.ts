@@ -167,6 +167,9 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     .option('--write', 'format the files in place')
   addCheckCommand(define, streams)
   addTypesCommand(define, streams)
+  defineWithoutText('lsp', 'runs the language server for an editor, on standard input and output', async () =>
+    (await import('./lsp/server.ts')).serveEditor(),
+  ).option('--stdio', 'has no effect; some editors always pass it')
 
   command.commandsGroup('Cluster commands:')
   const status = 'shows the nodes of the cluster; succeeds if programs can be run'

@@ -47,10 +47,22 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   changes: ['user/1 --from backups', 'user/ --prefix --from backups --since 2026-12-28T14:00Z'],
   copy: ['./app-data 10.0.0.1'],
   completion: ['bash > ~/.local/share/bash-completion/completions/decree-client', 'fish | source'],
+  lsp: [''],
   help: ['member add'],
 }
 
-const OFFLINE_COMMANDS = ['backups', 'cert', 'changes', 'check', 'completion', 'explain', 'format', 'help', 'types']
+const OFFLINE_COMMANDS = [
+  'backups',
+  'cert',
+  'changes',
+  'check',
+  'completion',
+  'explain',
+  'format',
+  'help',
+  'lsp',
+  'types',
+]
 
 /**
  * Whether the command connects to a server. Commands that do not connect skip loading credentials, so they work even if
@@ -101,7 +113,7 @@ function appliesTo(command: Command, option: Option): boolean {
     case 'encoding':
       return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'migrate', 'types')
     case 'json':
-      return !isOneOf('completion', 'help')
+      return !isOneOf('completion', 'help', 'lsp')
     case 'server-ip':
       return needsServer(command) && !isOneOf('copy')
     default:

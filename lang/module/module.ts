@@ -53,13 +53,13 @@ export interface ExportedProgram extends Signature {
 
 /**
  * Checks a module's source and extracts a self-contained source text for each exported program. Throws a LanguageError
- * if the module is invalid.
+ * if the module is invalid. An editor can pass a `parse` function that reuses earlier work.
  */
-export function compileModule(text: string, observe?: TypeObserver): Module {
+export function compileModule(text: string, observe?: TypeObserver, parse = parseShape): Module {
   return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)
     const { shape, literals } = scan(text, source)
-    const tree = treeOf(parseShape({ type: 'parse', shape }))
+    const tree = treeOf(parse({ type: 'parse', shape }))
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
     const module = new ResolvedModule(tree, literals)
     const programs = checkModule(module)

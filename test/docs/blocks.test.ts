@@ -86,6 +86,9 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
     case 'python':
       // other-languages.test.ts runs these scripts.
       return expect(page.path).toBe('docs/other-languages.md')
+    case 'lua':
+      // test/terminal/neovim.test.ts runs this configuration.
+      return expect(page.path).toBe('docs/reference/modules.md')
     case 'text':
       // Nothing to check. A text block is either an illustration, or output that is checked together with the preceding
       // `ts` or `decree` block.

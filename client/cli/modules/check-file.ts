@@ -40,20 +40,25 @@ export async function compileFile(file: string, encoding?: string): Promise<Comp
   try {
     if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileModule(text)
-    const problems = [
-      ...locate(file, text, 'error', [...module.notes, ...module.errors]),
-      ...locate(
-        file,
-        text,
-        'warning',
-        module.findings.filter((finding) => !module.errors.has(finding)),
-      ),
-    ].sort((a, b) => a.line - b.line || a.column - b.column)
+    const problems = moduleProblems(file, text, module)
     return problems.some(isError) ? { problems } : { module: { ...module, source: text }, problems }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     return { problems: locate(file, text, 'error', [error]) }
   }
+}
+
+/** Returns the errors and warnings of a compiled module, in source order. */
+export function moduleProblems(file: string, text: string, module: Module): readonly Problem[] {
+  return [
+    ...locate(file, text, 'error', [...module.notes, ...module.errors]),
+    ...locate(
+      file,
+      text,
+      'warning',
+      module.findings.filter((finding) => !module.errors.has(finding)),
+    ),
+  ].sort((a, b) => a.line - b.line || a.column - b.column)
 }
 
 export function isError({ severity }: Problem): boolean {

@@ -1,0 +1,54 @@
+import { compile, compileModule, LanguageError } from '../../../lang/index.ts'
+import { isModule } from '../../../lang/parse/header.ts'
+import { offsetAt } from '../../../lang/source.ts'
+import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
+import type { Lexeme } from '../../../lang/tools/lexemes.ts'
+import { locate, moduleProblems, type Problem } from '../modules/check-file.ts'
+import { blank, isDot, type Source, scanError } from './source.ts'
+
+export type Underline = Lexeme & Pick<Problem, 'severity' | 'message'>
+
+/** Each invalid declaration costs another compilation. */
+const ATTEMPTS_MAX = 5
+const PROBLEMS_MAX = 200
+
+/**
+ * Finds the problems that `check` reports. The compiler stops at the first invalid declaration, so we remove that
+ * declaration and everything that uses it, and check the rest.
+ */
+export function diagnose(source: Source): readonly Underline[] {
+  const found: Underline[] = []
+  let { text } = source
+  const report = (problems: readonly Problem[]) => {
+    for (const { severity, message, ...position } of problems.slice(0, PROBLEMS_MAX - found.length)) {
+      const start = offsetAt(text, position) ?? 0
+      // A mistake in a field is reported at the dot, which is too small to underline alone.
+      const end = source.sectionAt(start)?.tokens.find((token) => token.end > start && !isDot(token))?.end ?? start
+      found.push({ start, end, severity, message })
+    }
+  }
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+    try {
+      if (!isModule(text)) report(locate('', text, 'note', compile(text).notes))
+      else report(moduleProblems('', text, compileModule(upToScanError(source, text), undefined, parseIncrementally)))
+      break
+    } catch (error) {
+      if (!(error instanceof LanguageError)) throw error
+      report(locate('', text, 'error', [error]))
+      const invalid = source.sectionAt(found.at(-1)?.start ?? 0)
+      if (invalid === undefined || invalid === source.sections[0] || !isModule(text)) break
+      const rest = source
+        .reachable(invalid, (used, user) => user.kind !== 'other' && user.mentions.has(used.name?.text))
+        .reduce(blank, text)
+      if (rest === text) break
+      text = rest
+    }
+  }
+  return found.sort((a, b) => a.start - b.start)
+}
+
+/** Drops the text after a declaration with an unclosed string, so that the error is reported in that declaration. */
+function upToScanError({ isScannable, sections }: Source, text: string): string {
+  if (isScannable) return text
+  return text.slice(0, sections.find(({ start, end }) => scanError(`module m;${text.slice(start, end)}`))?.end)
+}

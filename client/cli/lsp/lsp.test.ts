@@ -1,0 +1,130 @@
+import { readFileSync } from 'node:fs'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { parseShape } from '../../../lang/index.ts'
+import { scan } from '../../../lang/parse/scan.ts'
+import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
+import { diagnose } from './diagnose.ts'
+import { Source } from './source.ts'
+import { complete, describeName, findDefinition } from './symbols.ts'
+
+const HEAD = `module m;
+type Seat = {id: string, at: {row: int}};
+/// A seat.
+key seat("seat", id: string): Seat;
+program broken(): Seat { x = ; }
+`
+const TAIL = '\nexport program later(n: int): int { return n; }\n'
+
+/** Builds a module around a program's body, in which `^` marks the cursor. */
+function edit(body: string) {
+  const text = `${HEAD}export program f(p: Seat, all: [Seat]) {\n  ${body}\n}${TAIL}`
+  const [source, cursor] = [new Source(text.replace('^', '')), text.indexOf('^')]
+  return { source, cursor, place: source.placeAt(cursor)! }
+}
+
+function labels(body: string) {
+  const { source, cursor } = edit(body)
+  return complete(source, cursor).suggestions.map(({ label }) => label)
+}
+
+it.each([
+  'return p.^;',
+  'p.^',
+  'p.i^ = 1;',
+  'if p.^',
+  'put seat(p.^',
+  'put seat("a") {id: p.^',
+  'x = all[0].^\n  return x;',
+  's = get seat("a"); if s?.^',
+  'return (get seat("a")).^',
+  'for _, s in scan seat() { if s.^',
+  'x = [s.^ for s in all]\n  return x;',
+  'return [s for s in all if s.^',
+  'x = $"{p.^}";',
+  'x = $"a{p.^',
+  'x = 1 +; y = nothing; s = p; if s.^',
+  'if broken().^',
+  'if true { return; } else if p.^',
+  'x = p.^;\n  y = "open',
+])('completes the fields in %j', (body) => expect(labels(body)).toEqual(['id', 'at']))
+
+it.each([
+  ['p.at.^', ['row']],
+  ['get se^', ['seat']],
+  ['x = lat^', ['later']],
+  ['x: Se^', ['Seat']],
+  ['return al^', ['all']],
+  ['// p.^', []],
+  ['x = "p.^";', []],
+  ['x = 1.^', []],
+])('completes %j', (body, expected) => expect(labels(body)).toEqual(expected))
+
+it.each([
+  ['^s = get seat("a");', { detail: 's: Seat or null\ntype Seat = {id: string, at: {row: int}};' }],
+  ['if p.at.r^ow >', { detail: 'row: int' }],
+  ['get ^seat(', { detail: 'key seat("seat", id: string): Seat;', documentation: 'A seat.' }],
+  ['lat^er(1);', { detail: 'export program later(n: int): int' }],
+  ['return ^len(all);', { detail: 'len(x)' }],
+])('describes %j', (body, expected) => {
+  const { source, place } = edit(body)
+  expect(describeName(source, place)).toMatchObject(expected)
+})
+
+it.each([
+  ['get ^seat(', 'seat("seat"'],
+  ['^later(1);', 'later(n'],
+  ['x: ^Seat = p;', 'Seat = {'],
+  ['if p.at.^row', 'row: int'],
+  ['return ^all;', 'all: ['],
+  ['y = {x: 0}; x = 1; x = 2; return ^x;', 'x = 1'],
+  ['for s in [1] {} for s in all { abort ^s; }', 's in all'],
+  ['for s in [1] {} return [^s for s in all];', 's in all'],
+])('finds the definition in %j', (body, expected) => {
+  const { source, place } = edit(body)
+  expect(findDefinition(source, place)?.start).toBe(source.text.indexOf(expected))
+})
+
+it.each([
+  ['x = ;', ';'],
+  ['if true {', '}'],
+  ['x = "open;', '"open;\n}'],
+  ['x = 1 § 2;', '§'],
+  ['return nothing;', 'nothing'],
+])('reports %j in place, and still checks the programs that do not depend on it', (body, underlined) => {
+  const text = `module m;\nprogram a() {\n${body}\n}\nexport program b() { a(); }\nexport program c(p: {id: int}) { abort ["😀", p.di]; }`
+  expect(diagnose(new Source(text)).map(({ start, end }) => text.slice(start, end))).toEqual([underlined, '.di'])
+})
+
+it('checks and completes a plain program', () => {
+  expect(diagnose(new Source('put "a";'))).toMatchObject([{ start: 7, severity: 'error' }])
+  expect(complete(new Source('total = 1; return tot'), 21)).toMatchObject({
+    from: 18,
+    suggestions: [{ label: 'total' }],
+  })
+})
+
+it.each(['test/language/hotel.decree', 'docs/examples/shop/shop.decree'])(
+  '%s parses the same by declaration',
+  (file) => {
+    const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')
+    const job = { type: 'parse', shape: scan(text).shape } as const
+    expect(diagnose(new Source(text))).toEqual([])
+    expect(parseIncrementally(job)).toEqual(parseShape(job))
+  },
+)
+
+it('answers within the file after any edit', () => {
+  const { text } = edit('for s in all { put seat($"{s.id}") {id: p.id, at: all[0].at}; }').source
+  const typed = fc.constantFrom('', '.', ').', '"', '{', '}', '/*', '$"{', '😀', '\nprogram ', '('.repeat(70))
+  const property = fc.property(fc.noBias(fc.nat(text.length)), fc.nat(40), typed, (at, deleted, inserted) => {
+    const source = new Source(text.slice(0, at) + inserted + text.slice(at + deleted))
+    const [cursor, place] = [at + inserted.length, source.placeAt(at)]
+    for (const { start, end } of diagnose(source)) expect(start <= end && end <= source.text.length).toBe(true)
+    expect(complete(source, cursor).from).toBeLessThanOrEqual(cursor)
+    if (place === undefined) return
+    expect(describeName(source, place)?.detail).not.toBe('')
+    expect((findDefinition(source, place) ?? place.token).text).toBe(place.token.text)
+  })
+  fc.assert(property, { seed: 1, numRuns: 200 })
+})

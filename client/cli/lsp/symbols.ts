@@ -1,0 +1,124 @@
+import { builtins } from '../../../lang/builtins/index.ts'
+import { formatDefinition, isWord } from '../../../lang/module/signature.ts'
+import { type Candidate, completionOf } from '../../../lang/tools/completion.ts'
+import { caseOf, describe } from '../../../lang/types/inferred.ts'
+import { infer, statementStart } from './infer.ts'
+import { isDot, isName, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
+
+/** A signature or type in Decree's syntax, and its documentation. */
+export interface Description {
+  readonly detail: string
+  readonly documentation?: string
+}
+
+export interface Suggestion extends Partial<Description> {
+  readonly label: string
+  readonly kind: Candidate['kind'] | 'field'
+}
+
+/** Returns the suggestions for the text between `from` and the cursor. */
+export function complete(source: Source, cursor: number): { from: number; suggestions: readonly Suggestion[] } {
+  const [before, after] = [source.text.slice(0, cursor), source.text.slice(cursor)]
+  // The placeholder stands for the rest of the word, so that `seat.` parses.
+  const filled = new Source(`${before}_${after}`)
+  const place = filled.placeAt(cursor)
+  if (place === undefined || !/^\$?[A-Za-z_]/.test(place.token.text)) return { from: cursor, suggestions: [] }
+  if (isField(place)) {
+    const fields = [...(caseOf(inferReceiver(filled, place)?.type ?? [], 'map')?.fields ?? [])]
+    const suggestions = fields.map(([label, type]): Suggestion => ({ label, kind: 'field', detail: describe(type) }))
+    return { from: place.token.start, suggestions: suggestions.filter(({ label }) => isWord(label)) }
+  }
+  // Mistakes in other programs, such as an unclosed brace, must not affect the result. Only their signatures matter.
+  const { start } = place.section
+  const others = filled.sections.filter((section) => section !== place.section && place.section.kind !== 'other')
+  const context = others
+    .map((other) => `${filled.signatureOf(other)}${other.kind === 'program' ? '{}' : ''}\n`)
+    .join('')
+  const { from, candidates } = completionOf(context + before.slice(start), [])
+  const suggestions = candidates.map(({ text, kind }) => {
+    const label = text.replace(/\($/, '')
+    return { label, kind, ...(label !== text && describeCallable(source, label)) }
+  })
+  return { from: from - context.length + start, suggestions }
+}
+
+/** Describes the name at a place: the signature of what it refers to, or its inferred type. */
+export function describeName(source: Source, place: Place): Description | undefined {
+  const { text } = place.token
+  if (!isName(place.token)) return undefined
+  const declaration = declarationOf(source, place)
+  if (declaration !== undefined) return describeDeclaration(source, declaration)
+  if (isCall(place) && builtins.has(text)) return describeCallable(source, text)
+  const type = infer(source, place)?.type
+  if (type === undefined) return undefined
+  const named = type.flatMap(({ declared }) =>
+    declared?.name ? [`type ${declared.name} = ${formatDefinition(declared)};`] : [],
+  )
+  return { detail: [`${text}: ${describe(type)}`, ...named].join('\n') }
+}
+
+/** Finds the name that declares a program, key, type, field or variable. */
+export function findDefinition(source: Source, place: Place): Token | undefined {
+  if (!isField(place)) return declarationOf(source, place)?.name ?? bindingOf(place)
+  const receiver = inferReceiver(source, place)
+  const record = caseOf(receiver?.type ?? [], 'map')?.declared
+  const field = record?.kind === 'record' ? record.fields.find(({ name }) => name === place.token.text) : undefined
+  return receiver && field && source.placeAt(receiver.offsetOf(field.at))?.token
+}
+
+function isField({ section, index }: Place): boolean {
+  return isDot(section.tokens[index - 1])
+}
+
+function isCall(place: Place): boolean {
+  return place.section.tokens[place.index + 1]?.text === '(' && !isField(place)
+}
+
+/** Infers the type of `a`, given the place of `b` in `a.b`. */
+function inferReceiver(source: Source, { section, index }: Place) {
+  const token = section.tokens[index - 2]
+  return token && infer(source, { section, index: index - 2, token })
+}
+
+function declarationOf(source: Source, place: Place): Section | undefined {
+  const { section, index, token } = place
+  if (token === section.name) return section
+  if (isCall(place)) return findCallable(source, token.text)
+  const isType = /^[:[=]$/.test(section.tokens[index - 1]?.text ?? '') && (index < section.body || !bindingOf(place))
+  return isType ? source.sections.find(({ kind, name }) => kind === 'type' && name?.text === token.text) : undefined
+}
+
+function findCallable({ sections }: Source, called: string): Section | undefined {
+  return sections.find(({ kind, name }) => kind !== 'type' && name?.text === called)
+}
+
+function describeCallable(source: Source, name: string): Description | undefined {
+  const [declared, builtin] = [findCallable(source, name), builtins.get(name)]
+  if (declared !== undefined) return describeDeclaration(source, declared)
+  return builtin && { detail: builtin.signature, documentation: builtin.summary }
+}
+
+function describeDeclaration(source: Source, section: Section): Description {
+  const comments = source.text.slice(source.sectionAt(section.start - 1)?.end, section.start)
+  const lines = Array.from(comments.matchAll(/^[ \t]*\/\/\/(?!\/) ?(.*)/gm), ([, line]) => line)
+  return { detail: source.signatureOf(section), documentation: lines.join('\n') }
+}
+
+/** Finds where a variable is introduced: by the innermost loop around it, or else as a parameter or by an assignment. */
+function bindingOf({ section: { tokens, body }, index, token }: Place): Token | undefined {
+  if (!isName(token)) return undefined
+  const word = (at: number) => tokens[at]?.text ?? ';'
+  const uses = tokens.flatMap(({ text }, at) => (text === token.text && !isDot(tokens[at - 1]) ? [at] : []))
+  const around = openBrackets(tokens, index)
+  const loop = uses.findLast((at) => {
+    if (word(at - 1) !== 'for' && !(word(at - 1) === ',' && word(at - 3) === 'for')) return false
+    const bracket = openBrackets(tokens, at).at(-1) ?? -1
+    const scope = word(bracket) === '[' ? bracket : tokens.findIndex(({ text }, next) => next > at && text === '{')
+    return at === index || around.includes(scope)
+  })
+  const introduces = (at: number) => {
+    if (word(at + 1) !== ':') return word(at + 1) === '=' && word(at - 1) !== ':'
+    return at < body ? openBrackets(tokens, at).length === 1 : statementStart(tokens, at) === at
+  }
+  return tokens[loop ?? uses.find(introduces) ?? -1]
+}
