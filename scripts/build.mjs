@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { installPackages, shouldSkipPrepare } from './install.mjs'
 import { BUNDLE_OUTPUTS, CONSOLE_DIRECTORY, ENTRY_POINTS, PACKAGE_DIRECTORY, SOURCE_DIRECTORIES } from './layout.mjs'
-import { collectPackageModules, writeLicences } from './licences.mjs'
+import { collectPackageModules, writeBillOfMaterials, writeLicences } from './licences.mjs'
 import { fail, listFiles, logProgress, run, step } from './steps.mjs'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
@@ -74,6 +74,7 @@ if (didBundle || didBuildConsole || !existsSync(LICENCES_FILE)) {
   const modules = [PACKAGE_DIST, CONSOLE_DIST].flatMap((directory) =>
     JSON.parse(readFileSync(join(directory, MODULES_FILE), 'utf8')),
   )
+  writeBillOfMaterials(join(PACKAGE_DIST, 'bundled.cdx.json'), modules)
   writeLicences(LICENCES_FILE, modules)
 }
 

@@ -1,4 +1,4 @@
-// Collects the licence texts of bundled packages, because we must distribute each package together with its licence.
+// Lists the bundled packages: their licences, which we must distribute with them, and their versions, for audits.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
@@ -35,8 +35,7 @@ export function collectPackageModules(modules) {
 export function writeLicences(file, modules) {
   /** @type {Map<string, Set<string>>} */
   const packagesByText = new Map()
-  for (const directory of new Set(modules.map((module) => PACKAGE_PATH.exec(module)?.[1] ?? ''))) {
-    const manifest = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+  for (const { directory, manifest } of packagesOf(modules)) {
     const ownModules = modules.filter((module) => module.startsWith(directory))
     const text = readLicenceFiles(directory) || composeLicence(manifest, ownModules)
     packagesByText.set(text, (packagesByText.get(text) ?? new Set()).add(`${manifest.name} ${manifest.version}`))
@@ -44,6 +43,37 @@ export function writeLicences(file, modules) {
   const sections = [...packagesByText].map(([text, packages]) => `${[...packages].sort().join('\n')}\n\n${text}\n`)
   const rule = `\n${'='.repeat(80)}\n\n`
   writeFileSync(file, `Decree includes code from the following packages.\n${rule}${sections.sort().join(rule)}`)
+}
+
+/**
+ * Writes the packages that `modules` belong to as a CycloneDX bill of materials. `npm sbom` cannot produce this list,
+ * because only the bundlers know which of the development dependencies are shipped.
+ * @param {string} file
+ * @param {readonly string[]} modules
+ */
+export function writeBillOfMaterials(file, modules) {
+  const all = packagesOf(modules).map(({ manifest }) => componentOf(manifest))
+  const distinct = new Map(all.map((component) => [component.purl, component]))
+  const components = [...distinct.keys()].sort().map((purl) => distinct.get(purl))
+  const metadata = { component: componentOf(readManifest('.')) }
+  const bill = { bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, metadata, components }
+  writeFileSync(file, `${JSON.stringify(bill, null, 2)}\n`)
+}
+
+/** @param {{ name: string, version: string }} manifest */
+function componentOf({ name, version }) {
+  return { type: 'library', name, version, purl: `pkg:npm/${name.replace('@', '%40')}@${encodeURIComponent(version)}` }
+}
+
+/** @param {readonly string[]} modules */
+function packagesOf(modules) {
+  const directories = new Set(modules.map((module) => PACKAGE_PATH.exec(module)?.[1] ?? ''))
+  return [...directories].map((directory) => ({ directory, manifest: readManifest(directory) }))
+}
+
+/** @param {string} directory */
+function readManifest(directory) {
+  return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
 }
 
 /** @param {string} directory */

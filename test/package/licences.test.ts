@@ -16,7 +16,7 @@ function packagesIn(text: string): ReadonlySet<string> {
   return new Set(packages)
 }
 
-test('the package includes the licence of every bundled dependency', () => {
+test('the package lists the licence and the version of every bundled dependency', () => {
   const files = ['dist/package', 'dist/client/frontends/http', 'dist/node'].flatMap((directory) =>
     readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' }).map((file) =>
       join(ROOT, directory, file),
@@ -32,6 +32,13 @@ test('the package includes the licence of every bundled dependency', () => {
     expect([...packages].join('\n')).toMatch(new RegExp(`^${name} `, 'm'))
   const missing = [...packages].filter((name) => !LICENCES.includes(`\n${name}\n`))
   expect(missing).toEqual([])
+
+  const bill = JSON.parse(readFileSync(join(ROOT, 'dist/package/bundled.cdx.json'), 'utf8'))
+  const urls: readonly string[] = bill.components.map(({ purl }: { purl: string }) => purl)
+  const expected = [...packages].map((each) => `pkg:npm/${each.replace('@', '%40').replace(' ', '@')}`)
+  expect(urls).toEqual(expect.arrayContaining(expected))
+  expect(urls).toEqual([...new Set(urls)])
+  expect(urls.join()).not.toContain('/vitest@')
 })
 
 test('every licence includes its text and a copyright notice', () => {
