@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
+import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
 import { unpackServer } from '../released/released.ts'
-import { ProcessCluster } from '../support/cluster.ts'
+import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { SERVER } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -166,7 +168,15 @@ async function withWatch(db: Database, act: (whileWriting: WhileWriting) => Prom
   await Promise.all([watch(), act(whileWriting).then(() => db.put('app/log/last', written, LONG_TIMEOUT))])
 }
 
-it.each(['78228cdf', '0.2.0'] as const)(
+async function waitForEqualData(admin: Admin, servers: readonly string[]): Promise<void> {
+  await waitFor('all nodes to have the same data', async () => {
+    const { nodes } = await admin.status({ hash: true })
+    const hashes = nodes.flatMap((node) => (node.reached && node.state !== null ? [node.state.hash] : []))
+    return hashes.length === servers.length && new Set(hashes).size === 1
+  })
+}
+
+it.each(['78228cdf', '0.2.0', '0.3.0'] as const)(
   'the features of release %s keep working during a rolling upgrade',
   async (version) => {
     const servers = await freeAddresses(3)
@@ -214,12 +224,43 @@ it.each(['78228cdf', '0.2.0'] as const)(
     })
 
     for (const feature of features) await feature.finish()
-    await waitFor('all nodes to have the same data', async () => {
-      const { nodes } = await admin.status({ hash: true })
-      const hashes = nodes.flatMap((node) => (node.reached && node.state !== null ? [node.state.hash] : []))
-      return hashes.length === servers.length && new Set(hashes).size === 1
-    })
+    await waitForEqualData(admin, servers)
     expect(cluster.strays).toEqual([])
   },
   180_000,
+)
+
+// Release 0.3.0 sends and requests single chunks, and later releases use series of chunks.
+it.each([
+  ['0.3.0', 'this build'],
+  ['this build', '0.3.0'],
+] as const)(
+  'a node on %s catches up from nodes on %s with a snapshot of many chunks',
+  async (requester, source) => {
+    const servers = await freeAddresses(3)
+    const [lagging = '', ...others] = servers
+    await using cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+    const scripts = { '0.3.0': unpackServer('0.3.0', cluster.directory), 'this build': SERVER }
+    const start = (node: string) => cluster.start(node, { server: scripts[node === lagging ? requester : source] })
+    for (const node of servers) start(node)
+    await leaderOf(servers)
+    const admin = administer(servers)
+    await using db = await connect({ servers: others, ...LONG_TIMEOUT })
+    await db.put('deleted', 1, LONG_TIMEOUT)
+    await waitForEqualData(admin, servers)
+    await cluster.kill(lagging, 'SIGTERM')
+
+    // The node misses more decrees than its peers keep. The values fill several chunks of the largest size.
+    await db.delete('deleted', LONG_TIMEOUT)
+    const keys = Array.from({ length: DEFAULT_OPTIONS.recentSlotsMax + 50 }, (_, n) => `missed/${n}`)
+    const entries = new Map(keys.map((key) => [key, key.padEnd(8_000, '.')]))
+    for (const [key, value] of entries) await db.put(key, value, LONG_TIMEOUT)
+    start(lagging)
+
+    await waitForEqualData(admin, servers)
+    await waitFor(`${lagging} to lead`, () => admin.handOff({ to: lagging }))
+    expect(await db.getMany([...keys, 'deleted'], LONG_TIMEOUT)).toEqual(entries)
+    expect(cluster.strays).toEqual([])
+  },
+  120_000,
 )
