@@ -22,7 +22,6 @@ import {
 import type { Operations } from './operations.ts'
 import { INT_DIVISION } from './relations.ts'
 
-/** Reads `Builtin.types`. */
 const signatureOf = memoize(({ types }: Builtin) => {
   const [parameters = '', result = ''] = types.split('->')
   const parse = (text: string) => ({

@@ -12,7 +12,7 @@ export interface Place {
   readonly key: string
   /** The variable's name, followed by each step. A step with a constant key begins with a dot. */
   readonly path: readonly string[]
-  /** The variables in the indexes. */
+  /** The variables that the path's indexes read, such as `item` in `stock[item.sku]`. */
   readonly inputs: readonly string[]
 }
 

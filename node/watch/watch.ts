@@ -79,7 +79,7 @@ export class Watch {
     this.#revision = after
     this.#unreadRevision = unreadRevision
     this.#wantsAll = after === 0
-    // The history has no times.
+    // A continuous backup needs the time of each change, so it cannot be served from the history, which records none.
     this.#detail = prefix === ALL_ENTRIES ? {} : detail
     this.#openedTick = source.ticks
   }
