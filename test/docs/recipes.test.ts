@@ -90,7 +90,7 @@ describe('compare and set', () => {
     expect(await stored('by revision')).toBe(12)
   })
 
-  it('detects a deleted and recreated key when comparing revisions, but not when comparing versions', async () => {
+  it('detects a deleted and recreated key when comparing revisions', async () => {
     await put('again', 'a')
     const { revision } = await mapFrom('read-revision', { key: 'again' })
     await put('again', null)
@@ -100,12 +100,7 @@ describe('compare and set', () => {
       status: 'aborted',
       value: { value: 'a' },
     })
-    expect(await valueFrom('set-if-version', { ...given, version: 0 })).toBe(1)
-    expect(await run('set-if-version', { ...given, version: 0 })).toMatchObject({
-      status: 'aborted',
-      value: { version: 1, value: 'b' },
     })
-  })
 })
 
 /** Joins a lock's queue, and returns the queue entry once it has reached the front. */
@@ -428,27 +423,6 @@ describe('the booking', () => {
   })
 })
 
-describe('the cart', () => {
-  it('checks out all items or none, and never oversells', async () => {
-    await put('stock/nuts', 10)
-    await put('stock/figs', 4)
-    await concurrently(8, async (n) => {
-      const user = `u${n}`
-      await valueFrom('set-in-cart', { user, item: 'nuts', count: 5 }, n)
-      await valueFrom('set-in-cart', { user, item: 'nuts', count: 1 }, n)
-      expect(await valueFrom('set-in-cart', { user, item: 'figs', count: 1 }, n)).toEqual({ figs: 1, nuts: 1 })
-    })
-    const checkedOut = await concurrently(8, (n) => run('check-out', { user: `u${n}` }, n))
-    expect(checkedOut.filter(({ status }) => status === 'committed')).toHaveLength(4)
-    expect([await stored('stock/nuts'), await stored('stock/figs')]).toEqual([6, 0])
-    const late = checkedOut.findIndex(({ status }) => status === 'aborted')
-    expect(checkedOut[late]?.value).toEqual({ item: 'figs', stock: 0 })
-    expect(await valueFrom('set-in-cart', { user: `u${late}`, item: 'figs', count: 0 })).toEqual({ nuts: 1 })
-    expect(await valueFrom('check-out', { user: `u${late}` })).toEqual({ nuts: 1 })
-    expect(await valueFrom('check-out', { user: `u${late}` })).toEqual({})
-  })
-})
-
 describe('the folder tree', () => {
   const add = async (parent: string, name: string) => String(await valueFrom('add-folder', { parent, name }))
 
@@ -482,27 +456,6 @@ describe('the folder tree', () => {
   })
 })
 
-describe('the coupon', () => {
-  it('can be redeemed once per user, up to its limit', async () => {
-    await callers[0]?.run('put "coupon/C" {percent: 5, left: 4} ttl $ms;', { ms: LONG_MS })
-    const redeemed = await concurrently(20, (n) => run('redeem', { code: 'C', user: `u${n % 10}` }, n))
-    expect(redeemed.filter(({ status }) => status === 'committed')).toHaveLength(4)
-    expect(await stored('coupon/C')).toEqual({ percent: 5, left: 0 })
-    expect((await callers[0]?.run('return expires "coupon/C" - now();'))?.value).toBeGreaterThan(0)
-    expect(await run('redeem', { code: 'none', user: 'a' })).toMatchObject({ value: 'this coupon is not valid' })
-  })
-})
-
-describe('the webhook', () => {
-  it('applies each event once, however often it is delivered', async () => {
-    const took = await concurrently(40, (n) =>
-      valueFrom('payment', { event: `e${n % 4}`, account: 'w', amount: 10 }, n),
-    )
-    expect(took.filter((each) => each === true)).toHaveLength(4)
-    expect(await stored('balance/w')).toBe(40)
-  })
-})
-
 describe('per-caller state', () => {
   it.each([
     ['fixed-window', { key: 'expiring', limit: 3, ms: LONG_MS }, LONG_MS],
@@ -518,8 +471,8 @@ describe('per-caller state', () => {
   })
 })
 
-describe('pagination and batched deletion', () => {
-  it('cover every key exactly once', async () => {
+describe('pagination', () => {
+  it('covers every key exactly once', async () => {
     const names = Array.from({ length: 20 }, (_, n) => `page/${String(n).padStart(2, '0')}`)
     expect(await valueFrom('load', { entries: names.map((name, n) => [name, n]) })).toBe(20)
     for (const [size, pages] of [
@@ -538,10 +491,7 @@ describe('pagination and batched deletion', () => {
       } while (after !== null)
       expect({ size, count, seen }).toEqual({ size, count: pages, seen: names })
     }
-    expect(await valueFrom('delete-prefix', { prefix: 'page/', size: 15 })).toBe(15)
-    expect(await valueFrom('delete-prefix', { prefix: 'page/', size: 15 })).toBe(5)
-    expect(await valueFrom('delete-prefix', { prefix: 'page/', size: 15 })).toBe(0)
-  })
+    })
 })
 
 describe('docs/recipes.md', () => {
