@@ -3,9 +3,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
-import { parseHistory } from '../check/history.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
-import { type Block, type Page, pages } from './blocks.ts'
+import { type Block, type Page, pages, TUTORIAL } from './blocks.ts'
 import { HttpStage } from './curl.ts'
 import { type Example, examplesOf, isAsShown, isExampleTable, runExample } from './examples.ts'
 import { commandsOf, runDocumentedCommand } from './shell.ts'
@@ -13,7 +12,7 @@ import { runSnippet, typeErrors, writeSnippet } from './snippets.ts'
 import { Stage } from './stage.ts'
 import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
-const PAGES = pages()
+const PAGES = pages().filter(({ path }) => !TUTORIAL.includes(path))
 let stage: Stage
 let http: HttpStage
 
@@ -78,8 +77,6 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
       return checkTranscript(page, block)
     case 'json':
       return checkFile(block)
-    case 'ini':
-      return checkSystemdUnit(page, block)
     case 'csv':
       // A CSV block is only an input file for later commands, so just check its file name.
       return expect(block.note).toMatch(/\.csv$/)
@@ -145,22 +142,10 @@ async function checkTranscript(page: Page, block: Block): Promise<void> {
   expect(status).toBe(0)
 }
 
-/** Validates a file with the parser for its type. */
-function checkFile({ note, text, page, line }: Block): void {
-  if (note.endsWith('.jsonl')) expect(parseHistory(text).operations).not.toEqual([])
-  else if (note.endsWith('.json')) settingsFrom(['--config', join(stage.folder(pageOf(page)), note)])
-  else throw new Error(`${page}:${line}: a JSON block needs a .json or .jsonl file name`)
-}
-
-/** Checks that systemd accepts a service unit, and that the unit uses the configuration file shown on the page. */
-async function checkSystemdUnit(page: Page, { text }: Block): Promise<void> {
-  const [, program = '', file = ''] = /^ExecStart=(\S+)\/decree-server --config \/etc\/decree\/(\S+)$/m.exec(text) ?? []
-  expect(parseSettings(['--config', join(stage.folder(page), file)], {}).addresses).toHaveLength(3)
-  const unit = join(stage.folder(page), 'decree.service')
-  // systemd checks that the executable exists, so substitute one that is installed.
-  writeFileSync(unit, text.replace(`${program}/decree-server`, process.execPath))
-  const { status, stderr } = await runCommand(['systemd-analyze', 'verify', '--man=no', unit])
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+/** Validates a settings file. */
+function checkFile({ note, page, line }: Block): void {
+  if (note.endsWith('.json')) settingsFrom(['--config', join(stage.folder(pageOf(page)), note)])
+  else throw new Error(`${page}:${line}: a JSON block needs a .json file name`)
 }
 
 function settingsFrom(args: readonly string[]): void {

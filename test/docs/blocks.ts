@@ -5,6 +5,14 @@ import { fileURLToPath } from 'node:url'
 /** The project root, with a trailing slash. */
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
+/** The pages that follow docs/start.md in the introduction. They build on each other, so path.test.ts runs them. */
+export const TUTORIAL = [
+  'docs/first-module.md',
+  'docs/first-application.md',
+  'docs/operating/install.md',
+  'docs/operating/backups.md',
+]
+
 /** A page of the documentation. */
 export interface Page {
   /** The path relative to the project root. */

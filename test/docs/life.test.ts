@@ -92,7 +92,7 @@ async function runShell(command: string): Promise<string> {
 it.each(IS_SHORT ? (['0.1.0', '0.2.0-dev'] as const) : RELEASED)(
   'a cluster on release %s keeps serving during a rolling upgrade',
   async (version) => {
-    const command = documentedCommand('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')
+    const command = documentedCommand('docs/reference/command-lines.md', 'npm run server -- --my-ip 127.0.0.2')
     const commandFor = (node: string) => command.replace('--my-ip 127.0.0.2', `--my-ip 127.0.0.${node}`)
     const released = unpackServer(version, directory)
     await Promise.all(['1', '2', '3'].map((node) => start(node, commandFor(node).replace(SERVER, released))))
@@ -151,7 +151,7 @@ it("the commands in the manual take an operator through a cluster's whole lifecy
   const client = status.replace(/ status$/, '')
   const count = () => runShell(`${client} -e 'return len(scan "user/");'`)
   await runShell(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)
-  const backups = 'docs/operating/backups.md'
+  const backups = 'docs/operating/recovery.md'
   await runShell(documentedCommand(backups, ' backup decree.gz'))
   await runShell(`${client} delete user/ --yes`)
   expect(await count()).toMatch(/\b0$/)

@@ -13,7 +13,7 @@ import { readPage } from './blocks.ts'
 import { withCompiledScripts } from './shell.ts'
 
 it('the commands in "Undo a mistake" find out who deleted a prefix, and bring it back', async () => {
-  const story = /## Undo a mistake.*?\n###/s.exec(readPage('docs/operating/backups.md').text)?.[0] ?? ''
+  const story = /## Undo a mistake.*?\n###/s.exec(readPage('docs/operating/recovery.md').text)?.[0] ?? ''
   const [backUp = '', mistake = '', when = '', who = '', undo = ''] = Array.from(
     story.matchAll(/^\$ (.*)/gm),
     ([, line]) => withCompiledScripts(line!.replace('/backups', 'backups').replace('/var/log/decree/', '')),

@@ -89,6 +89,11 @@ spec:
             # A pod without data is an additional node or has lost its volume. It joins the cluster if one exists.
             - name: DECREE_JOIN
               value: "true"
+            # Both logs go to standard output as JSON. Audit lines are those without a `level`.
+            - name: DECREE_AUDIT_LOG
+              value: /dev/stdout
+            - name: DECREE_LOG_FORMAT
+              value: json
             # For decree-client in this container.
             - name: DECREE_SERVER_IP
               value: $(DECREE_MY_IP)

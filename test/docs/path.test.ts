@@ -1,0 +1,157 @@
+// Follows the five pages that the README recommends, with the commands and files that they show.
+import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
+import { CLIENT, killAndWait, runCommand, SERVER } from '../support/commands.ts'
+import { leaderOf } from '../support/status.ts'
+import { waitFor } from '../support/wait.ts'
+import { ROOT, readPage, TUTORIAL } from './blocks.ts'
+
+/**
+ * The commands that need the npm registry or would change the machine. The test links the packages and starts the units
+ * itself. test/package installs the real package.
+ */
+const NOT_RUN = /^(npm (pack|install)|useradd|ufw|systemctl) .*$/gm
+
+const directory = mkdtempSync(join(tmpdir(), 'decree-path-'))
+const project = join(directory, 'bank')
+const bin = join(directory, 'bin')
+const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
+const env = { PATH: [bin, join(ROOT, 'node_modules/.bin'), process.env.PATH].join(':'), HOME: directory }
+const blocks = TUTORIAL.flatMap((path) => readPage(path).blocks).filter(({ language }) => language !== 'table')
+
+afterAll(() => rmSync(directory, { recursive: true }))
+
+/** Consumes the next block, whose file name or text must contain `expected`. */
+function next(expected: string): string {
+  const { note = '', text = '' } = blocks.shift() ?? {}
+  expect(`${note}\n${text}`).toContain(expected)
+  return text
+}
+
+/** Substitutes loopback addresses, and a temporary directory for the file system of one of the three machines. */
+function localize(text: string, machine = 1): string {
+  return text
+    .replace(NOT_RUN, '')
+    .replaceAll('127.0.0.1', `${network}.9`)
+    .replace(/10\.0\.0\.1(?=\.pem|-key|:9464|",\n)/g, `10.0.0.${machine}`)
+    .replaceAll('10.0.0.', `${network}.`)
+    .replace(/npx |-[go] decree /g, '')
+    .replace(/\/(etc|var|backups)\b/g, `${directory}/${machine}/$1`)
+    .replaceAll('/opt/decree/bin', bin)
+}
+
+function write(path: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, `${text}\n`, { mode })
+}
+
+function saveNext(name: string): void {
+  write(join(project, name), next(name))
+}
+
+async function run(script: string, { machine = 1, cwd = project } = {}): Promise<string> {
+  const { status, stdout, stderr } = await runCommand(['sh', '-ec', localize(script, machine)], { cwd, env })
+  expect(status, `${script}\n${stdout}${stderr}`).toBe(0)
+  return stdout.trim()
+}
+
+/** Runs a script whose last command keeps running, until it prints `ready`. Returns a function that presses Ctrl-C. */
+async function start(script: string, ready: string, machine = 1): Promise<() => Promise<void>> {
+  const child = spawn('sh', ['-ec', localize(script, machine).replace(/.*$/, 'exec $&')], { cwd: project, env })
+  onTestFinished(() => killAndWait(child))
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data))
+  await waitFor(script, () => output.includes(ready) || child.exitCode !== null)
+  expect(output).toContain(ready)
+  return async () => {
+    await killAndWait(child, 'SIGINT')
+    expect(child.exitCode, output).toBe(0)
+  }
+}
+
+/** Checks that systemd accepts the next block as a unit, and returns a script that does what the unit would. */
+async function nextUnit(name: string): Promise<string> {
+  const unit = next(name)
+  write(join(directory, name), localize(unit))
+  const verified = await runCommand(['systemd-analyze', 'verify', '--man=no', join(directory, name)])
+  expect(verified).toMatchObject({ status: 0, stderr: '' })
+  const lines = unit.match(/^(Environment|ExecStart)=.*/gm) ?? []
+  return lines.join('\n').replaceAll('Environment=', 'export ').replace('ExecStart=', '')
+}
+
+function linkPackages(): void {
+  mkdirSync(join(project, 'node_modules'))
+  symlinkSync(ROOT, join(project, 'node_modules/decree'))
+  symlinkSync(join(ROOT, 'node_modules/@types'), join(project, 'node_modules/@types'))
+  for (const [name, script] of Object.entries({ 'decree-client': CLIENT, 'decree-server': SERVER }))
+    write(join(bin, name), `#!/bin/sh\nexec '${process.execPath}' '${script}' "$@"`, 0o755)
+}
+
+/** Returns the application's output. */
+async function buildApplication(): Promise<string> {
+  await run(next('npm init'), { cwd: directory })
+  linkPackages()
+  // This node stands in for the first page's cluster, which test/terminal/start.test.ts covers.
+  await start('decree-server --my-ip 127.0.0.1 --node-ips 127.0.0.1', 'listening')
+  saveNext('bank.decree')
+  expect(await run(next('check'))).toBe('')
+  await run(next('types'))
+  saveNext('main.ts')
+  saveNext('tsconfig.json')
+  const output = await run(next('node main.js'))
+  expect(output).toBe(next('output'))
+  saveNext('bank.test.ts')
+  expect(await run(next('node --test'))).toContain('pass 1')
+  return output
+}
+
+/** Returns the commands that connect a terminal to the new cluster. */
+async function deploy(): Promise<string> {
+  await run(next('cert init'))
+  const [install, settings, unit] = [next('useradd'), next('decree.json'), await nextUnit('decree.service')]
+  next('ufw')
+  next('systemctl start')
+  for (const machine of [1, 2, 3]) {
+    await run(install, { machine })
+    write(localize('/etc/decree/decree.json', machine), localize(settings, machine))
+    await start(unit, 'listening', machine)
+  }
+  const firstToken = next('token add ops')
+  const connect = firstToken.match(/^export .*\n/gm)?.join('') ?? ''
+  await waitFor('the cluster', () => run(`${connect}decree-client status`))
+  await run(firstToken)
+  return connect
+}
+
+it('the introduction leads to a typed application, a secured cluster and a restored backup', async () => {
+  const output = await buildApplication()
+  const connect = await deploy()
+  expect(await run(connect + next('token add bank'))).toBe(output)
+  const auditLogs = [1, 2, 3].map((machine) => localize('/var/log/decree/audit.jsonl', machine))
+  await waitFor('the audit log', () => auditLogs.some((log) => readFileSync(log, 'utf8').includes('"token":"bank"')))
+
+  const stopBackup = await start(next('--continuous'), 'entries')
+  await stopBackup()
+  const [emptyNode, restore] = [next('--memory'), next('restore')]
+  const expectRestore = async (script: string, cents: number) => {
+    const stopNode = await start(emptyNode, 'listening')
+    await leaderOf([localize('127.0.0.1:50061')])
+    expect(JSON.parse((await run(script)).split('\n').at(-1) ?? '')).toEqual({ cents })
+    await stopNode()
+  }
+  await expectRestore(restore, 30)
+
+  await run(connect + next('token add backup'))
+  await run(next('install'))
+  const stopService = await start(await nextUnit('decree-backup.service'), 'entries')
+  next('systemctl enable')
+  // This run is later than the full backup, so only the recorded changes contain it.
+  await run(`${connect}DECREE_TOKEN=$(cat bank.token) node main.js`)
+  await stopService()
+  await expectRestore(restore.replace('backups', '/backups').replace(' get ', ' --token-file ops.token get '), 60)
+  expect(blocks).toEqual([])
+}, 240_000)
