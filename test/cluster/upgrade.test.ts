@@ -7,6 +7,7 @@ import { hostOf } from '../../proto/transport/address.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
+import { IS_SHORT } from '../support/rounds.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -176,7 +177,7 @@ async function waitForEqualData(admin: Admin, servers: readonly string[]): Promi
   })
 }
 
-it.each(['78228cdf', '0.2.0', '0.3.0'] as const)(
+it.each(IS_SHORT ? (['0.2.0', '0.3.0'] as const) : (['78228cdf', '0.2.0', '0.3.0'] as const))(
   'the features of release %s keep working during a rolling upgrade',
   async (version) => {
     const servers = await freeAddresses(3)
