@@ -1,10 +1,10 @@
-import { writeFileSync } from 'node:fs'
+import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
-import { type Block, type Page, pages, TUTORIAL } from './blocks.ts'
+import { type Block, type Page, pages, ROOT, TUTORIAL } from './blocks.ts'
 import { HttpStage } from './curl.ts'
 import { type Example, examplesOf, isAsShown, isExampleTable, runExample } from './examples.ts'
 import { commandsOf, runDocumentedCommand } from './shell.ts'
@@ -22,6 +22,7 @@ beforeAll(async () => {
   for (const page of PAGES) {
     for (const { note, text } of fileBlocks(page)) writeFileSync(join(stage.folder(page), note), text)
   }
+  cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
 })
 
 afterAll(async () => {
