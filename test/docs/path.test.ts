@@ -20,7 +20,13 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-path-'))
 const project = join(directory, 'bank')
 const bin = join(directory, 'bin')
 const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
-const env = { PATH: [bin, join(ROOT, 'node_modules/.bin'), process.env.PATH].join(':'), HOME: directory }
+const env = {
+  PATH: [bin, join(ROOT, 'node_modules/.bin'), process.env.PATH].join(':'),
+  HOME: directory,
+  // The application uses the default deadline, so a busy test machine must not cause elections.
+  DECREE_SUSPECT: '3s',
+  DECREE_ROTATE: 'off',
+}
 const blocks = TUTORIAL.flatMap((path) => readPage(path).blocks).filter(({ language }) => language !== 'table')
 
 afterAll(() => rmSync(directory, { recursive: true }))
@@ -69,7 +75,8 @@ async function start(script: string, ready: string, machine = 1): Promise<() => 
   expect(output).toContain(ready)
   return async () => {
     await killAndWait(child, 'SIGINT')
-    expect(child.exitCode, output).toBe(0)
+    // The backup command raises the signal again once it has saved its changes.
+    expect([0, 'SIGINT'], output).toContain(child.exitCode ?? child.signalCode)
   }
 }
 
@@ -79,8 +86,12 @@ async function nextUnit(name: string): Promise<string> {
   write(join(directory, name), localize(unit))
   const verified = await runCommand(['systemd-analyze', 'verify', '--man=no', join(directory, name)])
   expect(verified).toMatchObject({ status: 0, stderr: '' })
-  const lines = unit.match(/^(Environment|ExecStart)=.*/gm) ?? []
-  return lines.join('\n').replaceAll('Environment=', 'export ').replace('ExecStart=', '')
+  const lines = unit.match(/^(Environment|LogsDirectory|ExecStart)=.*/gm) ?? []
+  return lines
+    .join('\n')
+    .replaceAll('Environment=', 'export ')
+    .replace('LogsDirectory=', 'mkdir -p /var/log/')
+    .replace('ExecStart=', '')
 }
 
 function linkPackages(): void {

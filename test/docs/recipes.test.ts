@@ -100,7 +100,7 @@ describe('compare and set', () => {
       status: 'aborted',
       value: { value: 'a' },
     })
-    })
+  })
 })
 
 /** Joins a lock's queue, and returns the queue entry once it has reached the front. */
@@ -491,7 +491,7 @@ describe('pagination', () => {
       } while (after !== null)
       expect({ size, count, seen }).toEqual({ size, count: pages, seen: names })
     }
-    })
+  })
 })
 
 describe('docs/recipes.md', () => {

@@ -56,7 +56,8 @@ export function formatDiagnostics(
 export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<CommandResult> {
   const cwd = stage.folder(page)
   // Transpile the generated clients and the example files, because the snippet may import them.
-  for (const name of readdirSync(cwd)) if (name.endsWith('.ts') && !name.startsWith('snippet-')) transpile(join(cwd, name))
+  for (const name of readdirSync(cwd))
+    if (name.endsWith('.ts') && !name.startsWith('snippet-')) transpile(join(cwd, name))
   return runCommand([process.execPath, transpile(file)], { cwd })
 }
 

@@ -35,7 +35,7 @@ function adapter<T>(name: string): T {
 it.each([
   ['README.md', '$amount', { from: 'ann', to: 'ben', amount: -5 }],
   ['docs/recipes.md', '$from = "ann"', { from: 'ann', to: 'ben', amount: -5 }],
- 
+
   ['docs/recipes.md', '$request', { request: 'r', item: 'apples', count: -5 }],
 ])('the program in %s that contains %s rejects a negative amount', async (page, part, parameters) => {
   expect((await db.run(blockWith(page, part), parameters)).status).toBe('aborted')
