@@ -543,9 +543,15 @@ export class Database implements AsyncDisposable {
     checkFlag(reads, 'reads')
     checkFlag(noteWarnings, 'noteWarnings')
     try {
-      const response = await this.#session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), options)
+      const response = await this.#session.execute(
+        encodeProgram(text, parameters, !reads, noteWarnings),
+        mayWrite(text),
+        options,
+      )
       const result = decodeResponse(reads ? response : withoutReads(response))
       if (noteWarnings && result.notes !== undefined) NOTE_WARNINGS.emit(text, result.notes)
+      const warning = response.value.usage?.warning
+      if (warning !== undefined) NOTE_WARNINGS.emitNearLimit(text, warning)
       return result
     } catch (error) {
       throw withProgramName(explainUnused(error, text), text)

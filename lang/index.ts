@@ -11,7 +11,16 @@ export { withoutLiterals } from './parse/without-literals.ts'
 export { reservedWords } from './parse/words.ts'
 export { compile, type Program } from './program.ts'
 export { LOST, orLost } from './runtime/lost.ts'
-export type { Guard, ProgramView, RunOptions, RunResult, ScanRange, ViewEntry, Written } from './runtime/run.ts'
+export type {
+  Guard,
+  ProgramView,
+  RunOptions,
+  RunResult,
+  RunUsage,
+  ScanRange,
+  ViewEntry,
+  Written,
+} from './runtime/run.ts'
 export { valueBytes } from './size.ts'
 export type { Position } from './source.ts'
 export type { Value } from './value.ts'

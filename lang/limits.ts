@@ -119,3 +119,6 @@ export const costs = {
    */
   openedWeight: 3,
 } as const
+
+/** Where the manual shows how to stay within `costMax` and `scanEntriesMax`. */
+export const PAGING_RECIPE = 'docs/recipes.md#pagination'

@@ -186,7 +186,7 @@ export class BoundProgram implements Program {
       const notes = [...frame.notes.found].flatMap(([at, sentence]) => this.#runNote(at, sentence))
       return notes.length === 0 ? result : { ...result, notes }
     } finally {
-      options.onCost?.(frame.cost)
+      options.onCost?.(frame.cost, frame)
     }
   }
 

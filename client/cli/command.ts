@@ -10,7 +10,6 @@ import { misspelledVariable, VARIABLES } from '../environment.ts'
 import { DecreeError } from '../errors.ts'
 import { responseJson } from '../json/response.ts'
 import { requestText } from '../program/dry-run.ts'
-import { notesIn } from '../program/notes.ts'
 import { encodeProgram, mayWrite } from '../program/program.ts'
 import { readCredentials } from './access.ts'
 import { addBackupCommands } from './admin/backup.ts'
@@ -31,7 +30,7 @@ import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
-import { describeNotes, reportCommandFailure } from './output.ts'
+import { describeRemarks, reportCommandFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
 import { formatResponse } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
@@ -236,14 +235,14 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
       connection.session.close()
       return 0
     }
-    const program = encodeProgram(requestText(text, given.dryRun), parameters)
+    const program = encodeProgram(requestText(text, given.dryRun), parameters, false, true)
     const willWrite = mayWrite(program.text)
     const response = await withConnection(await connect(willWrite), (session) =>
       session.execute(program, willWrite, { timeoutMs }),
     )
     stdout.write(`${given.json ? responseJson(response) : formatResponse(response, text, stdout)}\n`)
     // Print any warnings about the program. The JSON output already includes them.
-    if (!given.json) for (const note of describeNotes(notesIn(response.value), text)) stderr.write(`${note}\n`)
+    if (!given.json) for (const note of describeRemarks(response, text)) stderr.write(`${note}\n`)
     return response.$case === 'committed' ? 0 : 1
   } catch (error) {
     return reportCommandFailure(error, given.json, streams, text)

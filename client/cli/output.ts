@@ -1,3 +1,4 @@
+import { limits } from '../../lang/limits.ts'
 import { calledName } from '../../lang/module/names.ts'
 import { excerptAt, offsetAt } from '../../lang/source.ts'
 import { quoted } from '../../lang/tools/visible.ts'
@@ -7,6 +8,7 @@ import { DecreeError, type Note, type Position } from '../errors.ts'
 import { errorJson } from '../json/response.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
 import { writesIn } from '../program/dry-run.ts'
+import { notesIn } from '../program/notes.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
 import type { Streams } from './shared-options.ts'
@@ -73,6 +75,16 @@ export function reportCommandFailure(
   if (json) stdout.write(`${jsonOf(error)}\n`)
   else stderr.write(`${describeError(error, text)}\n`)
   return 1
+}
+
+/** Formats what accompanies a result: its notes, the cost of a dry run, and the warning about a limit. */
+export function describeRemarks({ value }: ProgramResult, text?: string): readonly string[] {
+  const { cost, warning } = value.usage ?? {}
+  return [
+    ...describeNotes(notesIn(value), text),
+    ...(cost === undefined ? [] : [`cost: ${cost} of ${limits.costMax}`]),
+    ...(warning === undefined ? [] : [`warning: ${warning}`]),
+  ]
 }
 
 /** Formats the notes about a program as text. */

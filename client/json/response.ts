@@ -32,22 +32,30 @@ export function responseJson(response: ProgramResult): string {
   const { value } = response.value
   const reads = formatEntries(response.value.reads, 'compact')
   const found = notesIn(response.value)
-  const notes = found.length === 0 ? '' : `,"notes":${JSON.stringify(found)}`
+  const { cost, warning } = response.value.usage ?? {}
+  const remarks =
+    member('notes', found.length === 0 ? undefined : found) + member('cost', cost) + member('warning', warning)
   if (response.$case === 'aborted') {
-    return `{"status":"aborted","value":${formatValue(value, 'compact')},"reads":${reads}${notes}}`
+    return `{"status":"aborted","value":${formatValue(value, 'compact')},"reads":${reads}${remarks}}`
   }
   const { revision, complete } = response.value
   const result = complete ? `"value":${formatValue(value, 'compact')}` : '"value":null,"complete":false'
   const writes = writesIn(response)?.map(
     (change) => `{"key":${quoted(change.key)},"before":${entryJson(change.previous)},"after":${entryJson(change)}}`,
   )
-  if (writes !== undefined) return `{"status":"dry_run","reads":${reads},${result},"writes":[${writes.join()}]${notes}}`
-  return `{"status":"committed","revision":${revision},"reads":${reads},${result}${notes}}`
+  if (writes !== undefined)
+    return `{"status":"dry_run","reads":${reads},${result},"writes":[${writes.join()}]${remarks}}`
+  return `{"status":"committed","revision":${revision},"reads":${reads},${result}${remarks}}`
+}
+
+/** Formats an optional member of an object, including the comma before it. */
+function member(name: string, value: unknown): string {
+  return value === undefined ? '' : `,"${name}":${JSON.stringify(value)}`
 }
 
 function entryJson(change: KeyChange | undefined): string {
   if (change?.value === undefined) return 'null'
-  const lifetime = Object.entries(lifetimeOf(change)).map(([name, value]) => `,"${name}":${JSON.stringify(value)}`)
+  const lifetime = Object.entries(lifetimeOf(change)).map(([name, value]) => member(name, value))
   return `{"value":${valueJson(change)}${lifetime.join('')}}`
 }
 

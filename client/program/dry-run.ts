@@ -33,6 +33,8 @@ export interface DryRunResult {
   readonly reads: ReadonlyMap<string, Value>
   /** The writes in key order. Empty if the program aborted. */
   readonly writes: readonly DryRunWrite[]
+  /** The cost units that the program used. Not enumerable, so comparisons ignore it. Servers up to 0.3.0 omit it. */
+  readonly cost?: number
   readonly notes?: readonly Note[]
 }
 
@@ -62,7 +64,8 @@ export async function requireDryRuns(response: Promise<ProgramResult>): Promise<
 export function decodeDryRun(response: ProgramResult): DryRunResult {
   const result = decodeResponse(response)
   const writes = (writesIn(response) ?? []).map(decodeWrite)
-  return withJson({ ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes })
+  const tried: DryRunResult = { ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes }
+  return withJson(Object.defineProperty(tried, 'cost', { value: response.value.usage?.cost }))
 }
 
 export function decodeWrite(change: KeyChange): DryRunWrite {

@@ -9,6 +9,8 @@ export interface NoteWarningsOption {
    * Whether to report probable mistakes in programs ("notes") as process warnings. Each note is reported once. Results
    * include their notes regardless of this option.
    *
+   * The option also decides whether a program near a limit is reported: as a warning, by `doctor` and in the metrics.
+   *
    * Defaults to true. An individual call can override the connection's setting.
    */
   readonly noteWarnings?: boolean | undefined
@@ -36,13 +38,22 @@ export class NoteWarnings {
     if (this.#emitted.size > LIMITS.noteWarningsMax) return
     const program = describeProgram(text)
     for (const { message, position } of notes) {
-      const key = `${program}\n${position.line}\n${message.replace(QUOTED_VALUES, '?')}`
-      if (this.#emitted.has(key)) continue
-      this.#emitted.add(key)
-      if (this.#emitted.size > LIMITS.noteWarningsMax) return warn('further notes are only reported in result.notes')
-      const shown = program.length > SHOWN_LENGTH ? `${program.slice(0, SHOWN_LENGTH)}…` : program
-      warn(`${message} in: ${shown}`)
+      this.#emitOnce(program, `${position.line}\n${message.replace(QUOTED_VALUES, '?')}`, message, 'DECREE_NOTE')
     }
+  }
+
+  /** Emits the warning that the program `text` is near a limit, unless the program has had such a warning before. */
+  emitNearLimit(text: string, message: string): void {
+    this.#emitOnce(describeProgram(text), 'limit', message, 'DECREE_NEAR_LIMIT')
+  }
+
+  #emitOnce(program: string, topic: string, message: string, code: string): void {
+    const key = `${program}\n${topic}`
+    if (this.#emitted.size > LIMITS.noteWarningsMax || this.#emitted.has(key)) return
+    this.#emitted.add(key)
+    if (this.#emitted.size > LIMITS.noteWarningsMax) return warn('further notes are only reported in result.notes')
+    const shown = program.length > SHOWN_LENGTH ? `${program.slice(0, SHOWN_LENGTH)}…` : program
+    warn(`${message} in: ${shown}`, code)
   }
 }
 
@@ -57,6 +68,6 @@ function describeProgram(text: string): string {
 }
 
 /** Emits a process warning about probable mistakes. */
-export function warn(message: string): void {
-  process.emitWarning(message, { type: 'DecreeWarning', code: 'DECREE_NOTE' })
+export function warn(message: string, code = 'DECREE_NOTE'): void {
+  process.emitWarning(message, { type: 'DecreeWarning', code })
 }

@@ -71,11 +71,13 @@ function isTemplate(value: Input): boolean {
  * Encodes a program for the wire. Throws `invalid_argument` if the program text or a parameter is invalid.
  *
  * `omitReads` asks the server to leave the result's `reads` empty. Older servers ignore this flag.
+ * Set `warnsOfLimits` for a program that the user wrote; see `Program` in store.proto.
  */
 export function encodeProgram(
   text: string,
   parameters: { readonly [name: string]: Input | EncodedValue } = {},
   omitReads = false,
+  warnsOfLimits?: boolean,
 ): WireProgram {
   if (typeof text !== 'string') throw invalid('a program must be a string')
   checkObject(parameters, 'the parameters')
@@ -88,6 +90,7 @@ export function encodeProgram(
       return { name, value: encodeValue(value, `$${name}`) }
     }),
     omitReads: omitReads || undefined,
+    warnsOfLimits,
   }
 }
 

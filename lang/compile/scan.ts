@@ -1,6 +1,7 @@
 import type { Expression, Scan } from '../ast.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { checkedKey, maxKey, prefixProblem } from '../keys.ts'
+import { PAGING_RECIPE } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
@@ -16,6 +17,7 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
     if (limit !== null && limit > bound) throw scanTooLargeError(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
     frame.step(at)
     const entries = frame.scan(keys, most ?? bound + 1, at)
+    if (limit === null) frame.scanned = Math.max(frame.scanned, entries.length)
     if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, bound, at)
     return entries
   }
@@ -90,6 +92,6 @@ function checkedLimit(value: Value, at: number): number {
 }
 
 function scanTooLargeError(entries: string, asked: number, bound: number, at: number): TokenError {
-  const advice = `; read them in pages with limit ${bound}, and use after to continue from the last key`
+  const advice = `; read them in pages with limit ${bound}, and use after to continue from the last key; see ${PAGING_RECIPE}`
   return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { bound, advice })
 }

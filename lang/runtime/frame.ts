@@ -2,7 +2,7 @@ import type { CallContext, OwnedPage } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { endOfScan, HIDDEN_OWNER, maxKey } from '../keys.ts'
-import { costs, limits } from '../limits.ts'
+import { costs, limits, PAGING_RECIPE } from '../limits.ts'
 import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { compareKeys, type Spend, spendBytes, tooDeep } from '../values.ts'
@@ -33,6 +33,7 @@ export class Frame implements CallContext {
   readonly notes = new RunNotes()
   readonly nowMs: number
   readonly caller: string | undefined
+  readonly costMax: number
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
@@ -56,6 +57,8 @@ export class Frame implements CallContext {
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
   cost = 0
+  /** See `RunUsage`. */
+  scanned = 0
   /** The value passed to `return` or `abort`, or null if there is none. */
   value: Value = null
   /** Whether the program ran `abort`, in which case nothing is written. */
@@ -75,8 +78,7 @@ export class Frame implements CallContext {
   #writtenKeys: OwnKeys | undefined = undefined
   /** The owners that have already passed `#checkOwnedWritable`. Created on first use. */
   #writableOwners: Set<string> | undefined = undefined
-  readonly #costMax: number
-  readonly #ownedMax: number
+  readonly #ownedMax: number | undefined
   readonly #writeLimit: NonNullable<RunOptions['writeLimit']>
   readonly #onProgress: (() => void) | undefined
   /** The cost at which we next check the cost limit and call `#onProgress`. */
@@ -101,7 +103,7 @@ export class Frame implements CallContext {
     this.parameters = parameters
     this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined
     this.deferred = defers ? new Set() : undefined
-    this.#ownedMax = options.ownedMax ?? Number.POSITIVE_INFINITY
+    this.#ownedMax = options.ownedMax
     this.#writeLimit = options.writeLimit ?? DEFAULT_WRITE_LIMIT
     this.#view = view
     this.nowMs = options.nowMs ?? 0
@@ -110,9 +112,14 @@ export class Frame implements CallContext {
     this.#onDiscarded = options.onDiscarded
     this.#uuid = options.uuid
     this.#guard = options.guard
-    this.#costMax = options.costMax ?? limits.costMax
+    this.costMax = options.costMax ?? limits.costMax
     this.#onProgress = options.onProgress
-    this.#checkAt = Math.min(this.#costMax, PROGRESS_UNITS)
+    this.#checkAt = Math.min(this.costMax, PROGRESS_UNITS)
+  }
+
+  /** See `RunUsage`. */
+  get isCostElastic(): boolean {
+    return this.ownedDeleted > 0 && this.#ownedMax !== undefined
   }
 
   /** Records the program's result value and whether the program aborted. */
@@ -135,7 +142,7 @@ export class Frame implements CallContext {
   #charge(units: number, advice = DOES_TOO_MUCH): void {
     this.cost += units
     if (this.cost <= this.#checkAt) return
-    const bound = this.#costMax
+    const bound = this.costMax
     if (this.cost > bound) throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.#at, { bound, advice })
     this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
     this.#onProgress?.()
@@ -324,7 +331,7 @@ export class Frame implements CallContext {
     for (const key of this.#ownedBy(owner)) {
       count += 1
       this.ownedDeleted += 1
-      const isBeyondMax = this.ownedDeleted > this.#ownedMax
+      const isBeyondMax = this.ownedDeleted > (this.#ownedMax ?? Number.POSITIVE_INFINITY)
       if (this.deferred === undefined) {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
@@ -490,8 +497,8 @@ const CASCADE_KEYS_TOTAL_MAX = 1_000
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
-const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
-const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, with scan prefix after key limit n'
+const DOES_TOO_MUCH = `: the program does too much; split it into several transactions; see ${PAGING_RECIPE}`
+const READS_TOO_MUCH = `: the program reads too much; read fewer entries at a time, with scan prefix after key limit n; see ${PAGING_RECIPE}`
 
 function recreatedTooSoon(owner: string, at: number): TokenError {
   const problem = `${JSON.stringify(owner)} cannot be written again, because this transaction deletes too many owned keys`

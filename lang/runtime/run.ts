@@ -146,5 +146,16 @@ export interface RunOptions {
    */
   readonly onProgress?: () => void
   /** Called with the total cost after each execution, even if the execution aborted or failed. */
-  readonly onCost?: (cost: number) => void
+  readonly onCost?: (cost: number, usage: RunUsage) => void
+}
+
+/** How much of its limits an execution has used. */
+export interface RunUsage {
+  readonly cost: number
+  readonly costMax: number
+  /** Whether the cost includes deletions of owned keys, which are deferred if they do not fit. See `ownedMax`. */
+  readonly isCostElastic: boolean
+  /** The most entries that a scan without `limit` has found. A scan with `limit` cannot outgrow `scanEntriesMax`. */
+  readonly scanned: number
+  readonly scanEntriesMax: number
 }

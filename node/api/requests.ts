@@ -98,6 +98,7 @@ function readProgram(reader: WireReader, end: number): RequestBody {
   let textAt: number | null = null
   let count = 0
   let omitsReads = false
+  let warnsOfLimits: boolean | undefined
   let managesLeases = false
   let query: Uint8Array | null = null
   while (reader.pos < end) {
@@ -112,13 +113,14 @@ function readProgram(reader: WireReader, end: number): RequestBody {
     }
     if (tag === ProgramTag.text) textAt = reader.skipMessage(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
+    else if (tag === ProgramTag.warnsOfLimits) warnsOfLimits = reader.bool()
     else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
     else if (tag === ProgramTag.rows) query = reader.bytes()
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
   const text = textAt === null ? '' : stringAt(reader, textAt)
-  if (query === null) return { kind: kindOfText(text, parameters, omitsReads), managesLeases }
+  if (query === null) return { kind: kindOfText(text, parameters, omitsReads, warnsOfLimits), managesLeases }
   if (text !== '') throw protocolViolation('a program with a query must have an empty text.')
   return { kind: { type: 'rows', query: { ...readQuery(query), needsHistory: true } } }
 }

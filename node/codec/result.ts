@@ -2,7 +2,7 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { Note, Value } from '../../lang/index.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { Notes, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { Notes, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import type { CallErrorCode } from '../../proto/wire/error-codes.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
@@ -65,12 +65,14 @@ export type Result =
       /** The page that a range read found: its approximate size, and a function that encodes it as `Rows`. */
       readonly rows?: { readonly bytes: number; write(writer: BinaryWriter, revisionMax: number): void }
       readonly notes?: readonly Note[]
+      readonly usage?: Usage
     }
   | {
       readonly type: 'aborted'
       readonly value: Value
       readonly reads: ReadonlyMap<string, Value>
       readonly notes?: readonly Note[]
+      readonly usage?: Usage
     }
   | Failure
 
@@ -89,7 +91,7 @@ export function encodeFullResult(result: Result): Uint8Array {
 
 function writeCommitted(
   writer: BinaryWriter,
-  { revision, reads, value, complete, notes, inexact, rows }: Committed,
+  { revision, reads, value, complete, notes, inexact, rows, usage }: Committed,
 ): void {
   writer.uint32(ResponseTag.committed).fork()
   if (revision !== 0) writer.uint32(CommittedTag.revision).uint64(revision)
@@ -97,6 +99,7 @@ function writeCommitted(
   writeValueField(writer, CommittedTag.value, value)
   if (complete) writer.uint32(CommittedTag.complete).bool(true)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(CommittedTag.notes).fork()).join()
+  if (usage !== undefined) Usage.encode(usage, writer.uint32(CommittedTag.usage).fork()).join()
   if (inexact) writer.uint32(CommittedTag.inexact).bool(true)
   if (rows !== undefined) {
     rows.write(writer.uint32(CommittedTag.rows).fork(), revision)
@@ -105,11 +108,12 @@ function writeCommitted(
   writer.join()
 }
 
-function writeAborted(writer: BinaryWriter, { value, reads, notes }: Aborted): void {
+function writeAborted(writer: BinaryWriter, { value, reads, notes, usage }: Aborted): void {
   writer.uint32(ResponseTag.aborted).fork()
   writeValueField(writer, AbortedTag.value, value)
   writeReads(writer, reads)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(AbortedTag.notes).fork()).join()
+  if (usage !== undefined) Usage.encode(usage, writer.uint32(AbortedTag.usage).fork()).join()
   writer.join()
 }
 

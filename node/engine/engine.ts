@@ -232,7 +232,7 @@ export class Engine {
   }
 
   /** The executor's status. */
-  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentResponses'> {
+  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'unsentResponses'> {
     return this.#executor
   }
 

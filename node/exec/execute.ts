@@ -1,4 +1,5 @@
 import type { Guard, Program, RunOptions, Value, Written } from '../../lang/index.ts'
+import type { Usage } from '../../proto/gen/decree/v1/store.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
@@ -7,6 +8,7 @@ import { authorizeCaller } from './access.ts'
 import { withAudit } from './audit.ts'
 import { dryRunGuard, dryRunResult } from './dry-run.ts'
 import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
+import { limitWarning, nearLimit } from './heavy-programs.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
@@ -29,7 +31,7 @@ import {
   type Result,
 } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
-import { decodeResult, type EncodedResult, encodeResult } from './results.ts'
+import { decodeResult, type EncodedResult, encodeResult, withoutUsage } from './results.ts'
 import { readRows } from './rows.ts'
 import {
   argumentFailure,
@@ -380,8 +382,10 @@ function runStored(
   const ran = runCall(leaderState, work.request, call, program, undefined, context)
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
+  // The usage reveals how much data the program has read.
+  const visible = 'usage' in ran.result && !guard.mayScan('') ? withoutUsage(ran.result) : ran.result
   const result =
-    invalid === null ? redact(ran.result) : withSubject(failed(invalid.code, invalid.message), invalid.subject)
+    invalid === null ? redact(visible) : withSubject(failed(invalid.code, invalid.message), invalid.subject)
   return result === ran.result ? ran : { ...ran, result }
 }
 
@@ -396,12 +400,18 @@ function runCall(
 ): Execution {
   const { options, timeMs, uuid } = context
   const { costMax } = options
+  const { warnsOfLimits = call.type === 'call', isDryRun } = call
+  let usage: Usage | undefined
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs: timeMs(layers.building.timeMs),
     uuid,
     caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
-    onCost: (cost) => context.ran(program, cost),
+    onCost: (cost, used) => {
+      const near = warnsOfLimits ? nearLimit(used) : undefined
+      context.ran(program, cost, isDryRun ? undefined : near)
+      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near) }
+    },
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
@@ -420,7 +430,8 @@ function runCall(
     layers.metadata.resetBudget(options.metadataBytesMax)
   }
   const view = guard === undefined ? layers : layers.guardedBy(guard)
-  return run(program, blockingOnOwners(layers.markedOwners, view), call.parameters, given)
+  const ran = run(program, blockingOnOwners(layers.markedOwners, view), call.parameters, given)
+  return usage === undefined || ran.result.type === 'failed' ? ran : { ...ran, result: { ...ran.result, usage } }
 }
 
 /** Adds a transaction's writes and result to the batch being built. Returns false if they do not fit. */

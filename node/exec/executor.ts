@@ -9,6 +9,7 @@ import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
 import { execute, type Postponement } from './execute.ts'
 import { SessionExpiry } from './expiry.ts'
+import { HeavyPrograms } from './heavy-programs.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
 import { LeaderState } from './leader-state.ts'
@@ -76,6 +77,7 @@ export class Executor {
   readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
   readonly #loads = new ProgramLoads()
+  readonly heavyPrograms = new HeavyPrograms()
 
   /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
@@ -109,7 +111,10 @@ export class Executor {
       isStorageSlow: () => host.isStorageSlow?.() === true,
       shortage: null,
       keepAlive: () => host.keepAlive?.(),
-      ran: (program, cost) => this.#loads.add(program, cost),
+      ran: (program, cost, near) => {
+        this.#loads.add(program, cost)
+        if (near !== undefined) this.heavyPrograms.add(program, near, this.#nowMs)
+      },
     }
   }
 

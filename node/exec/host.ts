@@ -3,6 +3,7 @@ import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './access.ts'
+import type { NearLimit } from './heavy-programs.ts'
 import type { ExecutorOptions } from './options.ts'
 import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
@@ -103,8 +104,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   readonly memberBelow: MemberBelow
   /** Called periodically during long work, so that the node can show that it is alive. See `ExecutorHost.keepAlive`. */
   readonly keepAlive?: () => void
-  /** Records the cost of a program run. */
-  ran(program: Program, cost: number): void
+  /** Records the cost of a program run. `near` is set if the run must be reported as near a limit. */
+  ran(program: Program, cost: number, near: NearLimit | undefined): void
 }
 
 /** What the leader needs to change tokens, change modules or restore a backup. */

@@ -33,13 +33,18 @@ export class ProgramLoads {
       load.cost += cost
       return
     }
-    const text = program.name ?? withoutLiterals(program.text, LENGTH_MAX)
+    const text = reportedText(program)
     this.#loads.add(program.shapeKey, { text, runs: 1, cost, id: ++this.#lastId }, BYTES_MIN + program.shapeKey.length)
   }
 
   get all(): readonly ProgramLoad[] {
     return Array.from(this.#loads.values(), (load) => ({ ...load }))
   }
+}
+
+/** See `ProgramLoad.text`. */
+export function reportedText(program: Program): string {
+  return program.name ?? withoutLiterals(program.text, LENGTH_MAX)
 }
 
 /** Maximum length of a reported program text. */

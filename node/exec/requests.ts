@@ -46,6 +46,8 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean | undefined
+  /** See `Program.warns_of_limits` in store.proto. */
+  readonly warnsOfLimits?: boolean | undefined
   /** If set, the result lists the writes, and nothing is committed. */
   readonly isDryRun?: true
 }
@@ -62,6 +64,8 @@ export interface NamedCall {
    * infer the mode from the program, which a deployment can replace between two attempts.
    */
   readonly mode: 'readonly' | 'write' | 'undeclared'
+  /** See `Program.warns_of_limits` in store.proto. */
+  readonly warnsOfLimits?: boolean | undefined
   /** If set, the result lists the writes, and nothing is committed. */
   readonly isDryRun?: true
 }

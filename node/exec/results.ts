@@ -16,7 +16,7 @@ export interface EncodedResult {
 
 /**
  * Returns two encodings of a result: `whole` is the full result, and `kept` is the copy that the cluster stores for
- * retries. The stored copy never includes notes, and is truncated if it exceeds `bytesMax`:
+ * retries. The stored copy never includes notes or usage, and is truncated if it exceeds `bytesMax`:
  *
  * - A committed result keeps only its revision, and is marked `complete: false`.
  * - An aborted result keeps only the fact that it aborted.
@@ -26,7 +26,7 @@ export interface EncodedResult {
  */
 export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   const whole = encodeFullResult(result)
-  const recorded = withoutNotes(result)
+  const recorded = withoutUsage(withoutNotes(result))
   const kept = recorded === result ? whole : encodeFullResult(recorded)
   return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeFullResult(withoutValues(recorded, bytesMax)) }
 }
@@ -35,6 +35,13 @@ export function encodeResult(result: Result, bytesMax: number): EncodedResult {
 export function withoutNotes(result: Result): Result {
   if (result.notes === undefined) return result
   const { notes: _, ...rest } = result
+  return rest
+}
+
+/** Strips the usage from a result. Returns the same object if it has none. */
+export function withoutUsage(result: Result): Result {
+  if (!('usage' in result)) return result
+  const { usage: _, ...rest } = result
   return rest
 }
 

@@ -79,7 +79,7 @@ export function decodeForwarded(
     kind:
       program === undefined
         ? decodeKind(request)
-        : kindOfText(program.text, decodeParameters(program), program.omitReads),
+        : kindOfText(program.text, decodeParameters(program), program.omitReads, program.warnsOfLimits),
   }
 }
 
@@ -161,6 +161,7 @@ function writeProgram(writer: BinaryWriter, kind: ProgramCall | NamedCall, { cal
     writer.join()
   }
   if (kind.type === 'program' && kind.omitsReads) writer.uint32(ProgramTag.omitReads).bool(true)
+  if (kind.warnsOfLimits !== undefined) writer.uint32(ProgramTag.warnsOfLimits).bool(kind.warnsOfLimits)
   if (caller?.managesLeases) writer.uint32(ProgramTag.managesLeases).bool(true)
   writer.join()
   if (claim !== undefined) writer.join()

@@ -7,7 +7,7 @@ export type Value = number | null | ReadonlyMap<string, number>
 export interface ReadMetric {
   readonly type: 'gauge' | 'counter'
   readonly help: string
-  /** The name of the metric's label, if any. Labels have low cardinality and never contain user data. */
+  /** The name of the metric's label, if any. Labels have low cardinality and never contain stored data or source text. */
   readonly label?: string
   readonly read: (reading: Reading) => Value
 }
@@ -77,6 +77,12 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   },
   program_cache_shapes: gauge('Number of cached program shapes.', ({ status }) => status.programs.shapes),
   program_cache_bytes: gauge('Memory used by the program cache.', ({ status }) => status.programs.bytes),
+  program_limit_ratio: {
+    type: 'gauge',
+    help: 'Peak fraction of the cost budget or scan limit, for programs that exceeded half within the last hour.',
+    label: 'program',
+    read: ({ heavyPrograms }) => new Map(heavyPrograms.map(({ label, ratio }) => [label, ratio])),
+  },
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
   sessions: gauge('Client session records.', ({ status }) => status.held.sessions),

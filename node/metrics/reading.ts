@@ -28,11 +28,13 @@ export type Reading = Awaited<ReturnType<typeof readNode>>
  * `maxBytes` is the data limit set by `--max-bytes`, or `Infinity` if there is no limit.
  */
 export async function readNode({ node, countStreams }: RunningNode, dataDirectory: string | null, maxBytes: number) {
+  const load = node.load?.()
   return {
     status: await node.status(false),
     lagSlots: node.lagSlots,
     /** The number of programs that this node has received but not yet answered. */
-    underWay: node.load?.().waiting ?? 0,
+    underWay: load?.waiting ?? 0,
+    heavyPrograms: load?.heavy ?? [],
     streams: countStreams(),
     maxBytes,
     disk: dataDirectory === null ? null : await readDisk(dataDirectory),

@@ -26,7 +26,7 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
   const succeed = async () => undefined
   const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
 
-  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed }
+  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed, ran: succeed }
   const { responses } = await transact(connection, works, tasks, {
     ...calls,
     mayWrite: true,

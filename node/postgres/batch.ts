@@ -69,7 +69,7 @@ export interface Task {
 }
 
 export interface BatchOptions
-  extends Pick<ExecutionContext, 'stored' | 'logRedacted'>,
+  extends Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly mayWrite: boolean
   /**
@@ -350,7 +350,7 @@ class Batch {
       isStorageSlow: () => false,
       isBackedBy: () => false,
       isLocalAdmin: () => false,
-      ran: () => undefined,
+      ran: this.#options.ran,
     }
   }
 

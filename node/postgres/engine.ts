@@ -3,6 +3,7 @@ import { type ParseOutcome, ProgramCache } from '../../lang/index.ts'
 import type {
   ChangeMembersResponse,
   HandOffResponse,
+  LoadStatus,
   ModulesResponse,
   RestoreRequest,
   RestoreResponse,
@@ -20,6 +21,7 @@ import {
 import {
   type AdminHandler,
   type ApiHandler,
+  CallTimes,
   modulesResponse,
   type NodeStatus,
   restoreResponse,
@@ -30,6 +32,7 @@ import {
   type AuditedWrite,
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
+  HeavyPrograms,
   type HeldResponse,
   isRead,
   overloadedFailure,
@@ -93,6 +96,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #writes: Lane
   readonly #reads: Lane
   readonly #sweeper: Sweeper
+  readonly #calls = new CallTimes()
+  readonly #heavyPrograms = new HeavyPrograms()
   readonly #timer: NodeJS.Timeout
   /** The access tokens as last read from the database. */
   #tokens: Tokens | null
@@ -130,6 +135,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       connector,
       stored: new StoredPrograms(compiler, programCacheBytes),
       audit: options.audit,
+      ran: (program, _cost, near) => near && this.#heavyPrograms.add(program, near, this.nowMs()),
       logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
       respond: (response) => this.#respond(response),
@@ -167,8 +173,13 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const request = withScopedSession(submitted)
     const { kind } = request
     const respond = kind.type === 'program' && kind.text === '' ? this.#withSubmissionRevision(response) : response
-    const work = this.#preparation.prepare(request, respond)
+    const work = this.#preparation.prepare(request, this.#calls.submitted(request, respond))
     if (work !== null) this.#accept(work)
+  }
+
+  /** Omits the costs per program, because one call can run several times while its keys are fetched. */
+  load(): LoadStatus {
+    return { ...this.#calls.summary, programs: [], heavy: this.#heavyPrograms.list(this.nowMs()) }
   }
 
   async transfer(): Promise<HandOffResponse> {

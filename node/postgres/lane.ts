@@ -26,7 +26,7 @@ import { STRIPE_IDLE_MS } from './horizons.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { blocksOf, Stripe } from './stripes.ts'
 
-export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
+export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'ran' | 'audit'> {
   readonly connector: Connector
   readonly room: WaitingRoom
   respond(response: HeldResponse): void
@@ -126,6 +126,7 @@ export function openLane(
         const done = await transact(connection, works, tasks, {
           stored: host.stored,
           logRedacted: host.logRedacted,
+          ran: host.ran,
           audit: host.audit,
           mayWrite,
           inTurn,

@@ -9,20 +9,29 @@ export function kindOfText(
   text: string,
   parameters: ProgramCall['parameters'],
   omitsReads = false,
+  warnsOfLimits?: boolean,
 ): ProgramCall | NamedCall {
-  if (!text.startsWith(DRY_RUN_PREFIX)) return plainKindOf(text, parameters, omitsReads)
-  return { ...plainKindOf(text.slice(DRY_RUN_PREFIX.length), parameters, omitsReads), isDryRun: true }
+  if (!text.startsWith(DRY_RUN_PREFIX)) return plainKindOf(text, parameters, omitsReads, warnsOfLimits)
+  return { ...plainKindOf(text.slice(DRY_RUN_PREFIX.length), parameters, omitsReads, warnsOfLimits), isDryRun: true }
 }
 
 function plainKindOf(
   text: string,
   parameters: ProgramCall['parameters'],
   omitsReads: boolean,
+  warnsOfLimits: boolean | undefined,
 ): ProgramCall | NamedCall {
   const mode = text.startsWith(READ_ONLY_PREFIX) ? 'readonly' : text.startsWith(WRITE_PREFIX) ? 'write' : 'undeclared'
   const name = calledName(text.slice(PREFIXES[mode].length))
-  if (name !== undefined) return { type: 'call', name, module: name.slice(0, name.indexOf('.')), parameters, mode }
-  return { type: 'program', text: upgradeEtcdProgram(text), parameters, omitsReads: omitsReads || undefined }
+  if (name !== undefined)
+    return { type: 'call', name, module: name.slice(0, name.indexOf('.')), parameters, mode, warnsOfLimits }
+  return {
+    type: 'program',
+    text: upgradeEtcdProgram(text),
+    parameters,
+    omitsReads: omitsReads || undefined,
+    warnsOfLimits,
+  }
 }
 
 export function textOfKind(kind: ProgramCall | NamedCall): string {

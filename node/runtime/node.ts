@@ -196,7 +196,8 @@ export class Node implements ApiHandler {
   }
 
   load(): LoadStatus {
-    return { ...this.#calls.summary, programs: [...this.engine.executor.loads] }
+    const { loads, heavyPrograms } = this.engine.executor
+    return { ...this.#calls.summary, programs: [...loads], heavy: heavyPrograms.list(this.nowMs()) }
   }
 
   recentEvents(): Pick<RecentEvents, 'events'> {

@@ -50,7 +50,7 @@ it('the OpenAPI document describes every route, parameter, response and error', 
       'delete /v1/kv key timeoutMs if-match if-none-match idempotency-key 200 412 422 default',
       'get /v1/kv prefix after limit delimiter at timeoutMs 200 410 default',
       'get /v1/count prefix after at timeoutMs 200 410 default',
-      'post /v1/run timeoutMs idempotency-key 200 422 default',
+      'post /v1/run timeoutMs warnings idempotency-key 200 422 default',
       'get /v1/watch prefix after previous lastEventId last-event-id 200 default',
     ]),
   )

@@ -34,6 +34,7 @@ const HEALTHY: Reading = {
   },
   lagSlots: 1,
   underWay: 0,
+  heavyPrograms: [],
   streams: 1,
   maxBytes: 100_000,
   disk: { journalBytes: 100, freeBytes: 50_000, sizeBytes: 100_000 },

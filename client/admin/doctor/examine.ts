@@ -8,12 +8,15 @@ import { FINDINGS, type Finding, type Severity } from './finding.ts'
 import * as machines from './machines.ts'
 import * as membership from './membership.ts'
 import * as nodes from './nodes.ts'
+import * as programs from './programs.ts'
 import * as settings from './settings.ts'
 import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
 /** All diagnostic rules. The modules listed below must export only rules, because every export is called as one. */
-const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
+const RULES: readonly Rule[] = [data, machines, membership, nodes, programs, settings].flatMap((rules) =>
+  Object.values(rules),
+)
 
 /** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */
 const SAMPLE_INTERVAL_MS = 1_000
@@ -39,8 +42,9 @@ export interface Examination {
  */
 export async function examine(
   access: ClusterAccess,
-  { backups: directory, ...options }: FetchStatusOptions & { readonly backups?: string | undefined } = {},
+  { backups: directory, ...given }: FetchStatusOptions & { readonly backups?: string | undefined } = {},
 ): Promise<Examination> {
+  const options = { ...given, load: true }
   const backups = directory === undefined ? undefined : await readSeries(directory)
   const lag = backups?.changes && { backupLagMs: backups.changes.lagMs }
   const before = await fetchStatusAwaitingLeader(access, options)

@@ -32,6 +32,7 @@ export const FINDINGS = {
   'change-stuck': 'attention',
   'no-spare': 'attention',
   'backup-old': 'attention',
+  'program-near-limit': 'attention',
   'even-members': 'attention',
   'in-memory': 'attention',
   'suspect-short': 'attention',

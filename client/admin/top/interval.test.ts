@@ -12,6 +12,7 @@ const BEFORE: LoadStatus = {
     { ms: 1, count: 100 },
     { ms: 4, count: 11 },
   ],
+  heavy: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 50, cost: 100 },
     { id: 2, text: 'put ? ?;', runs: 5, cost: 500 },
@@ -31,6 +32,7 @@ const NOW: LoadStatus = {
     { ms: 2, count: 21 },
     { ms: 4, count: 12 },
   ],
+  heavy: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 90, cost: 180 },
     { id: 3, text: 'return ?;', runs: 7, cost: 7 },

@@ -4,13 +4,12 @@ import { responseJson } from '../../json/response.ts'
 import { parseValue } from '../../json/value.ts'
 import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
-import { notesIn } from '../../program/notes.ts'
 import { encodeProgram } from '../../program/program.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { createConnector } from '../connect-with-progress.ts'
-import { describeNotes } from '../output.ts'
+import { describeRemarks } from '../output.ts'
 import { parseParameters, splitAssignment } from '../parameters.ts'
 import { formatCallResponse } from '../pretty.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
@@ -37,7 +36,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
     streams.stdout.write(
       `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
     )
-    if (!given.json) for (const note of describeNotes(notesIn(response.value))) streams.stderr.write(`${note}\n`)
+    if (!given.json) for (const note of describeRemarks(response)) streams.stderr.write(`${note}\n`)
     return response.$case === 'committed' ? 0 : 1
   })
 }

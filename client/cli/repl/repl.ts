@@ -8,7 +8,6 @@ import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosi
 import { fetchStatusAwaitingLeader } from '../../admin/leader-client.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
-import { notesIn } from '../../program/notes.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { explain } from '../../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
@@ -18,7 +17,7 @@ import { asList, asString } from '../../wire/parts.ts'
 import { statusTable } from '../admin/status-table.ts'
 import { describeExplanation } from '../explain-text.ts'
 import { callProgram, parseCallArguments } from '../modules/call.ts'
-import { describeError, describeNotes } from '../output.ts'
+import { describeError, describeRemarks } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { formatCallResponse, formatResponse } from '../pretty.ts'
 import type { OutputStream } from '../shared-options.ts'
@@ -198,7 +197,7 @@ class Repl {
       async (options) => {
         const response = await this.#execute(text, parametersOf(this.#parameters, text), options)
         this.#rememberKeys(response.value.reads.map(({ key }) => key))
-        const notes = describeNotes(notesIn(response.value), text).map(located)
+        const notes = describeRemarks(response, text).map(located)
         return [formatResponse(response, text, this.#options.output), ...notes]
       },
       (error) => {
@@ -213,12 +212,12 @@ class Repl {
     const args = parseCallArguments(words)
     await this.#request(async (options) => {
       const response = await callProgram(this.#options.session, name, args, options)
-      return [formatCallResponse(response, name, this.#options.output), ...describeNotes(notesIn(response.value))]
+      return [formatCallResponse(response, name, this.#options.output), ...describeRemarks(response)]
     })
   }
 
   #execute(text: string, parameters: Parameters, options: CallOptions): Promise<ProgramResult> {
-    return this.#options.session.execute(encodeProgram(text, parameters), mayWrite(text), options)
+    return this.#options.session.execute(encodeProgram(text, parameters, false, true), mayWrite(text), options)
   }
 
   /** Calls `send` and prints the resulting lines. If `send` fails, prints the error. Ctrl-C cancels the request. */

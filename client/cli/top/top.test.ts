@@ -24,7 +24,16 @@ function simulateLoad(servers: readonly FakeServer[], addresses: readonly string
         count += 10
         const programs = [{ id: 1, text: 'put ? ?;', runs: count, cost: count }]
         const durations = [{ ms: 2, count }]
-        const load = { upMs: 100 * count, committed: count, aborted: 0, failed: 0, waiting: 0, durations, programs }
+        const load = {
+          upMs: 100 * count,
+          committed: count,
+          aborted: 0,
+          failed: 0,
+          waiting: 0,
+          durations,
+          programs,
+          heavy: [],
+        }
         return { ...found.status, load, peers: silent(...addresses.slice(servers.length)) }
       },
     })

@@ -15,7 +15,7 @@ export const OUTAGE_PLACEHOLDER = 'This will load once a majority of the nodes i
 /** Runs a read-only program and returns each field of the response as JSON text. */
 export async function read(program: string, parameters: object, signal?: AbortSignal) {
   const body = JSON.stringify({ program, parameters })
-  return membersOf(await readText(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body }, signal))
+  return membersOf(await readText(`v1/run?warnings=false&timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body }, signal))
 }
 
 /** Reads one page of a folder, either as table rows or as a key count. */

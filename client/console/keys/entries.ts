@@ -139,7 +139,9 @@ async function run(
   const parameters = `"key":${JSON.stringify(key)},"revision":${revision}${json === undefined ? '' : `,"value":${json}`}`
   const body = `{"program":${JSON.stringify(program)},"parameters":{${parameters}}}`
   try {
-    return membersOf(await (await fetchApi(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text())
+    return membersOf(
+      await (await fetchApi(`v1/run?warnings=false&timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text(),
+    )
   } catch (error) {
     if (error instanceof Problem && ['unknown_name', 'syntax_error'].includes(error.code)) return null
     throw error

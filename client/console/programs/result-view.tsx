@@ -56,7 +56,7 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
 }
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {
-  const { hasCommitted, revision, value, reads, isComplete, writes } = result
+  const { hasCommitted, revision, value, reads, isComplete, writes, cost, warning } = result
   const scanned = /\bscan\b/.test(program) ? parseScanPairs(value) : undefined
   return (
     <>
@@ -75,7 +75,9 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
           </>
         )}
         <span class="muted"> in {Math.ceil(tookMs)} ms</span>
+        {cost !== undefined && <span class="muted">, at a cost of {countText(cost)}</span>}
       </p>
+      {warning !== undefined && <p class="warn">Warning: {warning}</p>}
       {!isComplete && <p>The result is no longer available.</p>}
       {(value !== 'null' || (!hasCommitted && writes === undefined)) && (
         <div>

@@ -15,12 +15,18 @@ export interface Result {
   readonly isComplete: boolean
   /** The writes of a dry run that did not abort. Each is a map with the fields `key`, `before` and `after`. */
   readonly writes?: readonly string[]
+  /** The cost of a dry run. */
+  readonly cost?: number
+  /** A warning that the program is near a limit. */
+  readonly warning?: string
 }
 
 /** Parses the node's JSON response into a program result. */
 export function parseResult(json: string): Result {
   const members = membersOf(json)
   const writes = members.get('writes')
+  const cost = members.get('cost')
+  const warning = members.get('warning')
   return {
     hasCommitted: members.get('status') === '"committed"',
     revision: members.get('revision'),
@@ -28,6 +34,8 @@ export function parseResult(json: string): Result {
     reads: membersOf(members.get('reads') ?? '{}'),
     isComplete: members.get('complete') !== 'false',
     ...(writes !== undefined && { writes: itemsOf(writes) }),
+    ...(cost !== undefined && { cost: Number(cost) }),
+    ...(warning !== undefined && { warning: JSON.parse(warning) }),
   }
 }
 

@@ -21,7 +21,7 @@ export function tokenOf({ headers: { authorization } }: { readonly headers: Inco
 /** The parts of an HTTP request that are needed to call the node: its headers and its timeout. */
 export interface TimedRequest {
   readonly headers: IncomingHttpHeaders
-  readonly query: { readonly timeoutMs: number }
+  readonly query: { readonly timeoutMs: number; readonly warnings?: boolean }
 }
 
 /**
@@ -66,12 +66,12 @@ export async function runCall(
   reply: Pick<FastifyReply, 'raw'>,
   { text, parameters, name = text, isOfClient = false, isRepeatable = true, reads = false }: HttpProgram,
 ): Promise<ProgramResult> {
-  const { timeoutMs } = request.query
+  const { timeoutMs, warnings = true } = request.query
   const waiting = { timeoutMs, signal: disconnectSignal(reply) }
   const key = idempotencyKeyOf(request)
   return sessions.run(tokenOf(request), timeoutMs, async (pooled) => {
     try {
-      const program = encodeProgram(text, parameters, !reads)
+      const program = encodeProgram(text, parameters, !reads, isOfClient ? warnings : undefined)
       const writes = mayWrite(text)
       if (key === undefined || !isRepeatable || !writes) return await pooled.session.execute(program, writes, waiting)
       return await executeOnce(pooled, program, { key, name }, waiting)

@@ -26,6 +26,10 @@ const READS = {
   type: 'boolean',
   description: 'With false, `reads` is empty in the result, and does not count toward its size limit. Default: true.',
 } as const
+const WARNINGS = {
+  type: 'boolean',
+  description: 'With false, a run near a limit is not reported in `warning`, by `doctor` or in metrics. Default: true.',
+} as const
 const BODY = {
   ...object({ program: PROGRAM }, { parameters: PARAMETERS, reads: READS }),
   additionalProperties: false,
@@ -37,7 +41,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'run',
     summary: 'Run a program as one transaction',
-    querystring: optionalFields(TIMEOUT),
+    querystring: optionalFields({ ...TIMEOUT, warnings: WARNINGS }),
     headers: optionalFields(IDEMPOTENCY),
     body: BODY,
     response: responses({ 200: result }, ['422']),

@@ -83,6 +83,7 @@ export const RESULT = {
       revision: { ...REVISION, description: 'The revision after the transaction. Absent if it was aborted.' },
       complete: { ...BOOLEAN, description: 'False if the result was too large to be kept for a late retry.' },
       notes: NOTES,
+      warning: text("Present if the program used more than half of its cost budget or of a scan's limit."),
     },
   ),
 } as const
@@ -102,6 +103,8 @@ export const DRY_RUN_RESULT = object(
   {
     writes: { type: 'array', items: object({ key: TEXT, before: DRY_RUN_ENTRY, after: DRY_RUN_ENTRY }) },
     notes: NOTES,
+    cost: { ...INTEGER, description: 'The cost units that the program used.' },
+    warning: RESULT.properties.warning,
   },
 )
 

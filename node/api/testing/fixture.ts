@@ -72,6 +72,7 @@ export const STATUS: NodeStatus = {
 }
 
 export const LOAD: LoadStatus = {
+  heavy: [],
   upMs: 1_500.5,
   committed: 5,
   aborted: 4,

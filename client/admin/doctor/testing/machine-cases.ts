@@ -209,6 +209,13 @@ export const MACHINE_CASES = {
       nodes: [A],
     },
   ],
+  'program-near-limit': [
+    {
+      servers: healthy({ [A]: withHeavyRun(0.6, 5_000), [B]: withHeavyRun(1.5, 600_000) }),
+      fragments: [/^The program seats.map used 150000 of .* 5 s\w* ago/, 'Calls have failed'],
+      nodes: [],
+    },
+  ],
   'tombstones-kept': [
     {
       servers: healthy({
@@ -232,3 +239,10 @@ export const MACHINE_CASES = {
     },
   ],
 } satisfies Readonly<Record<string, readonly Case[]>>
+
+function withHeavyRun(ratio: number, agoMs: number) {
+  const heavy = [
+    { label: 'seats.map', text: 'seats.map', ratio, use: `used ${ratio * 100_000} of 100000 cost units`, agoMs },
+  ]
+  return { load: { upMs: 1, committed: 1, aborted: 0, failed: 0, waiting: 0, durations: [], programs: [], heavy } }
+}
