@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Pacer } from '../../proto/util/pacer.ts'
 import type { Session } from '../session/session.ts'
 import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from './fetch-status.ts'
+import { usesPostgres } from './health.ts'
 
 const POLL_MS = 250
 /** The delay before asking again if the leader's load is unknown. */
@@ -20,7 +21,8 @@ export function leaderCallCounter(access: ClusterAccess): CountCalls {
     const servers = isLeading ? [known] : await fetchClusterStatus(access, { load: true })
     const found = servers.find((server) => server.reached && server.status.role === 'leader')
     leader = found?.address
-    const load = found?.reached ? found.status.load : undefined
+    // A server on PostgreSQL counts only its own clients.
+    const load = found?.reached && !usesPostgres(servers) ? found.status.load : undefined
     return load === undefined ? null : load.committed + load.aborted + load.failed
   }
 }

@@ -20,7 +20,7 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
-import { formatKey } from '../module/signature.ts'
+import { formatKey, shortestPrefix } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { isInPlaceUpdate } from './in-place.ts'
 
@@ -385,6 +385,14 @@ class Checker {
   #keyCall(key: DeclaredKey, args: number, isPrefix: boolean, at: number): void {
     this.#facts.builtKeys.add(key)
     const { length } = key.parameters
+    if (isPrefix && args < shortestPrefix(key).parameters) {
+      const advice = 'declare a fixed part before the omitted ones and none after them, or use keyPrefix(…)'
+      throw new TokenError(
+        'syntax_error',
+        `this prefix of ${abbreviate(formatKey(key), 200)} also covers other keys; ${advice}`,
+        at,
+      )
+    }
     if (isPrefix ? args < length : args === length) return
     const problem =
       args === length

@@ -26,7 +26,7 @@ test.each([
   ['return (get rate("a/b", 1)).percent / 2;', 9.5],
   ['return [r.old for _, r in scan rate("a/b")];', [true]],
   ['return get count();', null],
-  ['delete scan rate("bad"); return len(scan rate());', 1n],
+  ['delete scan rate("bad"); return len(scan "");', 1n],
   ['if exists rate("bad", 1) { return (get key("bad", "rate", 1)).percent; }', '19'],
 ])('%s', (body, value) => {
   expect(run(body).value).toEqual(value)
@@ -51,6 +51,8 @@ test('modules that differ only in a fixed part use different keys', () => {
 test.each([
   ['program f() { delete rate("a"); }', 'only scan can omit parts'],
   ['program f() { delete scan rate("a", 1); }', 'is a single key here'],
+  ['key cart("user", id: string, "cart"): int; program f() { delete scan cart(); }', 'also covers other keys'],
+  ['key bare(id: int): int; program f() { delete scan bare(); }', 'also covers other keys'],
   ['program f() { delete rates("a", 1); }', 'did you mean rate?'],
   ['key tags(n: int): [int]; program f() { put tags(1) [1]; }', 'write (tags(…))'],
   ['program rate() {}', 'both named rate'],

@@ -19,6 +19,18 @@ export function formatKey({ name, parts }: DeclaredKey): string {
   return `${name}(${parts.map((part) => (typeof part === 'string' ? JSON.stringify(part) : formatFields([part]))).join(', ')})`
 }
 
+/** The parts that every prefix of a key must contain. A shorter prefix would also cover unrelated keys. */
+export function shortestPrefix({ parts }: Pick<DeclaredKey, 'parts'>): { parts: number; parameters: number } {
+  const leading = parts.slice(
+    0,
+    Math.max(
+      0,
+      parts.findLastIndex((part) => typeof part === 'string'),
+    ) + 1,
+  )
+  return { parts: leading.length, parameters: leading.filter((part) => typeof part !== 'string').length }
+}
+
 /** Formats a type as it is written in a module. */
 export function formatType(type: Type): string {
   return type.name ?? formatDefinition(type)

@@ -1,7 +1,14 @@
+import type { MemberBody } from '../peer/index.ts'
+
 /** A node has caught up once it completes a slot within this time of hearing about it. */
 const CAUGHT_UP_MS = 1_000
 /** It is behind again if that takes this long. The margin keeps checkpoints and elections from changing the verdict. */
 const BEHIND_MS = 5_000
+
+/** Whether a message reveals the latest chosen slot. A leader that is still taking over sends heartbeats without it. */
+export function reportsChosen(body: MemberBody): boolean {
+  return body.type === 'accept' || (body.type === 'heartbeat' && body.chosen > 0)
+}
 
 /** Decides whether a node keeps up with its cluster. Lag is measured in time, because a slot can have any size. */
 export class LagMonitor {

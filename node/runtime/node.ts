@@ -22,7 +22,7 @@ import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
-import { LagMonitor } from './lag.ts'
+import { LagMonitor, reportsChosen } from './lag.ts'
 import { RecentEvents, SAMPLE_MS, sampleOf } from './recent-events.ts'
 import { statusOf } from './status.ts'
 import { Ticker } from './ticker.ts'
@@ -73,6 +73,8 @@ export class Node implements ApiHandler {
   readonly #recent: RecentEvents
   readonly #wallClockMs: () => number
   #sampledAtMs = 0
+  /** Until a leader reports its progress, `knownChosen` reflects only this node's own disk. */
+  #hasHeardOfSlots = false
   #hasFailed = false
   #stopping: Promise<void> | null = null
 
@@ -133,6 +135,7 @@ export class Node implements ApiHandler {
         this.#ticker.catchUp()
         options.observer?.recordMessage(message, this.engine.config)
         this.engine.receive(message)
+        if (message.type === 'core') this.#hasHeardOfSlots ||= reportsChosen(message.message.body)
         this.#ticker.rest()
       }),
       unreachable: (peer) => this.engine.unreachable(peer),
@@ -281,7 +284,10 @@ export class Node implements ApiHandler {
     if (engine.core === null || this.nowMs() - this.#sampledAtMs < SAMPLE_MS) return
     this.#sampledAtMs = this.nowMs()
     const { phase, leader, durableComplete, knownChosen } = engine.core.state
-    const isInformed = phase.type === 'leading' ? phase.stage === 'established' : leader !== null
+    const isInformed =
+      phase.type === 'leading'
+        ? phase.stage === 'established'
+        : leader !== null && (this.#hasHeardOfSlots || knownChosen === 0)
     this.#lag.sample(this.#sampledAtMs, durableComplete, isInformed ? knownChosen : null)
     this.#recent.add(sampleOf(engine, this.#options.address, this.lagSlots), this.#wallClockMs() - engine.time.aheadMs)
   }

@@ -167,8 +167,8 @@ function withoutExport(text: string): string {
     depth += Number(word === '{') - Number(word === '}')
     if (depth > 0) continue
     const next = tokens[index + 1]?.word ?? ''
-    if (word === 'program' && RESERVED_NAMES.includes(next))
-      throw invalid(`a migration cannot contain a program named ${next}; rename it`)
+    if ((word === 'program' || word === 'key') && RESERVED_NAMES.includes(next))
+      throw invalid(`a migration cannot contain a ${word} named ${next}; rename it`)
     if (word === 'export' && next === 'program')
       result = text.slice(0, start) + ' '.repeat(word.length) + text.slice(start + word.length)
   }

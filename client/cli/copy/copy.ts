@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEY_PREFIX, TYPES_KEY } from '../../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -171,7 +171,11 @@ export async function verifyCopy(
 }
 
 /** The keys of the hidden entries that store access tokens or mark a feature as used. */
-const UNCOMPARED_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEY_PREFIX} grants`, TYPES_KEY])
+const UNCOMPARED_KEYS: ReadonlySet<string> = new Set([
+  '\0access',
+  `${MODULE_KEY_PREFIX} grants`,
+  ...SYNTAX_MARKERS.keys(),
+])
 
 function isCopied(
   entry: BackupEntry | undefined,

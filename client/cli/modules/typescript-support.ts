@@ -63,15 +63,7 @@ export const KEYS_CODE = `import { key as $key, keyPrefix as $keyPrefix } from '
 
 type $Key<T> = string & { readonly '~value': T }
 
-const $keys = {
-  key: $key,
-  /** Replaces each null in the layout with the next part, and stops when none is left. */
-  prefix(layout: (string | null)[], parts: (string | number | bigint)[]): string {
-    let left = parts.length
-    const end = layout.findIndex((literal) => literal === null && left-- === 0)
-    return $keyPrefix(...layout.slice(0, end).map((literal) => literal ?? (parts.shift() as string)))
-  },
-}`
+const $keys = { key: $key, prefix: $keyPrefix }`
 
 /** Rebuilds `ExportedProgram.text` from the module's parts, on a program's first call. */
 export const PROGRAM_CODE = String.raw`const $programs: { [id: string]: decree.ModuleProgram } = {}

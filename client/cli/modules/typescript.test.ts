@@ -133,7 +133,7 @@ test('generated functions build the same keys as the programs', async () => {
   const generated = load(SEATS)
   const build = (name: string, ...parts: unknown[]) => Reflect.apply(generated[name]!, undefined, parts)
   expect(build('seatKey', 'a/b', 7)).toBe(await generated.seatsClient!(db).add!())
-  expect([build('seatPrefix'), build('seatPrefix', 'a/b'), build('countKey')]).toEqual(['', 'a%2Fb/se%2Fat/', 'count'])
+  expect([build('seatPrefix', 'a/b'), build('countKey')]).toEqual(['a%2Fb/se%2Fat/', 'count'])
   expect(() => build('seatPrefix', undefined)).toThrow('part 1 of the key')
 })
 

@@ -1,7 +1,7 @@
 import type { Field, Type } from '../../../lang/ast.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import type { ModulePart } from '../../../lang/module/outline.ts'
-import { isWord } from '../../../lang/module/signature.ts'
+import { isWord, shortestPrefix } from '../../../lang/module/signature.ts'
 import { renaming } from './names.ts'
 import { DRY_RUN_CHECK, errorsCode, KEYS_CODE, PROGRAM_CODE, safeIntsCode } from './typescript-support.ts'
 
@@ -107,16 +107,18 @@ function keyFunctions(
 ) {
   const nameOf = renaming(parameters, RESERVED_EXPORTS)
   const typed = parameters.map((part) => `${nameOf(part.name)}: ${typeOf(part.type, context)}`)
-  const list = (argument: (part: Field) => string) =>
-    parts.map((part) => (typeof part === 'string' ? quote(part) : argument(part))).join(', ')
+  const args = parts.map((part) => (typeof part === 'string' ? quote(part) : nameOf(part.name)))
   const declare = (suffix: string, signature: string, body: string) =>
     `${docComment(doc)}export function ${name}${suffix}${name + suffix === module ? '_' : ''}(${signature}) {
 ${indent(`return ${body} as $Key<${typeOf(value, { ...context, undeclared: 'decree.Value' })}>`)}
 }`
-  const whole = declare('Key', typed.join(', '), `$keys.key(${list((part) => nameOf(part.name))})`)
-  if (parameters.length === 0) return [whole]
-  const leading = typed.map((_, count) => `[${typed.slice(0, count).join(', ')}]`).join(' | ')
-  return [whole, declare('Prefix', `...parts: ${leading}`, `$keys.prefix([${list(() => 'null')}], parts)`)]
+  const whole = declare('Key', typed.join(', '), `$keys.key(${args.join(', ')})`)
+  const least = shortestPrefix({ parts })
+  const further = typed.slice(least.parameters)
+  if (further.length === 0) return [whole]
+  const choices = further.map((_, count) => `[${further.slice(0, count).join(', ')}]`).join(' | ')
+  const signature = [...typed.slice(0, least.parameters), `...$parts: ${choices}`].join(', ')
+  return [whole, declare('Prefix', signature, `$keys.prefix(${args.slice(0, least.parts).join(', ')}, ...$parts)`)]
 }
 
 function methodsOf(module: string, method: string, program: ExportedProgram, context: Context) {
