@@ -13,7 +13,7 @@ import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import { type ReadOptions, rejectAt } from './history/options.ts'
 import { InProgress } from './in-progress.ts'
-import type { TypedKey } from './key.ts'
+import type { TypedKey, UntypedKey } from './key.ts'
 import { load } from './load/load.ts'
 import type { LoadEntries, LoadOptions, LoadProgress } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
@@ -218,8 +218,13 @@ export class Database implements AsyncDisposable {
    * With `ttlMs`, the key is deleted after that time, unless it is overwritten in the meantime. With `owner`, it is
    * deleted together with the owner key. A put with neither option makes the key permanent.
    */
-  put<T>(key: string, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
-  put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
+  put<K extends TypedKey<unknown>>(
+    key: K,
+    value: K['~value'] | null,
+    options?: PutOptions,
+  ): Promise<{ readonly revision: bigint }>
+  put<T>(key: UntypedKey, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
+  put(key: UntypedKey, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }> {
     return this.#write('put', options, () => this.#entries.put(key, value, options))
   }

@@ -35,6 +35,9 @@ export function keyPrefix(...parts: readonly KeyPart[]): string {
 /** A key or prefix from a module's generated file. `T` is the declared type, and the property exists only as a type. */
 export type TypedKey<T> = string & { readonly '~value': T }
 
+/** Any string except a `TypedKey`. */
+export type UntypedKey = string & { readonly '~value'?: never }
+
 function invalid(index: number, what: string): DecreeError {
   const message = `part ${index + 1} of the key is ${what}; it must be a string, or a number of at most 64 bits`
   return new DecreeError('invalid_key', message)

@@ -148,6 +148,9 @@ import { seatKey, seatPrefix } from './seats.mts'
 const db = await connect()
 void ((await db.get(seatKey('a', 1)))?.tier satisfies string | undefined)
 for await (const { value } of db.scan(seatPrefix('a'))) value.tier satisfies string
+await db.put(seatKey('a', 1), { tier: 'box' })
+// @ts-expect-error: not a Seat
+await db.put(seatKey('a', 1), { tier: 1 })
 // @ts-expect-error: a whole key is not a prefix
 seatPrefix('a', 1)
 const plans = plansClient(await connect())
