@@ -8,6 +8,8 @@ import { isKeep } from '../runtime/ttl.ts'
 import type { Value } from '../value.ts'
 import { assignedNames, flatten } from '../walk.ts'
 import { Expressions, type Summary } from './expressions.ts'
+import { ownedKeys } from './facts.ts'
+import { Identifiers } from './identifiers.ts'
 import {
   ANY,
   BOOL,
@@ -20,6 +22,7 @@ import {
   NOT_NULL,
   NULL,
   nameOf,
+  STRING,
   without,
 } from './inferred.ts'
 import { Layouts } from './key-layouts.ts'
@@ -46,15 +49,18 @@ export function checkTypes(
   const keys = [...(programs[0]?.keys.values() ?? [])]
   const layouts = new Layouts(keys, relations)
   const order = keys.length > 0 ? new PartOrder(programs, relations) : undefined
+  const identifiers = new Identifiers(keys)
+  const owned = ownedKeys(programs, literals)
   const findings: Finding[] = []
   const summaryOf = memoize((program: CheckedProgram): Summary => {
     const operations = new Operations(relations, observe)
     const callees = new Map(Array.from(program.callees, ([name, callee]) => [name, summaryOf(callee)]))
-    const expressions = new Expressions(program, callees, literals, operations)
+    const expressions = new Expressions(program, callees, literals, operations, owned)
     const summary = new ProgramCheck(program, expressions, operations).run()
     if (order !== undefined) {
       checkKeyUses({ program, literals, layouts, expressions, operations })
       order.check(program, operations)
+      identifiers.collect(program, expressions, operations)
     }
     for (const [at, sentence] of operations.findings) findings.push({ at, sentence })
     return summary
@@ -74,7 +80,7 @@ export function checkTypes(
       break
     }
   }
-  return findings.sort((a, b) => a.at - b.at)
+  return [...findings, ...identifiers.findings()].sort((a, b) => a.at - b.at)
 }
 
 /** After this many passes over a program, the variables in a loop whose types still change get the type `any`. */
@@ -174,7 +180,9 @@ class ProgramCheck {
         const { hazard } = caseOf(deleted, 'string') ?? {}
         if (hazard !== undefined)
           this.#operations.report(hazard, 'this bound may be null, and then does not limit which keys are deleted')
-        return expressions.written('delete', scope)
+        const keys = declarationsOf(node.key.type === 'scan' ? expressions.typeOf(node.key.prefix) : deleted)
+        for (const { name } of keys) expressions.written(`delete ${name}`, scope)
+        return expressions.written(keys.length > 0 ? 'delete ?' : 'delete', scope)
       }
       case 'assignment':
         return this.#assign(node, scope)
@@ -277,8 +285,15 @@ class ProgramCheck {
       (built, step, index) => operations.withElement(holders[index] ?? ANY, keys[index] ?? ANY, built, step.at),
       part,
     )
-    scope.set(name, this.#asDeclared(node, whole))
     const last = steps.at(-1)
+    const isUntested = operator !== '=' && steps.length === 1 && place !== undefined && scope.get(place.key) === ANY
+    // A variable as the index often holds a field name of another record, so only an index such as `row.name` counts.
+    const mayAddField =
+      !relations.isLenient && isUntested && last?.type === 'index' && last.index.type === 'path' && keys[0] === STRING
+    scope.set(
+      name,
+      this.#asDeclared(node, mayAddField && whole !== ANY ? whole.map((one) => ({ ...one, hazard: at })) : whole),
+    )
     if (last?.type !== 'index') operations.observe?.(last ? last.at + 1 : at, last ? part : scope.get(name))
     expressions.facts.assigned(name, steps, part, scope)
     if ((right === BOOL || (value.type === 'get' && operator === '=' && steps.length === 0)) && whole === right)

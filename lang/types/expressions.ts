@@ -23,7 +23,7 @@ import { partType, required } from '../module/conform.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 import { callBuiltin } from './builtins.ts'
-import { Facts, type Place } from './facts.ts'
+import { Facts, type Place, type Write } from './facts.ts'
 import {
   ANY,
   BOOL,
@@ -53,7 +53,7 @@ export interface Summary {
   readonly guarantees: readonly Inferred[] | null
   readonly result: Inferred
   /** The kinds of writes in the program and its callees. */
-  readonly writes: ReadonlySet<'put' | 'delete'>
+  readonly writes: ReadonlySet<Write>
 }
 
 /** What is known if a condition is true, and if it is false. */
@@ -70,7 +70,7 @@ export class Expressions {
   readonly facts: Facts
   /** The variables that the program reads. */
   readonly reads = new Set<string>()
-  readonly writes = new Set<'put' | 'delete'>()
+  readonly writes = new Set<Write>()
   readonly #keys: CheckedProgram['keys']
   readonly #operations: Operations
   readonly #relations: Relations
@@ -86,6 +86,7 @@ export class Expressions {
     callees: ReadonlyMap<string, Summary>,
     literals: readonly Value[],
     operations: Operations,
+    owned: ReadonlySet<DeclaredKey>,
   ) {
     this.#operations = operations
     this.#relations = operations.relations
@@ -93,7 +94,10 @@ export class Expressions {
     this.#keys = keys
     this.#callees = callees
     this.#declared = new Map([...parameters.map(({ name, type }) => [name, type] as const), ...variables])
-    this.facts = new Facts(this.#relations, literals)
+    this.facts = new Facts(this.#relations, literals, (node) => {
+      const [key, other] = declarationsOf(this.typeOf(node))
+      return [key && !other && !owned.has(key) ? `delete ${key.name}` : 'delete ?']
+    })
   }
 
   infer(node: Expression, scope: Scope): Inferred {
@@ -109,7 +113,8 @@ export class Expressions {
     return this.#types.get(node) ?? ANY
   }
 
-  written(statement: 'put' | 'delete', scope: Scope): void {
+  written(statement: Write, scope: Scope): void {
+    if (this.#keys.size > 0) this.#relations.spend(1)
     this.writes.add(statement)
     this.facts.written(statement, scope)
   }
@@ -237,7 +242,15 @@ export class Expressions {
     this.expect(prefix, ['string'], 'the prefix of a scan', scope)
     let hazard: number | undefined
     for (const bound of [from, to, after].filter((part) => part !== null)) {
-      const type = this.expect(bound, isDeleted ? ['string'] : ['string', 'null'], 'a bound of a scan', scope)
+      const given = this.infer(bound, scope)
+      if (bound !== after && (caseOf(given, 'int') || caseOf(given, 'float')))
+        this.#operations.report(bound.at, 'a bound of a scan must be string; for a numeric key part, write key(…)')
+      const type = this.#operations.expect(
+        given,
+        isDeleted ? ['string'] : ['string', 'null'],
+        'a bound of a scan',
+        bound.at,
+      )
       // It is normal for `after` to be null on the first page.
       if (bound !== after && caseOf(type, 'null') !== undefined) hazard = bound.at
     }
@@ -315,6 +328,9 @@ export class Expressions {
     for (const step of steps) {
       this.#observe(step.at - 1, type)
       if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
+      // A missing test for null is reported only at the first use.
+      if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isLenient)
+        this.facts.narrow(place, NOT_NULL, scope)
       type = this.#operations.element(
         type,
         this.keyOf(step, scope),
@@ -349,6 +365,7 @@ export class Expressions {
       this.facts.assigned(name, [], ANY, scope)
     }
     const key: Expression = { type: 'variable', name: names[0], at: each.at }
+    this.#types.set(key, types[0] ?? ANY)
     if (this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
     if (map.type === 'scan' || this.builtinOf(map) === 'owned')
       this.facts.narrow(this.facts.stored(key), NOT_NULL, scope)

@@ -1,5 +1,7 @@
-import type { Expression, Step } from '../ast.ts'
+import type { DeclaredKey, Expression, Step } from '../ast.ts'
 import { memoize } from '../lru.ts'
+import type { CheckedProgram } from '../module/check.ts'
+import { isKeep } from '../runtime/ttl.ts'
 import type { Value } from '../value.ts'
 import { flatten } from '../walk.ts'
 import { ANY, BOOL, type Inferred, NOT_NULL } from './inferred.ts'
@@ -15,6 +17,9 @@ export interface Place {
   /** The variables that the path's indexes read, such as `item` in `stock[item.sku]`. */
   readonly inputs: readonly string[]
 }
+
+/** A write to the store. `delete NAME` affects one declaration, and `delete ?` the keys that any deletion may remove. */
+export type Write = 'put' | 'delete' | `delete ${string}`
 
 /** Longer paths are not narrowed. */
 const PATH_LENGTH_MAX = 8
@@ -41,7 +46,11 @@ export class Facts {
     return { text, inputs: readsStore ? [...inputs, 'put'] : inputs }
   })
 
-  constructor(relations: Relations, literals: readonly Value[]) {
+  /** The writes that can remove a key, besides the deletion of an unknown key. */
+  readonly #deletionsOf: (key: Expression) => readonly Write[]
+
+  constructor(relations: Relations, literals: readonly Value[], deletionsOf: (key: Expression) => readonly Write[]) {
+    this.#deletionsOf = deletionsOf
     this.#relations = relations
     this.#literals = literals
   }
@@ -61,11 +70,11 @@ export class Facts {
    */
   stored(key: Expression, property: 'exists' | 'expires' = 'exists'): Place | undefined {
     const variable = this.variable(property === 'exists' ? 'delete' : 'put')
-    return this.inside(variable, { type: 'index', index: key, at: key.at })
+    return this.inside({ ...variable, inputs: this.#deletionsOf(key) }, { type: 'index', index: key, at: key.at })
   }
 
   /** Forgets the facts about the store that a write can make false. */
-  written(statement: 'put' | 'delete', scope: Scope): void {
+  written(statement: Write, scope: Scope): void {
     if (!this.#relations.isLenient) for (const name of new Set(['put', statement])) this.assigned(name, [], ANY, scope)
   }
 
@@ -129,4 +138,18 @@ export class Facts {
     const condition = this.#conditions.get(name)
     return condition && scope.get(`[${condition.at}]`) !== ANY ? condition : undefined
   }
+}
+
+/** The declarations that a module may write with an owner. Deleting any other key may delete their keys too. */
+export function ownedKeys(programs: readonly CheckedProgram[], literals: readonly Value[]): ReadonlySet<DeclaredKey> {
+  const owned = new Set<DeclaredKey>()
+  for (const { declaration, keys } of programs)
+    for (const node of flatten(declaration.body)) {
+      if (node.type !== 'put' || node.ttl === null || isKeep(node.ttl) || node.ttl.type === 'product') continue
+      if (node.ttl.type === 'literal' && typeof literals[node.ttl.slot] !== 'string') continue
+      const key = node.key.type === 'call' && keys.get(node.key.name)
+      if (!key) return new Set(keys.values())
+      owned.add(key)
+    }
+  return owned
 }

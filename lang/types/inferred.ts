@@ -24,7 +24,8 @@ export interface Case {
   readonly fields?: ReadonlyMap<string, Inferred> | undefined
   /**
    * The token of an operation that makes some uses of the value a mistake. For an int, it is a division. For a key, it
-   * is a scan's bound that may be null. For a list, it is the addition of a list that may be null.
+   * is a scan's bound that may be null. For a list, it is the addition of a list that may be null. For a map, it is
+   * an assignment whose index can be any string.
    */
   readonly hazard?: number | undefined
   /** Set if a string is certainly a key of one of these declarations. */

@@ -1,5 +1,6 @@
 import type { CallExpression, DeclaredKey, Expression, Logic, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
 import { flatten, type TreeNode } from '../walk.ts'
@@ -20,6 +21,17 @@ interface Context {
 const HOLE = '\0'
 
 const ID = /(^id|Id|_id)$/
+const CURSOR = /(cursor|token|^after|^next|^last|^lastKey)$/i
+
+/** The declarations whose keys a program returns, by themselves or as fields. */
+const returnedKeys = memoize(({ program, expressions }: Context): ReadonlySet<DeclaredKey> => {
+  const results = flatten(program.declaration.body).flatMap((node) =>
+    node.type === 'return' && node.value ? [expressions.typeOf(node.value)] : [],
+  )
+  return new Set(
+    results.flatMap((type) => [type, ...(caseOf(type, 'map')?.fields?.values() ?? [])].flatMap(declarationsOf)),
+  )
+})
 
 /** Finds the keys and scans that disagree with the module's declarations. The program's types must have been inferred. */
 export function checkKeyUses(context: Context): void {
@@ -122,8 +134,9 @@ function checkDeclaredScan(
   { from, to, after }: Scan,
   prefix: CallExpression,
   key: DeclaredKey,
-  { layouts, expressions, operations }: Context,
+  context: Context,
 ): void {
+  const { layouts, expressions, operations } = context
   const layout = layoutOf(
     key,
     prefix.args.map((arg) => expressions.typeOf(arg)),
@@ -138,6 +151,8 @@ function checkDeclaredScan(
     const isText = bound.type === 'literal' || bound.type === 'template' || expressions.builtinOf(bound) === 'str'
     const type = expressions.typeOf(first ?? bound)
     const isWrongKind = (first || isText) && type !== ANY && !caseOf(type, 'string') !== !caseOf(next, 'string')
+    if (bound.type === 'variable' && CURSOR.test(bound.name) && returnedKeys(context).has(key))
+      operations.report(bound.at, 'this program returns a whole key as its cursor; continue with after, not from or to')
     if (isWrongKind || declarationsOf(type).length > 0)
       operations.report(
         bound.at,

@@ -89,3 +89,61 @@ it.each([
 ])('finds whether %s collides', (declaration, collides) => {
   expect(problemsOf('', declaration)).toEqual(collides ? [expect.stringContaining('can be the same key')] : [])
 })
+
+const CLINIC = `
+type Vet = {id: string, login: string, mentorId: string, fee: int?};
+type Pet = {chip: string, vetId: string, kind: "cat" | "dog"};
+type Tally = {cat: int, dog: int};
+key vet("vet", id: string): Vet;
+key byLogin("login", login: string): string;
+key pet("pet", chip: string): Pet;
+key pupils("pupils", mentorId: string): int;
+key peer("peer", vetId: string, peerId: string): {peerId: string};
+program vetOf(chip: string): string { return (get pet(chip))?.vetId ?? ""; }
+program need(id: string): Vet { v = get vet(id); if v == null { abort 0; } return v; }
+program save(v: Vet) { put vet(v.id) v; }
+program report(t: Tally) { put "report" t; }
+program clear() { delete scan pet(); }`
+
+const clinicProblemsOf = (body: string) =>
+  problemsOf('', `${CLINIC} export program g(id: string, p: Pet, cursor: string?) { v = need(id); _v = v; ${body} }`)
+
+it.each([
+  ['if exists pet(id) { clear(); return (get pet(id)).kind; }', 'may be null'],
+  ['put pet(id) p ttl vet(id); delete vet(id); return (get pet(id)).kind;', 'may be null'],
+  ['k = pet(id); put k p ttl vet(id); delete vet(id); return (get k).kind;', 'may be null'],
+  ['if exists "a" { clear(); return -version "a"; }', 'may be null'],
+  ['put byLogin(v.id) v.login;', 'looks like the vet, but the login is expected'],
+  ['return scan peer(p.chip);', 'looks like the chip, but the vet is expected'],
+  ['return vetOf(p.vetId);', 'the chip is expected'],
+  ['put pet(id) merge(p, {vetId: p.chip});', 'the vet is expected'],
+  ['v.login = "a"; put byLogin(v.login) id;', 'never stored'],
+  ['save(v); v.login = "a"; put byLogin(v.login) id; return v;', 'never stored'],
+  ['rows = scan pet() from cursor limit 1; return {next: rows[0][0]};', 'continue with after'],
+  ['t = {cat: 0, dog: 0}; for q in [p] { t[q.chip] += 1; } report(t);', 'can be any string'],
+  ['t: Tally = {cat: 0, dog: 0}; t[p.chip] += 1; report(t);', 'can be any string'],
+  ['return scan line(1) to now();', 'write key(…)'],
+  ['return [q.kind for q in scan pet()];', 'write for _, value'],
+  ['q = get pet(id); if q.kind == "cat" || q.chip == "" { return; } put pet(q.chip) q;', 'may be null'],
+  [`return "\${id} at \${date(now())}";`, 'write $"{id} at {date(now())}"'],
+])('reports only one problem in %s', (body, problem) => {
+  expect(clinicProblemsOf(body)).toEqual([expect.stringContaining(problem)])
+})
+
+it.each([
+  'if exists vet(id) { clear(); delete pupils(id); return (get vet(id)).login; }',
+  'k = pet(id); put k p ttl 1h; delete vet(id); return (get k).kind;',
+  'for k, _ in scan vet() { clear(); return entry(k).revision; }',
+  'return [get vet(v.mentorId), get pupils(v.id), get vet(vetOf(p.chip))];',
+  'return [get vet(x.peerId) for _, x in scan peer(v.id)];',
+  'if !exists byLogin(v.id) { put byLogin(v.id) id; } return get vet(v.login);',
+  'v.login = "a"; put byLogin(v.login) id; save(v);',
+  'v.login = "a"; put vet(id) {id: id, login: v.login, mentorId: ""};',
+  'if v.fee == null { v.fee = 1; } put pupils(id) v.fee;',
+  'v.login += "!"; return {preview: v.login};',
+  'rows = scan pet() from cursor limit 2; return {next: rows[1][1].chip};',
+  't = {cat: 0, dog: 0}; t[p.kind] += 1; if p.chip in t { t[p.chip] += 1; } report(t);',
+  't = {all: 1}; t[p.chip] += 1; return t;',
+])('accepts the similar code %s', (body) => {
+  expect(clinicProblemsOf(body)).toEqual([])
+})

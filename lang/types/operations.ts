@@ -184,6 +184,8 @@ export class Operations {
     const what = name === undefined ? 'cannot be indexed' : `has no field ${quote(name)}`
     if (kind === 'null' && target.length > 1)
       this.report(at, `this value may be null, which ${what}; test for null first, or write ?.`)
+    else if (name !== undefined && one.items?.length === 2 && caseOf(one.items[0] ?? NEVER, 'string'))
+      this.report(at, `a [key, value] pair ${what}; write for _, value in …, or take the value with [1]`)
     else if (kind !== 'map' && (kind !== 'list' || name !== undefined)) this.report(at, `${describe([one])} ${what}`)
     else if (declared !== undefined && name !== undefined && fields?.has(name) === false)
       this.report(at, `${nameOf(declared)} ${what}${this.relations.suggest(name, fields.keys())}`)

@@ -6,7 +6,7 @@ import type { Operations } from './operations.ts'
 import type { Relations } from './relations.ts'
 
 /** Names that say nothing about what they identify. */
-const GENERIC = /^(.?|id|name|number|code|key)$/
+export const GENERIC = /^(.?|id|name|number|code|key)$/
 
 /**
  * Finds key parts that are in the wrong order, in calls of keys and of programs that take such parts. Most parts are
@@ -83,6 +83,7 @@ function stemOf(node: Expression): string {
   return names.findLast((name) => name !== 'id') ?? ''
 }
 
-function stem(name: string): string {
+/** Returns `event` for `Event`, `eventId` and `event_id`. */
+export function stem(name: string): string {
   return name.replace(/(Id|ID|_id)$/, '').toLowerCase()
 }

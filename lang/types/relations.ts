@@ -228,6 +228,8 @@ export class Relations {
   #recordMisfit(one: Case, record: Type & { kind: 'record' }): string | undefined {
     const [expected = one] = fromDeclared(record)
     if (one.fields === expected.fields) return undefined
+    if (one.hazard !== undefined && record.fields.length > 0)
+      return ' has fixed fields, but is changed at an index that can be any string; use a union as the index, or test it with in'
     const unset = record.fields.flatMap(({ name }) => (one.fields?.has(name) ? [] : [name]))
     // Further fields are allowed, unless one looks like a misspelling.
     for (const name of one.declared === undefined ? (one.fields?.keys() ?? []) : []) {

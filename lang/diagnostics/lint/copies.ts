@@ -1,5 +1,6 @@
-import type { Block, Expression, Step } from '../../ast.ts'
+import type { Block, Expression, Step, Type } from '../../ast.ts'
 import type { Value } from '../../value.ts'
+import { childrenOf, flatten } from '../../walk.ts'
 import { abbreviate } from '../abbreviate.ts'
 import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
@@ -12,6 +13,7 @@ import type { Context, ModuleScope } from './rule.ts'
 export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {
   if (variables.size === 0) return
   const flow = new DataFlow(body, scope)
+  const isNeverStored = scope?.keys.size ? neverStored(body, scope) : undefined
   const reported = new Set<string>()
   for (const change of flow.changes.toReversed()) {
     const { name, steps, at } = change.assignment
@@ -34,7 +36,49 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
           `this change is returned but not stored, because ${explainLoss(change, scope, literals)}, or return merge(${abbreviate(name)}, {...}) to change only the result`,
       )
       reported.add(name)
+    } else if (isNeverStored?.(change)) {
+      suspect(
+        at,
+        () =>
+          `this change is never stored, because ${abbreviate(name)} is a copy; store it with put, or keep the new value in a variable`,
+      )
+      reported.add(name)
     }
+  }
+}
+
+/** Returns a test for a change to a stored record, after which the program writes other keys but not the record. */
+function neverStored(body: Block, { declaration, programs, keys }: ModuleScope): (change: Change) => boolean {
+  const typeAt = (key: Expression) => (key.type === 'call' ? keys.get(key.name)?.value : undefined)
+  const storedTypes = new Set(Array.from(keys.values(), ({ value }) => value))
+  // The last token that may store each variable and each type. `undefined` stands for a key of unknown type.
+  const lastStore = new Map<string | Type | undefined, number>()
+  // Assigning a field after testing it for null only supplies a default.
+  const defaulted = new Set<string | undefined>()
+  let lastPut = -1
+  for (const node of flatten(body)) {
+    if (node.type === 'put') lastPut = node.at
+    if (node.type === 'put' || node.type === 'delete') lastStore.set(typeAt(node.key), node.at)
+    const tested =
+      node.type === 'logic' && node.operator === '??'
+        ? node.operands[0]
+        : node.type === 'comparison' && node.operator === '==' && node.right.type === 'constant'
+          ? node.left
+          : undefined
+    if (tested?.type === 'path') defaulted.add(fieldOf(tested.steps))
+    if (node.type === 'path' || (node.type === 'return' && declaration.isExported)) continue
+    for (const child of childrenOf(node)) {
+      const passed = node.type === 'call' && programs.has(node.name) && child?.type === 'path' ? child.target : child
+      if (passed?.type === 'variable') lastStore.set(passed.name, passed.at)
+    }
+  }
+  return (change) => {
+    const { name, steps, at } = change.assignment
+    if (steps.length === 0 || change.isRepeated || lastPut < at || defaulted.has(fieldOf(steps))) return false
+    const source = sourceOf(change)
+    const type =
+      source?.type === 'get' ? typeAt(source.key) : source?.type === 'call' && programs.get(source.name)?.result
+    return !!type && storedTypes.has(type) && [name, type, undefined].every((each) => (lastStore.get(each) ?? -1) < at)
   }
 }
 

@@ -66,7 +66,7 @@ function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boole
     isCertain &&= names.has(name) || names.has(`$${name}`) || (isKey && /\$\{|\{\$/.test(placeholder))
     return `{${names.has(name) ? '' : sigil}${path}}`
   })
-  return count > 0 && isCertain ? template : undefined
+  return count > 0 && isCertain ? template.replaceAll('${', '{') : undefined
 }
 
 /** Matches `{user}`, `{$user}` and `${user.id}`, but not `{{user}}`. */
