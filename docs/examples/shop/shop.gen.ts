@@ -6,15 +6,7 @@ import { key as $key, keyPrefix as $keyPrefix } from 'decree'
 
 type $Key<T> = string & { readonly '~value': T }
 
-const $keys = {
-  key: $key,
-  /** Replaces each null in the layout with the next part, and stops when none is left. */
-  prefix(layout: (string | null)[], parts: (string | number | bigint)[]): string {
-    let left = parts.length
-    const end = layout.findIndex((literal) => literal === null && left-- === 0)
-    return $keyPrefix(...layout.slice(0, end).map((literal) => literal ?? (parts.shift() as string)))
-  },
-}
+const $keys = { key: $key, prefix: $keyPrefix }
 
 /** Maps each item to its quantity. */
 export type Cart = { readonly [key: string]: number }
@@ -35,40 +27,40 @@ export function accountKey(email: string) {
   return $keys.key("account", email) as $Key<Credentials>
 }
 
-export function accountPrefix(...parts: []) {
-  return $keys.prefix(["account", null], parts) as $Key<Credentials>
+export function accountPrefix(...$parts: []) {
+  return $keys.prefix("account", ...$parts) as $Key<Credentials>
 }
 
 export function loginsKey(email: string, minute: number) {
   return $keys.key("logins", email, minute) as $Key<number>
 }
 
-export function loginsPrefix(...parts: [] | [email: string]) {
-  return $keys.prefix(["logins", null, null], parts) as $Key<number>
+export function loginsPrefix(...$parts: [] | [email: string]) {
+  return $keys.prefix("logins", ...$parts) as $Key<number>
 }
 
 export function sessionKey(id: string) {
   return $keys.key("session", id) as $Key<string>
 }
 
-export function sessionPrefix(...parts: []) {
-  return $keys.prefix(["session", null], parts) as $Key<string>
+export function sessionPrefix(...$parts: []) {
+  return $keys.prefix("session", ...$parts) as $Key<string>
 }
 
 export function cartKey(email: string) {
   return $keys.key("cart", email) as $Key<Cart>
 }
 
-export function cartPrefix(...parts: []) {
-  return $keys.prefix(["cart", null], parts) as $Key<Cart>
+export function cartPrefix(...$parts: []) {
+  return $keys.prefix("cart", ...$parts) as $Key<Cart>
 }
 
 export function stockKey(item: string) {
   return $keys.key("stock", item) as $Key<number>
 }
 
-export function stockPrefix(...parts: []) {
-  return $keys.prefix(["stock", null], parts) as $Key<number>
+export function stockPrefix(...$parts: []) {
+  return $keys.prefix("stock", ...$parts) as $Key<number>
 }
 
 export function ordersKey() {
@@ -79,16 +71,16 @@ export function jobKey(number: number) {
   return $keys.key("job", number) as $Key<Job>
 }
 
-export function jobPrefix(...parts: []) {
-  return $keys.prefix(["job", null], parts) as $Key<Job>
+export function jobPrefix(...$parts: []) {
+  return $keys.prefix("job", ...$parts) as $Key<Job>
 }
 
 export function takenKey(number: number) {
   return $keys.key("taken", number) as $Key<boolean>
 }
 
-export function takenPrefix(...parts: []) {
-  return $keys.prefix(["taken", null], parts) as $Key<boolean>
+export function takenPrefix(...$parts: []) {
+  return $keys.prefix("taken", ...$parts) as $Key<boolean>
 }
 
 /**
