@@ -110,6 +110,8 @@ it.each([
   ['{ return upper(version "k" ?? 0); }', 'must be string, not int'],
   ['{ return len(caller()); }', 'may be null'],
   [': [{taxes: [Tax]}] { return [user]; }', 'also receives the result[…].hash'],
+  [': Tax? { if given == null { return null; } }', 'no path returns Tax'],
+  [': int? { best = null; return best; }', 'can only return null'],
 ])('warns about %s, and rejects it only in a module with keys', (rest, finding) => {
   const text = `module m; type Tax = {percent: float}; export program f(given: Tax?, user: {hash: string, taxes: [Tax]}) ${rest}`
   const { findings, errors } = compileModule(text)
@@ -117,6 +119,11 @@ it.each([
   expect(errors.size).toBe(0)
   expect([...compileModule(`${text} key other("other"): int;`).errors]).toEqual(findings)
 })
+
+it.each(['return null;', 'abort 0;', 'if exists "k" { return 1; }', 'x = get "k"; return x;'])(
+  'accepts an optional result for %s',
+  (body) => expect(compileModule(`module m; export program f(): int? { ${body} }`).findings).toEqual([]),
+)
 
 it('reports every mistake with its position', () => {
   const { findings } = compileModule(

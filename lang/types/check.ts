@@ -132,6 +132,7 @@ class ProgramCheck {
     const nodes = flatten(body)
     const assignments = nodes.filter((node) => node.type === 'assignment')
     this.#reportUnread(assignments)
+    this.#reportAlwaysNull(nodes.findLast(({ type }) => type === 'return')?.at ?? end)
     const assigned = assignedNames(body)
     // A helper that takes `any` and can abort may be a guard against null.
     const ofAny = nodes.some(({ type }) => type === 'abort') ? NOT_NULL : ANY
@@ -141,6 +142,14 @@ class ProgramCheck {
     const declared = declaration.result === null ? ANY : fromDeclared(declaration.result)
     const result = withKeysOf(this.#result, declared)
     return { declaration, guarantees: guarantees ?? null, result, writes: this.#expressions.writes }
+  }
+
+  #reportAlwaysNull(at: number): void {
+    const { result, body } = this.#declaration
+    // A body that only returns is a stub, and another mistake can hide the type of a result.
+    if (this.#relations.isLenient || body[0]?.type === 'return' || this.#operations.findings.size > 0) return
+    if (result?.kind === 'optional' && this.#result.length === 1 && caseOf(this.#result, 'null'))
+      this.#operations.report(at, `this program can only return null; no path returns ${nameOf(result.of)}`)
   }
 
   #reportUnread(assignments: readonly Assignment[]): void {

@@ -1,4 +1,4 @@
-import type { DeclaredKey, Expression, Type } from '../ast.ts'
+import type { DeclaredKey, Expression, Put, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import { flatten } from '../walk.ts'
@@ -10,6 +10,7 @@ import { GENERIC, stem } from './part-order.ts'
 /**
  * Finds one identifier in the place of another, as in `order(customerId)`. Different names often mean the same thing,
  * as in `user(authorId)`, so both names must identify something in the store, and a key or record must contain both.
+ * In a `put`, it is enough that the stored record identifies itself by the expected name.
  */
 export class Identifiers {
   readonly #names = new Set<string>()
@@ -35,14 +36,17 @@ export class Identifiers {
 
   /** Examines the arguments and fields in a program whose types have been inferred. */
   collect({ declaration, keys, callees }: CheckedProgram, expressions: Expressions, operations: Operations): void {
+    const ownIds = new Map<Expression, string>()
     const compare = (node: Expression, expected = '') => {
       const found = this.#nameOf(node, expressions)
       if (found === expected || !this.#names.has(found) || !this.#names.has(expected)) return
       operations.relations.spend(this.#groups.length)
-      if (this.#groups.some((group) => group.has(found) && group.has(expected)))
+      if (ownIds.get(node) === expected || this.#groups.some((group) => group.has(found) && group.has(expected)))
         this.#suspects.push({ at: node.at, found, expected })
     }
     for (const node of flatten(declaration.body)) {
+      const lastPart = node.type === 'put' && node.key.type === 'call' && node.key.args.at(-1)
+      if (lastPart) ownIds.set(lastPart, this.#storedId(node, expressions))
       if (node.type === 'map')
         for (const { key, value } of node.entries) if (key.type === 'constant') compare(value, stem(String(key.value)))
       if (node.type !== 'call' || node.args.some(({ at }) => operations.findings.has(at))) continue
@@ -65,6 +69,12 @@ export class Identifiers {
         at,
         sentence: `this looks like the ${abbreviate(found)}, but the ${abbreviate(expected)} is expected here`,
       }))
+  }
+
+  /** Returns `order` for `put k {id: orderId}`. */
+  #storedId({ value }: Put, expressions: Expressions): string {
+    const id = value.type === 'map' && value.entries.find(({ key }) => key.type === 'constant' && key.value === 'id')
+    return id ? this.#nameOf(id.value, expressions) : ''
   }
 
   #nameOf(node: Expression, expressions: Expressions): string {

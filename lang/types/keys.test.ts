@@ -106,7 +106,10 @@ program report(t: Tally) { put "report" t; }
 program clear() { delete scan pet(); }`
 
 const clinicProblemsOf = (body: string) =>
-  problemsOf('', `${CLINIC} export program g(id: string, p: Pet, cursor: string?) { v = need(id); _v = v; ${body} }`)
+  problemsOf(
+    '',
+    `${CLINIC} export program g(id: string, p: Pet, s: Seat, cursor: string?) { v = need(id); _v = v; ${body} }`,
+  )
 
 it.each([
   ['if exists pet(id) { clear(); return (get pet(id)).kind; }', 'may be null'],
@@ -117,6 +120,8 @@ it.each([
   ['return scan peer(p.chip);', 'looks like the chip, but the vet is expected'],
   ['return vetOf(p.vetId);', 'the chip is expected'],
   ['put pet(id) merge(p, {vetId: p.chip});', 'the vet is expected'],
+  ['vetId = id; put vet(s.id) {id: vetId, login: "", mentorId: ""};', 'the vet is expected'],
+  ['return ["{q.chip} is a {q.kind}" for q in [p]];', 'write $"{q.chip} is a {q.kind}"'],
   ['v.login = "a"; put byLogin(v.login) id;', 'never stored'],
   ['save(v); v.login = "a"; put byLogin(v.login) id; return v;', 'never stored'],
   ['rows = scan pet() from cursor limit 1; return {next: rows[0][0]};', 'continue with after'],
@@ -144,6 +149,11 @@ it.each([
   'rows = scan pet() from cursor limit 2; return {next: rows[1][1].chip};',
   't = {cat: 0, dog: 0}; t[p.kind] += 1; if p.chip in t { t[p.chip] += 1; } report(t);',
   't = {all: 1}; t[p.chip] += 1; return t;',
+  'vetId = id; aliasId = "a"; put vet(aliasId) {id: vetId, login: "", mentorId: ""};',
+  'put vet(s.id) {id: s.id, login: "", mentorId: ""};',
+  'return "Dear {v.login}";',
+  'return [{text: "Hello {name}", name: name} for name in [id]];',
+  'return [$"Hello {{q.chip}}" + q.chip for q in [p]];',
 ])('accepts the similar code %s', (body) => {
   expect(clinicProblemsOf(body)).toEqual([])
 })

@@ -20,12 +20,14 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
   const checksValues = names.size > 0 && !mayFillIn
   const candidates = nodes.filter((node) => node.type === 'literal').filter((node) => checksValues || keys.has(node))
   if (candidates.length === 0) return checks
+  const loopNames = scope?.keys.size ? privateLoopVariables(nodes) : new Set<string>()
   const missingDollar: Check = (source) => {
     for (const literal of candidates) {
       const text = source.literals[literal.slot]
       if (typeof text !== 'string' || !(text.includes('{') || text.includes('$'))) continue
       // A note would prevent a module's deployment, and a sentence may be a template for the application to fill in.
-      if (scope !== undefined && !keys.has(literal) && text.includes(' ') && !text.includes('${')) continue
+      const isSentence = scope !== undefined && !keys.has(literal) && text.includes(' ') && !text.includes('${')
+      if (isSentence && !text.match(/(?<=\{)\w+/g)?.some((name) => loopNames.has(name))) continue
       const template = intendedTemplate(text, names, keys.has(literal), scope === undefined ? '$' : '')
       if (template === undefined || source.token(literal.at).startsWith('$')) continue
       const code = `$${JSON.stringify(abbreviate(template, TEMPLATE_SHOWN_MAX))}`
@@ -36,6 +38,14 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
     }
   }
   return [...checks, missingDollar]
+}
+
+/** The loop variables whose names the application cannot know, because no map literal has such a field. */
+function privateLoopVariables(nodes: readonly TreeNode[]): ReadonlySet<string> {
+  const names = new Set(nodes.flatMap((node) => ('names' in node ? node.names : [])))
+  for (const { key } of nodes.flatMap((node) => (node.type === 'map' ? node.entries : [])))
+    if (key.type === 'constant') names.delete(String(key.value))
+  return names
 }
 
 /**
