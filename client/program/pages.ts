@@ -28,9 +28,9 @@ export async function* programPages(
   run: (parameters: { after: WireValue; limit: WireValue }) => Promise<ProgramResult>,
   after: string | null = null,
   left = Number.POSITIVE_INFINITY,
-  sizeMax: number = LIMITS.pageEntriesMax,
+  sizeMax = (): number => LIMITS.pageEntriesMax,
 ) {
-  for (let size = sizeMax; left > 0; ) {
+  for (let size = sizeMax(); left > 0; ) {
     const [response, asked] = await withinLimits(Math.min(size, left), (limit) =>
       run({ after: encodeValue(after, 'after'), limit: encodeValue(limit, 'limit') }),
     )
@@ -40,7 +40,7 @@ export async function* programPages(
     if (last === null) return
     after = last
     left -= asked
-    size = Math.min(sizeMax, 2 * asked)
+    size = Math.min(sizeMax(), 2 * asked)
   }
 }
 

@@ -1,8 +1,9 @@
 import { programPages } from '../../program/pages.ts'
-import { isTooLarge, listOf, programOf, type Request, stateOf } from '../../program/requests.ts'
+import { isTooLarge, listOf, programOf, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
+import type { BulkRequest } from './programs.ts'
 
 /**
  * Before deleting an owner, such as a lease, we check its keys for concurrent writes. If the owner has more than this
@@ -44,15 +45,19 @@ for key, value in scan $prefix after $after limit $limit {
 return found;
 `
 
+function pagesOf({ pageEntries }: BulkRequest, run: Parameters<typeof programPages>[0]) {
+  return programPages(run, null, Number.POSITIVE_INFINITY, pageEntries)
+}
+
 /** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
-export async function countPrefix(request: Request, prefix: string): Promise<PrefixCount> {
+export async function countPrefix(request: BulkRequest, prefix: string): Promise<PrefixCount> {
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
   // fetching the owned keys.
-  const pages = programPages((page) => {
+  const pages = pagesOf(request, (page) => {
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...page }
     return request(programOf(text, parameters)).catch((error: unknown) => {
       if (asInt(page.limit) !== 1n || !isTooLarge(error)) throw error
@@ -116,7 +121,7 @@ const DELETE_LARGE_OWNER =
  * deletes even its recently written keys.
  */
 export async function deletePrefix(
-  request: Request,
+  request: BulkRequest,
   prefix: string,
   count: PrefixCount,
   onProgress: (deleted: number) => void = () => {},
@@ -127,7 +132,7 @@ export async function deletePrefix(
   const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }
   const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, ...skipped }
   const text = hasOwners ? DELETE_WITH_OWNED : DELETE
-  for await (const { rows } of programPages((page) => request(programOf(text, { ...parameters, ...page })))) {
+  for await (const { rows } of pagesOf(request, (page) => request(programOf(text, { ...parameters, ...page })))) {
     for (const { columns } of rows) {
       const [inside, others] = listOf(columns[0]).map(asInt)
       entries += Number(inside)

@@ -1,3 +1,4 @@
+import { LIMITS } from '../../limits.ts'
 import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
@@ -10,9 +11,15 @@ import { timeAheadMs } from '../remarks.ts'
 /** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
 
+/** The size of a page while other clients are active. The leader needs a few milliseconds for it. */
+const BUSY_PAGE_ENTRIES = 64
+
+/** A request function that may limit how many entries the next program should handle. */
+export type BulkRequest = Request & { readonly pageEntries?: () => number }
+
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
-  readonly request: Request
+  readonly request: BulkRequest
   /** How far the cluster's clock is ahead of real time, in ms. Key expiry is based on the cluster's clock. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
@@ -40,7 +47,10 @@ export function createThrottledRequest(
   session: Pick<Session, 'execute'>,
   { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},
   countCalls?: CountCalls,
-): Request {
-  const ask = createRequester(new BackgroundSession(session, countCalls))
-  return (program) => ask(program, { timeoutMs, signal })
+): BulkRequest {
+  const background = new BackgroundSession(session, countCalls)
+  const ask = createRequester(background)
+  const request: Request = (program) => ask(program, { timeoutMs, signal })
+  const pageEntries = () => (countCalls !== undefined && background.isBusy ? BUSY_PAGE_ENTRIES : LIMITS.pageEntriesMax)
+  return Object.assign(request, { pageEntries })
 }
