@@ -74,7 +74,9 @@ export class Layouts {
         const part = key.parts[index]
         return typeof part === 'string' && part !== text ? [{ text, part }] : []
       })
-      if (wrong && !another && this.#relations.suggest(wrong.text, [wrong.part], wrong.part.length > 5 ? 2 : 1))
+      if (wrong === undefined || another) continue
+      const isShortened = wrong.text.length >= 3 && wrong.part.startsWith(wrong.text)
+      if (isShortened || this.#relations.suggest(wrong.text, [wrong.part], wrong.part.length > 5 ? 2 : 1))
         return `no declared key has ${quote(wrong.text)} here; did you mean ${describeKey(key)}? Otherwise, declare this key too`
     }
     return undefined

@@ -42,6 +42,8 @@ it.each([
   ['for k, _ in scan seat(event) { delete sold(event, k); }', 'expects only the part id'],
   ['o = order(n); return o == null;', 'write get order(…)'],
   ['put "k" 1 ttl $"order/{n}";', 'write order(…)'],
+  ['delete key("fri", event, id);', 'did you mean friend'],
+  ['x = load(event, id); x.price = 1.0; delete scan sold(x.event);', 'this change is never stored'],
   ['delete id;', 'is used as a whole key'],
   ['delete key("seat", event, id);', 'write seat(…)'],
   ['k = $"seat/{event}/{id}"; delete k;', 'write seat(…)'],

@@ -71,7 +71,7 @@ export function randomModule(
       parameters: parameters.map((field) => ({ ...field, type: annotate(field.type) })),
       result: signature.result && annotate(signature.result),
       isExported,
-      body: [...keys.flatMap(() => accesses(choices, literal)), ...body, ...uses],
+      body: [...keys.flatMap(() => accesses(choices, literal, keys[0]?.parts.length === 2)), ...body, ...uses],
       at: 0,
       end: 0,
     }
@@ -91,7 +91,7 @@ export function randomModule(
 }
 
 /** Writes the declared key `row`, reads it in some way, and stores the result where the test compares it. */
-function accesses(choices: Choices, literal: (value: Value) => Literal): readonly Statement[] {
+function accesses(choices: Choices, literal: (value: Value) => Literal, hasPrefix: boolean): readonly Statement[] {
   const call = (name: string, ...args: Expression[]): Expression => ({ type: 'call', name, args, at: 0 })
   const put = (key: Expression, value: Expression): Statement => ({ type: 'put', key, value, ttl: null, at: 0 })
   const key = () => (choices.chance(30) ? call('key', literal('row'), literal(1n)) : call('row', literal(1n)))
@@ -101,7 +101,7 @@ function accesses(choices: Choices, literal: (value: Value) => Literal): readonl
     () => call('entry', key()),
     () => ({
       type: 'scan',
-      prefix: call('row'),
+      prefix: hasPrefix ? call('row') : literal('a'),
       from: null,
       to: null,
       after: null,

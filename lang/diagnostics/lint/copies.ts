@@ -55,10 +55,11 @@ function neverStored(body: Block, { declaration, programs, keys }: ModuleScope):
   const lastStore = new Map<string | Type | undefined, number>()
   // Assigning a field after testing it for null only supplies a default.
   const defaulted = new Set<string | undefined>()
-  let lastPut = -1
+  let lastWrite = -1
   for (const node of flatten(body)) {
-    if (node.type === 'put') lastPut = node.at
-    if (node.type === 'put' || node.type === 'delete') lastStore.set(typeAt(node.key), node.at)
+    if (node.type === 'put' || node.type === 'delete') lastWrite = node.at
+    if (node.type === 'put' || node.type === 'delete')
+      lastStore.set(typeAt(node.key.type === 'scan' ? node.key.prefix : node.key), node.at)
     const tested =
       node.type === 'logic' && node.operator === '??'
         ? node.operands[0]
@@ -74,7 +75,7 @@ function neverStored(body: Block, { declaration, programs, keys }: ModuleScope):
   }
   return (change) => {
     const { name, steps, at } = change.assignment
-    if (steps.length === 0 || change.isRepeated || lastPut < at || defaulted.has(fieldOf(steps))) return false
+    if (steps.length === 0 || change.isRepeated || lastWrite < at || defaulted.has(fieldOf(steps))) return false
     const source = sourceOf(change)
     const type =
       source?.type === 'get' ? typeAt(source.key) : source?.type === 'call' && programs.get(source.name)?.result
