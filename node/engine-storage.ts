@@ -16,6 +16,8 @@ export interface ChunkSizes {
   readonly urgentBytes: number
   /** Chunk size for non-urgent transfers: small enough that reading a chunk does not noticeably delay clients. */
   readonly bytes: number
+  /** Overrides the amount of local data that one received chunk may replace. */
+  readonly replacedBytes?: number | undefined
 }
 
 const CHUNK_SIZES: ChunkSizes = { urgentBytes: 512 * 1024, bytes: 64 * 1024 }
@@ -73,7 +75,8 @@ export function storageOf(
         isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
       )
     },
-    shorten: (chunk, wholeFrom) => store.merged.shorten(chunk, wholeFrom, REPLACED_CHUNKS_MAX * sizes.bytes),
+    shorten: (chunk, wholeFrom) =>
+      store.merged.shorten(chunk, wholeFrom, sizes.replacedBytes ?? REPLACED_CHUNKS_MAX * sizes.bytes),
     storedChunk: ({ cursor, slotMin }, done) => {
       storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
         // The peer asks another member if it receives no response.

@@ -51,6 +51,8 @@ export interface MachineOptions {
   readonly store: CheckpointerOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
   readonly chunkBytes: number
+  /** See `ChunkSizes`. */
+  readonly replacedBytes?: number
   /** Ticks between successive chunks when the node compares its data with a peer's. */
   readonly comparisonTicks: number
   /** Speed of the machine's monotonic clock relative to simulated time. */
@@ -576,12 +578,16 @@ export class Machine {
   /** The storage interface for the current process's engine. */
   #storageOf(store: DurableStore, id: string): ReturnType<typeof storageOf> {
     const generation = this.#generation
-    const { chunkBytes } = this.#options
+    const { chunkBytes, replacedBytes } = this.#options
     const owner = {
       isStopping: () => this.#isStopping,
       fail: (_: string, error: unknown) => this.#ifAlive(generation, () => this.#diskFailed(error)),
     }
-    const storage = storageOf(store, owner, this.#loopOf(generation), { bytes: chunkBytes, urgentBytes: chunkBytes })
+    const storage = storageOf(store, owner, this.#loopOf(generation), {
+      bytes: chunkBytes,
+      urgentBytes: chunkBytes,
+      replacedBytes,
+    })
     const alive =
       <T>(done: (result: T) => void): ((result: T) => void) =>
       (result) =>

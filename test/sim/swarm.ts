@@ -88,7 +88,9 @@ function withLostChunks(swarm: Swarm): Swarm {
     faults: [{ fault: CHUNKS_LOST, everyMs: 300 }],
     machine: (random) => {
       const { core, ...options } = swarm.machine(random)
-      return { ...options, chunkBytes: 60, core: { ...core, recentSlotsMax: 2, syncBytesMax: 2_000 } }
+      // In a third of the runs, the chunks are larger than their receiver will merge at once.
+      const sizes = options.chunkBytes === 2_000 ? { chunkBytes: 400, replacedBytes: 10_000 } : { chunkBytes: 60 }
+      return { ...options, ...sizes, core: { ...core, recentSlotsMax: 2, syncBytesMax: 2_000 } }
     },
   }
 }
