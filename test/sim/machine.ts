@@ -29,6 +29,7 @@ import { formatMessage } from './format-message.ts'
 import { forwardRequest, isForwardable } from './forwarding.ts'
 import { MachineClock } from './machine-clock.ts'
 import { MachineDamage } from './machine-damage.ts'
+import { checkPendingSessions } from './pending-sessions.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
@@ -596,6 +597,7 @@ export class Machine {
       write: (writes, durable, isDeferred) => {
         if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(generation, durable), isDeferred)
+        if (this.engine?.core?.state.syncMark === null) checkPendingSessions(store, writes, this.#world)
         if (store.checkpointer.overlay.isUnsettled) this.#world.witness.record('patch merge deferred')
         if (store.checkpointer.isResting) this.#world.witness.record('write while a checkpoint rested')
         if (store.checkpointer.isHolding) this.#world.witness.record('writes waited for a checkpoint')
