@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import type { FrontendMessage } from '../../client/frontends/shared/options.ts'
 import { onFullCollection } from '../../proto/util/full-collections.ts'
@@ -9,12 +8,6 @@ const HEADROOM_BYTES_MIN = 8 * 1024 * 1024
 const HEADROOM_BYTES_MAX = 64 * 1024 * 1024
 /** The headroom is adjusted so that full collections are about this far apart. */
 const INTERVAL_MS = 4_000
-/**
- * A node that is busy for this share of the time, and whose heap is not small, always has the full headroom. Its
- * collections would otherwise delay more than one call in a hundred.
- */
-const BUSY_SHARE = 0.25
-const SMALL_HEAP_BYTES = 24 * 1024 * 1024
 /** A larger heap keeps V8's default behavior. */
 const HEAP_BYTES_MAX = 128 * 1024 * 1024
 /** A process that uses less memory than this does not trade CPU time for memory. */
@@ -31,18 +24,14 @@ const SAVING_BYTES_MIN = 192 * 1024 * 1024
 export function keepHeapHeadroom(): void {
   const headroom = new Headroom()
   let heapBytes = oldGenerationBytes()
-  let [loop, isBusy] = [performance.eventLoopUtilization(), false]
   const adapt = (threadId: number): void => {
-    const neededBytes = headroom.afterCollection(threadId, performance.now())
-    const headroomBytes = isBusy ? HEADROOM_BYTES_MAX : neededBytes
+    const headroomBytes = headroom.afterCollection(threadId, performance.now())
     setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
     const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
     setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
   }
   onFullCollection(() => {
     heapBytes = oldGenerationBytes()
-    isBusy = heapBytes > SMALL_HEAP_BYTES && performance.eventLoopUtilization(loop).utilization > BUSY_SHARE
-    loop = performance.eventLoopUtilization()
     adapt(0)
   })
   process.on('worker', (worker) =>
