@@ -42,6 +42,7 @@ const DATA: readonly (readonly [name: string, entry: (n: number) => [string, str
 
 async function start(checkout: string) {
   const cluster = new SupervisedCluster(await freeAddresses(3), join(resolve(checkout), 'dist/node/main.js'))
+  for (const address of cluster.addresses) cluster.start(address, [])
   return { cluster, db: await connect({ servers: cluster.addresses, timeoutMs: 60_000 }) }
 }
 
