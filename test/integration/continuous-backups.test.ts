@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
 import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
@@ -11,6 +11,7 @@ import { findEnd } from '../../client/admin/backup/periods.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { Watches } from '../../node/watch/watches.ts'
 import { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { startWriter } from '../support/backup-writer.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -39,10 +40,12 @@ function copyOfBackups(): string {
 beforeAll(async () => {
   node = await startWithFrontends()
   const recorder = await ChangeRecorder.open(accessTo(node.address))
+  await recorder.retain()
   const write = async () => {
     const { revision } = await node.db.put('k', revisions.length)
     revisions.push(String(revision))
     await recorder.finish()
+    expect(recorder.failure).toBeUndefined()
   }
   const backUp = async (ms: number) => {
     const file = join(backups, backupName(ms))
@@ -148,6 +151,22 @@ it('the recording continues across full backups and their deletion, and a stop s
   const metrics = join(directory, 'decree-backup.prom')
   expect(readFileSync(metrics, 'utf8')).toMatch(/^decree_backup_recorded_timestamp_seconds.* \d{10}/m)
   expect(statSync(metrics).mode & 0o777).toBe(0o644)
+})
+
+it('the first backup leaves no gap, even if the node rejects watches at first', async () => {
+  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  onTestFinished(other.stop)
+  const accept = vi.spyOn(Watches.prototype, 'accept')
+  onTestFinished(() => accept.mockRestore())
+  for (let count = 0; count < 7; count++) accept.mockReturnValueOnce('this node is starting.')
+  await other.db.put('k', 0)
+  await using writer = startWriter(other.address, directory, { continuous: true })
+  await writer.next()
+  await other.db.put('k', 1)
+  await other.db.put('k', 2)
+  await writer.stop()
+  expect(writer.events).toEqual([])
+  expect((await runClient(['changes', 'k', '--from', directory])).stdout.match(/\d$/gm)).toEqual(['1', '2'])
 })
 
 it('the writer rejects a second one, and starts over if its files are deleted', async () => {

@@ -20,7 +20,7 @@ const FLUSH_MS = 500
 const FLUSH_BYTES = 1024 * 1024
 /** The recorder fails if this much is waiting for a slow disk. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024
-const FINISH_POLL_MS = 10
+const POLL_MS = 10
 const CHANGE_BYTES = 200
 /** The recorder fails if no server has accepted its watch for this long. */
 const UNSERVED_MS_MAX = 10_000
@@ -46,6 +46,7 @@ export class ChangeRecorder implements FeedConsumer {
   readonly #session: Session
   readonly #feed: Feed
   readonly #retainingWatch: number
+  #isRetaining = false
   #watch = 0
   #file: ChangeWriter | undefined
   /** The last of the queued file operations, or undefined if the disk is idle. */
@@ -60,7 +61,6 @@ export class ChangeRecorder implements FeedConsumer {
   #flushTimer: NodeJS.Timeout | undefined
   #unservedTimer: NodeJS.Timeout | undefined
 
-  /** Connects to the cluster. Call this before a full backup, so that the nodes retain the changes that follow it. */
   static async open({ servers, credentials }: ClusterAccess): Promise<ChangeRecorder> {
     return new ChangeRecorder(await connectSession({ servers }, undefined, dialGrpc(credentials)))
   }
@@ -77,9 +77,29 @@ export class ChangeRecorder implements FeedConsumer {
       },
     })
     // Any watch makes the nodes retain changes, so use a prefix that matches next to nothing.
-    const ignored = { received: () => {}, progressed: () => {}, interrupted: () => {} }
-    const end = (error: DecreeError) => this.end(error)
-    this.#retainingWatch = this.#feed.add({ prefix: '\u0001\u0001', after: 0, cluster: undefined, ...ignored, end })
+    this.#retainingWatch = this.#feed.add({
+      prefix: '\u0001\u0001',
+      after: 0,
+      cluster: undefined,
+      received: () => {
+        this.#isRetaining = true
+      },
+      progressed: () => {},
+      interrupted: () => {},
+      end: (error) => this.end(error),
+    })
+  }
+
+  /**
+   * Waits until the nodes retain changes, or sets `failure`. Call this before a full backup: a node that has just
+   * started rejects watches for a moment, and would lose the changes that follow the backup.
+   */
+  async retain(): Promise<void> {
+    const untilMs = performance.now() + UNSERVED_MS_MAX
+    while (this.failure === undefined && !this.#isRetaining) {
+      if (performance.now() > untilMs) this.end(new DecreeError('timeout', 'no server has accepted the watch'))
+      await pause(POLL_MS)
+    }
   }
 
   /** Starts a new file with the changes after `from`. By default, the file continues the previous one. */
@@ -127,8 +147,7 @@ export class ChangeRecorder implements FeedConsumer {
   /** Saves every change that was committed before this call, or sets `failure`. */
   async finish(): Promise<void> {
     const now = await this.#fetchReading()
-    while (this.failure === undefined && !(this.#isServed && this.after >= (now?.revision ?? 0)))
-      await pause(FINISH_POLL_MS)
+    while (this.failure === undefined && !(this.#isServed && this.after >= (now?.revision ?? 0))) await pause(POLL_MS)
     if (this.failure !== undefined || now === undefined) return
     this.#coveredMs = Math.max(this.#coveredMs, now.timeMs - 1)
     this.#flush()

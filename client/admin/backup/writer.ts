@@ -229,6 +229,7 @@ export class BackupWriter {
       if (this.#state.name === 'recording') await this.#record(namedMs, this.#state.sizes)
       else if (this.#state.name === 'awaitingBackup') await this.#connect()
     })
+    await this.#recorder?.retain()
     const made = await backUpVerified({ ...(await this.#access()), signal: this.#halt.signal }, file)
     this.#halt.signal.throwIfAborted()
     this.#dueMs = beganMs + this.#options.everyMs
