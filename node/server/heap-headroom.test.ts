@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { growingPercent, Headroom, nextHeadroom, savesMemory } from './heap-headroom.ts'
+import { growingPercent, Headroom, needsFullHeadroom, nextHeadroom, savesMemory } from './heap-headroom.ts'
 
 const MiB = 2 ** 20
 
@@ -13,6 +13,12 @@ test('only a quiet node that uses much memory trades CPU time for it', () => {
   expect(savesMemory(40 * MiB, 64 * MiB, 220 * MiB)).toBe(false)
   expect(savesMemory(40 * MiB, 8 * MiB, 120 * MiB)).toBe(false)
   expect(savesMemory(500 * MiB, 8 * MiB, 900 * MiB)).toBe(false)
+})
+
+test('only a busy node whose heap is not small keeps the full headroom', () => {
+  expect(needsFullHeadroom(60 * MiB, 0.4)).toBe(true)
+  expect(needsFullHeadroom(60 * MiB, 0.1)).toBe(false)
+  expect(needsFullHeadroom(15 * MiB, 0.4)).toBe(false)
 })
 
 test('the headroom follows the rate at which garbage accumulates', () => {

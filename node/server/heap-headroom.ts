@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import type { FrontendMessage } from '../../client/frontends/shared/options.ts'
 import { onFullCollection } from '../../proto/util/full-collections.ts'
@@ -8,6 +9,9 @@ const HEADROOM_BYTES_MIN = 8 * 1024 * 1024
 const HEADROOM_BYTES_MAX = 64 * 1024 * 1024
 /** The headroom is adjusted so that full collections are about this far apart. */
 const INTERVAL_MS = 4_000
+/** The thresholds of `needsFullHeadroom`. */
+const BUSY_SHARE = 0.25
+const SMALL_HEAP_BYTES = 24 * 1024 * 1024
 /** A larger heap keeps V8's default behavior. */
 const HEAP_BYTES_MAX = 128 * 1024 * 1024
 /** A process that uses less memory than this does not trade CPU time for memory. */
@@ -24,14 +28,18 @@ const SAVING_BYTES_MIN = 192 * 1024 * 1024
 export function keepHeapHeadroom(): void {
   const headroom = new Headroom()
   let heapBytes = oldGenerationBytes()
+  let [loop, isBusy] = [performance.eventLoopUtilization(), false]
   const adapt = (threadId: number): void => {
-    const headroomBytes = headroom.afterCollection(threadId, performance.now())
+    const neededBytes = headroom.afterCollection(threadId, performance.now())
+    const headroomBytes = isBusy ? HEADROOM_BYTES_MAX : neededBytes
     setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
     const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
     setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
   }
   onFullCollection(() => {
     heapBytes = oldGenerationBytes()
+    isBusy = needsFullHeadroom(heapBytes, performance.eventLoopUtilization(loop).utilization)
+    loop = performance.eventLoopUtilization()
     adapt(0)
   })
   process.on('worker', (worker) =>
@@ -60,6 +68,14 @@ export class Headroom {
       ...Array.from(this.#threads.values(), ({ bytes, atMs }) => Math.min(bytes, nextHeadroom(bytes, nowMs - atMs))),
     )
   }
+}
+
+/**
+ * Whether frequent collections would delay more than one call in a hundred. `utilization` is the share of the time in
+ * which the event loop is working.
+ */
+export function needsFullHeadroom(heapBytes: number, utilization: number): boolean {
+  return heapBytes > SMALL_HEAP_BYTES && utilization > BUSY_SHARE
 }
 
 /** Returns the new headroom, given that `bytes` of headroom lasted for `elapsedMs`. It at most doubles. */
