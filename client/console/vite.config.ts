@@ -17,10 +17,10 @@ export default defineConfig({
   // The node replaces this placeholder in each response; see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },
   define: { RECIPES: examplesIn(readFileSync(new URL('../../docs/recipes.md', import.meta.url), 'utf8')) },
-  plugins: [languageForBrowsers()],
+  plugins: [languageForBrowsers('page')],
   worker: {
     format: 'es',
-    plugins: () => [languageForBrowsers()],
+    plugins: () => [languageForBrowsers('worker')],
     rolldownOptions: { output: { minify: true, comments: false } },
   },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },

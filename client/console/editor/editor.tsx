@@ -3,7 +3,7 @@ import { defaultKeymap, history, historyKeymap } from '@codemirror/commands'
 import { bracketMatching } from '@codemirror/language'
 import { type Diagnostic, setDiagnostics } from '@codemirror/lint'
 import { Compartment, type Extension } from '@codemirror/state'
-import { drawSelection, EditorView, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view'
+import { EditorView, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { changeBetween } from './change.ts'
 import { theme } from './theme.ts'
@@ -43,15 +43,7 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
       latest.current(now)
     })
     const keys = keymap.of([...closeBracketsKeymap, ...historyKeymap, ...defaultKeymap])
-    const extensions = [
-      featureCompartment.of(features),
-      keys,
-      history(),
-      drawSelection(),
-      highlightSpecialChars(),
-      theme,
-      listener,
-    ]
+    const extensions = [featureCompartment.of(features), keys, history(), highlightSpecialChars(), theme, listener]
     const view = new EditorView({ parent: place.current, doc: text, extensions })
     editor.current = view
     return () => view.destroy()

@@ -1,8 +1,6 @@
 import type { Extension } from '@codemirror/state'
 import { EditorView } from '@codemirror/view'
 
-const selection = { background: 'var(--marked)' }
-
 /** The theme for all editors, based on the page's colours. */
 export const theme: Extension = [
   // The nonce lets editors add styles to the page under its Content Security Policy.
@@ -12,9 +10,8 @@ export const theme: Extension = [
     '&.cm-focused': { outline: '2px solid var(--accent)', outlineOffset: '-2px' },
     '.cm-scroller': { fontFamily: 'var(--font-code)', lineHeight: '1.55', overflow: 'auto' },
     '.cm-content': { caretColor: 'var(--text)', padding: '0.5rem 0' },
-    '.cm-cursor, .cm-dropCursor': { borderLeftColor: 'var(--text)' },
     '.cm-gutters': { backgroundColor: 'transparent', border: '0', color: 'var(--muted)' },
-    '&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground': selection,
+    '.cm-content ::selection': { backgroundColor: 'var(--marked)' },
     '.cm-placeholder': { color: 'var(--muted)' },
     '&.cm-focused .cm-matchingBracket': { backgroundColor: 'var(--marked)' },
     '&.cm-focused .cm-nonmatchingBracket': { backgroundColor: 'var(--bad-ground)' },

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vite'
 import { builtins } from '../../../lang/builtins/index.ts'
@@ -37,24 +38,37 @@ const GRAMMAR_MODULE = `
   export const shapeGrammar = makeRecipe(${codeOf(JSON.parse(shapeGrammar.toRecipe()))})
   export const grammar = shapeGrammar.superGrammar`
 
-/** Stubs for the built-in functions. The browser needs only their metadata, because it never runs programs. */
-const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values()].map(
-  ({ name, arity, change, ...metadata }) =>
-    `["${name}", { ...${JSON.stringify({ ...metadata, name, change: change && true })}, arity: [${arity}] }]`,
-)}])`
+/** Returns stubs for the built-in functions. The browser needs only their metadata, because it never runs programs. */
+function builtinsModule(hasHelp: boolean): string {
+  const stubs = [...builtins.values()].map(({ arity, change, summary, types, ...metadata }) => {
+    const fields = { ...metadata, change: change && true, ...(hasHelp ? { summary } : { types }) }
+    return `{ ...${JSON.stringify(fields)}, arity: [${arity}] }`
+  })
+  return `export const builtins = new Map([${stubs}].map((stub) => [stub.name, stub]))`
+}
+
+/** Ohm's methods for serializing a grammar and printing templates of actions. The bundler cannot tell that they are unused. */
+const UNUSED = /\/ohm-js\/src\/pexprs-(outputRecipe|toArgumentNameList)\.js$/
+/** Ohm's own serialized grammars, which do not need source positions either (see `codeOf`). */
+const OHM_GRAMMARS = /\/ohm-js\/dist\/(built-in-rules|operations-and-attributes)\.js$/
+const SOURCE_INTERVAL = /\{"sourceInterval":\[\d+,\d+\]\}/g
 
 /**
  * A Vite plugin that adapts the code in lang/ so that it can check programs in a browser. It replaces the three parts
  * that depend on Node: grammar loading, the built-in functions, and `Buffer`. (lang/ uses `Buffer` because it measures
- * and copies text faster than the web APIs.)
+ * and copies text faster than the web APIs.) The page completes programs, and the worker checks them.
  */
-export function languageForBrowsers(): Plugin {
+export function languageForBrowsers(target: 'page' | 'worker'): Plugin {
   return {
     name: 'decree-language',
     enforce: 'pre',
     load: {
-      filter: { id: /\/lang\/(parse\/grammar|builtins\/index)\.ts$/ },
-      handler: (id) => (id.endsWith('grammar.ts') ? GRAMMAR_MODULE : BUILTINS_MODULE),
+      filter: { id: [/\/lang\/(parse\/grammar|builtins\/index)\.ts$/, UNUSED, OHM_GRAMMARS] },
+      handler: (id) => {
+        if (UNUSED.test(id)) return ''
+        if (OHM_GRAMMARS.test(id)) return readFileSync(id, 'utf8').replaceAll(SOURCE_INTERVAL, 'null')
+        return id.endsWith('grammar.ts') ? GRAMMAR_MODULE : builtinsModule(target === 'page')
+      },
     },
     resolveId: { filter: { id: /^node:buffer$/ }, handler: () => BUFFER },
     transform: {
