@@ -64,6 +64,19 @@ async function withNodes(
   }
 }
 
+async function withProxiedNodes(use: (cluster: Nodes, network: ProxyNetwork) => Promise<void>): Promise<void> {
+  const network = await ProxyNetwork.open(3)
+  const cluster = new Nodes(network, LONG_SUSPECT_OPTIONS)
+  try {
+    for (const address of network.addresses) cluster.start(address)
+    await waitForFindings(network.addresses)
+    await use(cluster, network)
+  } finally {
+    await cluster.stop()
+    await network.close()
+  }
+}
+
 describe('client doctor', { timeout: TEST_MS_MAX }, () => {
   it('reports a healthy cluster, then each node that goes down, then the loss of the majority', () =>
     withCluster(LONG_SUSPECT_OPTIONS, async (cluster, db) => {
@@ -98,8 +111,9 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
     }))
 
   it('distinguishes a hung node from a lagging one', () =>
-    withCluster(LONG_SUSPECT_OPTIONS, async (cluster, db) => {
+    withProxiedNodes(async (cluster, network) => {
       const leader = await leaderOf(cluster.addresses)
+      await using db = await connect(leader)
       const victim = cluster.addresses.find((address) => address !== leader) ?? ''
       cluster.signal(victim, 'SIGSTOP')
       const hung = await waitForFindings([leader], 'node-down')
@@ -109,22 +123,21 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         const keys = Array.from({ length: 8 }, (_, n) => `k${done + n}`)
         await Promise.all(keys.map((key) => db.put(key, VALUE, { timeoutMs: 30_000 })))
       }
+      // At full speed, the node could catch up between the two samples that `doctor` takes.
+      const others = cluster.addresses.filter((address) => address !== victim)
+      const mend = network.impose(between(others, [victim]), { type: 'slow', bytesPerSecond: 1_000_000 })
       cluster.signal(victim, 'SIGCONT')
       const behind = await waitFor('a node that is behind', async () => {
         const { findings } = await examine([leader])
         return findings.find(({ code }) => code === 'node-behind')
       })
       expect(behind.nodes).toEqual([victim])
+      mend(true)
       await waitForFindings(cluster.addresses)
     }))
 
-  it('distinguishes a partition between nodes from a node that only the client cannot reach', async () => {
-    const network = await ProxyNetwork.open(3)
-    const { addresses } = network
-    const cluster = new Nodes(network, LONG_SUSPECT_OPTIONS)
-    try {
-      for (const address of addresses) cluster.start(address)
-      await waitForFindings(addresses)
+  it('distinguishes a partition between nodes from a node that only the client cannot reach', () =>
+    withProxiedNodes(async ({ addresses }, network) => {
       const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
@@ -141,11 +154,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       network.impose(between([CLIENTS], [one]), { type: 'refused' })
       const unseen = await waitForFindings([leader], 'node-unreachable')
       expect(unseen).toMatchObject({ exitStatus: 1, findings: [{ nodes: [one] }] })
-    } finally {
-      await cluster.stop()
-      await network.close()
-    }
-  })
+    }))
 
   it('reports inconsistent settings and a low open file limit', () =>
     withNodes(
