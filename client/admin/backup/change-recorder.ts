@@ -76,7 +76,7 @@ export class ChangeRecorder implements FeedConsumer {
         this.#unservedTimer = undefined
       },
     })
-    // Any watch makes the nodes retain changes, so use a prefix that matches next to nothing.
+    // Any watch makes its node retain changes, so use a prefix that matches next to nothing.
     this.#retainingWatch = this.#feed.add({
       prefix: '\u0001\u0001',
       after: 0,
@@ -91,7 +91,7 @@ export class ChangeRecorder implements FeedConsumer {
   }
 
   /**
-   * Waits until the nodes retain changes, or sets `failure`. Call this before a full backup: a node that has just
+   * Waits until a node retains changes, or sets `failure`. Call this before a full backup: a node that has just
    * started rejects watches for a moment, and would lose the changes that follow the backup.
    */
   async retain(): Promise<void> {
