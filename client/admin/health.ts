@@ -59,7 +59,7 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   const isRejected = servers.some((server) => !server.reached && server.isRejection)
   if (responses.length === 0) {
     return isRejected
-      ? unhealthy('no node can be queried: a token or a certificate is wrong', 'no-access')
+      ? unhealthy('no node can be queried: check the access token and the TLS settings', 'no-access')
       : unhealthy('no node can be reached', 'no-answer')
   }
   if (clusters.size > 1) {
@@ -71,7 +71,7 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
     // With the wrong credentials, a healthy cluster can look empty. Nodes with data reject our request, but empty nodes
     // accept it because they do not require an access token.
     if (isRejected) {
-      const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
+      const why = 'and the other nodes cannot be queried: check the access token and the TLS settings'
       return unhealthy(`${empty} ${responses.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
     }
     const knownMembers = responses.find((node) => node.members.length > 0)?.members ?? []
