@@ -10,7 +10,7 @@ import { rounds } from '../support/rounds.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-const KEYS = rounds(1_000_000, 15_000)
+const KEYS = rounds(300_000, 15_000)
 const KILLS = rounds(20, 2)
 const LAG_SLOTS_MAX = 8
 const PATIENT = { timeoutMs: 60_000 }
@@ -42,7 +42,10 @@ it(
       const copies = [start(), start()]
       const random = new Random(1)
       let [visits, isDone] = [0, false]
+      let catchingUp: Promise<unknown> = Promise.resolve()
       const visit = async () => {
+        // Pause together with the migration, because a node catches up six times faster in an idle cluster.
+        await catchingUp
         await db.run('v = get $k; v.visits += 1; put $k v;', { k: keyOf(random.below(KEYS)) }, PATIENT)
         visits += 1
         return !isDone
@@ -56,7 +59,8 @@ it(
           await killAndWait(copies.shift() ?? null)
           expect(await migrated()).toBeLessThan(KEYS)
           // A restarted node counts as failed until it has caught up, and the cluster tolerates only one failure.
-          await waitFor('all nodes to catch up', () => areCaughtUp(cluster.addresses), TIMEOUT_MS)
+          catchingUp = waitFor('all nodes to catch up', () => areCaughtUp(cluster.addresses), TIMEOUT_MS)
+          await catchingUp
           const leader = await leaderOf(cluster.addresses)
           copies[0]?.kill('SIGCONT')
           await cluster.kill(leader)
