@@ -63,4 +63,10 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 556,
     nodes: 3,
   },
+  {
+    bug: 'a node kept voting with an older copy of its disk',
+    witness: 'reverted disk detected by a peer',
+    seed: 5622,
+    nodes: 3,
+  },
 ]

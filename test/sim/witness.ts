@@ -123,7 +123,6 @@ export const WITNESSES = [
   'corrupt data kept until a majority was sound',
   'corrupt node rebuilt',
   'lost log tail detected by the sync mark',
-  'reverted disk detected by a peer',
   'backup skipped a damaged row',
 ] as const
 
@@ -140,6 +139,7 @@ export const RARE_WITNESSES = [
   'decree proposed before the first tick',
   'decree requested after a snapshot',
   'lost session expired',
+  'reverted disk detected by a peer',
 ] as const
 
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]
