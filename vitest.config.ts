@@ -79,7 +79,7 @@ export default defineConfig(({ mode }) => ({
       ...(mode === 'quick' ? SLOW : []),
       ...(mode === 'slow' ? LONG : []),
     ],
-    setupFiles: ['test/support/seed.ts', 'test/support/encoded-values.ts'],
+    setupFiles: ['test/support/seed.ts', 'test/support/encoded-values.ts', 'test/support/v8-flags.ts'],
     pool: 'forks',
     // Run browser tests one file at a time, because three nodes and a browser already saturate two cores.
     fileParallelism: mode !== 'browser',

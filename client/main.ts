@@ -1,10 +1,12 @@
 #!/usr/bin/env node
 import type { Writable } from 'node:stream'
+import { disableFastApiCalls } from '../proto/util/platform.ts'
 import { clientCommand } from './cli/command.ts'
 import { exitOnOutputError } from './cli/output-errors.ts'
 import { detectExecutableNames } from './cli/started.ts'
 import { exitWithUsage } from './cli/usage.ts'
 
+disableFastApiCalls()
 exitOnOutputError()
 detectExecutableNames()
 process.exitCode = await clientCommand(process.argv.slice(2), process).catch(exitWithUsage)

@@ -1,0 +1,5 @@
+// Tests run nodes inside their own process, which therefore needs the server's V8 settings.
+
+import { disableFastApiCalls } from '../../proto/util/platform.ts'
+
+disableFastApiCalls()
