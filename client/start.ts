@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Command } from 'commander'
 import readlineSync from 'readline-sync'
 import { describeListenError } from '../proto/util/listen-error.ts'
-import { exitOnWindows } from '../proto/util/platform.ts'
+import { disableFastApiCalls, exitOnWindows } from '../proto/util/platform.ts'
 import { sentence } from './admin/words.ts'
 import { type LocalServer, LocalServers, logFiles, probe, START_COMMAND, START_MS_MAX } from './cli/local-servers.ts'
 import { exitOnOutputError } from './cli/output-errors.ts'
@@ -211,5 +211,6 @@ function printLine(line: string): void {
 }
 
 exitOnWindows()
+disableFastApiCalls()
 exitOnOutputError()
 await main()
