@@ -44,7 +44,7 @@ it(
       let [visits, isDone] = [0, false]
       let catchingUp: Promise<unknown> = Promise.resolve()
       const visit = async () => {
-        // Pause together with the migration, because a node catches up six times faster in an idle cluster.
+        // Pause together with the migration, because a node catches up much faster in an idle cluster.
         await catchingUp
         await db.run('v = get $k; v.visits += 1; put $k v;', { k: keyOf(random.below(KEYS)) }, PATIENT)
         visits += 1
