@@ -25,7 +25,8 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
   const connection = await connector.connect(false)
   try {
     const { statements } = connection
-    for (const statement of statements.beginBackup) await connection.run(statement)
+    for (const statement of statements.backupSettings) await connection.run(statement)
+    await connection.ordering.beginBackup()
     const [found] = await connection.run({ text: statements.contents, query_timeout: COUNT_TIMEOUT_MS })
     const tokens = await connection.run(statements.entries, [[toBytes(ACCESS_KEY)]])
     const [meta] = await connection.run(statements.meta)

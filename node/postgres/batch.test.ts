@@ -5,8 +5,9 @@ import { compile } from '../../lang/program.ts'
 import { Compiler, StoredPrograms } from '../exec/index.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
+import { Horizons } from './horizons.ts'
 import { REVISIONS_PER_TRANSACTION, type Statement, statementsFor } from './statements.ts'
-import { Stripe } from './stripes.ts'
+import { TransactionIdOrdering } from './transaction-ids.ts'
 
 /** Encodes a parameter as the driver sends it. */
 const { prepareValue }: { prepareValue(value: unknown): string } = createRequire(import.meta.url)('pg/lib/utils')
@@ -25,17 +26,15 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
   }
   const succeed = async () => undefined
   const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
+  const ordering = new TransactionIdOrdering(connection, new Horizons())
 
   const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed, ran: succeed }
-  const { responses } = await transact(connection, works, tasks, {
+  const { responses } = await transact({ ...connection, ordering }, works, tasks, {
     ...calls,
     mayWrite: true,
-    inTurn: false,
-    stripe: new Stripe(),
-    hasConflicted: false,
-    ended: 0,
+    caution: 'none',
     nowMs: 0,
-    committing: succeed,
+    onAmbiguousCommit: succeed,
   })
   return { responses, sent }
 }

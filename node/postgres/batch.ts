@@ -24,13 +24,13 @@ import {
 } from '../exec/index.ts'
 import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
-import type { Connection, Row } from './connection.ts'
-import { failureKindOf } from './failures.ts'
+import type { Row } from './connection.ts'
+import { isAmbiguous } from './failures.ts'
 import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
+import type { OrderedConnection, Plan } from './ordering.ts'
 import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
-import { STRIPED_REVISIONS, type Statement } from './statements.ts'
-import { blockAbove, blockOf, blocksOf, revisionAfter, type Stripe, TURN_STRIPE } from './stripes.ts'
+import type { Statement } from './statements.ts'
 
 /** The outcome of a committed batch. */
 export interface BatchResult {
@@ -42,7 +42,7 @@ export interface BatchResult {
   readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
   readonly hasWritten: boolean
-  /** Whether the batch read an entry that was written after its barrier, so that waiting for its turn was necessary. */
+  /** Whether the batch read a write that it had waited for, so that taking turns was necessary. */
   readonly wasOvertaken: boolean
 }
 
@@ -69,44 +69,18 @@ export interface Task {
 }
 
 export interface BatchOptions
-  extends Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran'>,
+  extends Plan,
+    Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran'>,
     Pick<ExecutionContext['options'], 'audit'> {
-  readonly mayWrite: boolean
-  /**
-   * Whether to take a lock before running. Batches that take the lock run one at a time, so they cannot conflict with
-   * each other. The lock is used for retries and when contention is high.
-   */
-  readonly inTurn: boolean
-  /** Used only on distributed databases. */
-  readonly stripe: Stripe
-  /**
-   * Whether an earlier attempt had a conflict that taking turns cannot prevent. A writer then locks all stripes, and a
-   * reader leaves them out of its snapshot.
-   */
-  readonly hasConflicted: boolean
-  /** All transactions up to this revision had finished before the batch began. */
-  readonly ended: number
   readonly nowMs: number
-  /** Called when the commit starts. From then on, the transaction may have taken effect even if an error follows. */
-  committing(): void
+  /** Called before `transact` throws, if the batch may have committed despite the error. */
+  onAmbiguousCommit(): void
 }
 
 /**
  * Thrown when a read-only batch finds expired keys. Its requests must run again in a batch that can delete the keys.
  */
 export class WriteRequired extends Error {}
-
-/**
- * Thrown when an entry's revision is ahead of the database's revision counter. Overwriting the entry would lower its
- * revision, so `Connector.raise` must advance the counter first.
- *
- * This can happen if the data was copied from another server. With stripes, `Batch` chooses a higher block instead.
- */
-export class RevisionCounterBehind extends Error {
-  constructor(revision: number) {
-    super(`an entry has the revision ${revision}`)
-  }
-}
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_RETENTION_MS = 600_000
@@ -133,7 +107,7 @@ const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, metadataBytesMax: Number
  * If an SQL statement fails, this function rethrows the error and leaves the database transaction open.
  */
 export async function transact(
-  connection: Connection,
+  connection: OrderedConnection,
   works: readonly Work[],
   tasks: readonly Task[],
   options: BatchOptions,
@@ -162,8 +136,11 @@ class NeedsMoreData extends Error {
   }
 }
 
+/** Thrown when a writer has fetched an entry whose revision is above its own. */
+class NewerEntry extends Error {}
+
 class Batch {
-  readonly #connection: Connection
+  readonly #connection: OrderedConnection
   readonly #options: BatchOptions
   readonly #commitsEarly: boolean
   readonly #view = new FetchedView()
@@ -184,7 +161,7 @@ class Batch {
    * If `commitsEarly` is true, the batch saves a round trip by sending COMMIT together with its first fetch. This
    * requires read-only programs whose keys are known in advance.
    */
-  constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
+  constructor(connection: OrderedConnection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
     this.#options = options
     this.#commitsEarly = commitsEarly
@@ -193,14 +170,7 @@ class Batch {
   async run(works: readonly Work[], tasks: readonly Task[], first: FetchSet): Promise<BatchResult> {
     await this.#begin(first, tasks)
     const { leaderState, left } = await this.#executeInBlock(works, tasks)
-    try {
-      if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
-    } catch (error) {
-      const failure = failureKindOf(error)
-      if (failure === 'lost' || (failure === 'failed' && this.#connection.statements.stripes !== undefined))
-        for (const { respond } of leaderState.layers.building.responses) auditUnknownOutcome(respond)
-      throw error
-    }
+    if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
     const responses = [
       ...leaderState.layers.building.responses,
       ...leaderState.reads.takeAll(),
@@ -212,7 +182,7 @@ class Batch {
       unparsed: this.#unparsed,
       tokens: leaderState.tokens,
       hasWritten: leaderState.layers.building.entries.size > 0,
-      wasOvertaken: this.#options.stripe.hasMissed(this.#view.highest),
+      wasOvertaken: this.#connection.ordering.waitedFor(this.#view.highest),
     }
   }
 
@@ -232,7 +202,7 @@ class Batch {
     return { ...work, respond }
   }
 
-  /** Executes the batch. With stripes, starts over in a higher block if the batch fetches a newer entry. */
+  /** Executes the batch. Starts over with higher revisions if the batch fetches a newer entry. */
   async #executeInBlock(works: readonly Work[], tasks: readonly Task[]) {
     for (;;) {
       const leaderState = new LeaderState(this.#view, 1, null, this.#options.nowMs)
@@ -240,25 +210,17 @@ class Batch {
       try {
         return { leaderState, left: await this.#execute(leaderState, works, tasks) }
       } catch (error) {
-        if (!(error instanceof RevisionCounterBehind && this.#connection.statements.stripes)) throw error
+        if (!(error instanceof NewerEntry)) throw error
       }
-      this.#useBlockAbove(blockOf(this.#view.highest))
+      this.#view.revision = this.#connection.ordering.skipPast(this.#view.highest)
       this.#immediateResponses.length = 0
       this.#unparsed.clear()
     }
   }
 
-  get #stripe(): number {
-    return this.#options.inTurn ? TURN_STRIPE : this.#options.stripe.id
-  }
-
-  #useBlockAbove(block: number): void {
-    this.#view.revision = blockAbove(block, this.#stripe) * STRIPED_REVISIONS
-  }
-
   #checkRevisions(): void {
     const { highest, revision } = this.#view
-    if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
+    if (this.#options.mayWrite && highest > revision) throw new NewerEntry()
   }
 
   /** Executes the requests and then the tasks. Returns the requests that did not fit into the batch. */
@@ -355,49 +317,20 @@ class Batch {
   }
 
   async #begin(wanted: FetchSet, tasks: readonly Task[]): Promise<void> {
-    const { mayWrite, inTurn, stripe, hasConflicted } = this.#options
-    const { begin, beginReading, takeTurn, head, readingHead, stripes } = this.#connection.statements
-    const lock = stripes && hasConflicted ? stripes.takeAll : takeTurn
-    // A reader that includes the stripes in its snapshot can report an exact revision, but may conflict with any writer.
-    const includesStripes = !mayWrite && !hasConflicted
-    const [, , [row]] = await Promise.all([
-      this.#beginWithBarrier(mayWrite ? begin : beginReading, includesStripes),
-      inTurn && this.#connection.run(lock),
-      mayWrite ? this.#connection.run(head, stripes && [this.#stripe]) : this.#connection.run(readingHead),
+    const [{ head, revision, seenAtLeast }] = await Promise.all([
+      this.#connection.ordering.begin(this.#options),
       this.#fetch(wanted),
       this.#commitsEarly ? this.#connection.commit() : undefined,
     ])
-    this.#connection.check(row)
-    this.#restoring = row?.restoring ?? null
+    this.#connection.check(head)
+    this.#restoring = head?.restoring ?? null
     if (this.#restoring !== null || tasks.some(({ restores }) => restores)) {
       if (this.#commitsEarly) throw new NeedsMoreData(wanted)
       this.#view.addRestores((await this.#connection.run(this.#connection.statements.restores)).map(decodeSessionRow))
     }
-    this.#view.timeMs = Number(row?.ms)
-    if (stripes !== undefined) {
-      const horizon = revisionAfter(Math.min(...stripe.blocks)) - 1
-      if (!includesStripes || new Set(stripe.blocks).size > 1) this.#seenAtLeast = horizon
-      if (mayWrite) this.#useBlockAbove(Math.max(Number(row?.block), ...stripe.blocks))
-      else this.#view.revision = horizon
-      return
-    }
-    const revision = Number(row?.revision) - 1
-    this.#view.revision = mayWrite ? revision : Math.max(revision, this.#options.ended)
-    const seen = Math.max(Number(row?.xmin) - 1, this.#options.ended)
-    if (mayWrite || seen < Number(row?.xmax) - 1) this.#seenAtLeast = seen
-  }
-
-  /** Sends `begin`. If there are stripes, reads them either before the transaction or inside it. */
-  async #beginWithBarrier(begin: string, isInside: boolean): Promise<void> {
-    const { run, statements } = this.#connection
-    if (statements.stripes === undefined) return void (await this.#connection.begin(begin))
-    // The barrier can wait for locks, so the short timeout that detects a dead connection must come before it.
-    const [, [row]] = await Promise.all([
-      this.#connection.begin(isInside ? begin : ''),
-      run(statements.stripes.barrier),
-      !isInside && run(begin),
-    ])
-    this.#options.stripe.blocks = blocksOf(row)
+    this.#view.timeMs = Number(head?.ms)
+    this.#view.revision = revision
+    this.#seenAtLeast = seenAtLeast
   }
 
   async #fetch({ keys, sessions, scans }: FetchSet): Promise<void> {
@@ -464,17 +397,10 @@ class Batch {
 
   async #writeAndCommit({ layers, restore }: LeaderState): Promise<void> {
     const { building } = layers
-    const { statements } = this.#connection
+    const { statements, ordering } = this.#connection
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // The lane splits a batch that fails like this. The last revision of a block is reserved (see `Horizons.knownAt`).
-    if (statements.stripes && !hasRestored && building.revision - this.#view.revision >= STRIPED_REVISIONS - 1) {
-      throw new Error('the transaction needs more revisions than its block contains')
-    }
-    const stripeParameter = statements.stripes ? [this.#stripe] : []
-    const sent: Promise<unknown>[] = []
-    // The stripe comes first. Otherwise we could lock an entry that the holder of all stripes needs, and deadlock.
-    if (statements.stripes && this.#options.mayWrite)
-      sent.push(this.#connection.run(statements.stripes.raise, [this.#stripe, blockOf(this.#view.revision)]))
+    const used = hasRestored ? 0 : building.revision - this.#view.revision
+    const sent = this.#options.mayWrite ? [ordering.beforeWrites(this.#view.revision, used)] : []
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     // Restored entries keep their original revisions, so watches would not see them as changes. When a restore starts
@@ -501,7 +427,7 @@ class Batch {
               value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
             ),
           ],
-          ...stripeParameter,
+          ...ordering.entryParameters,
         ),
       )
     }
@@ -518,9 +444,15 @@ class Batch {
         ),
       )
     }
-    this.#options.committing()
-    sent.push(this.#connection.commit())
-    await Promise.all(sent)
+    try {
+      await Promise.all([...sent, this.#connection.commit()])
+    } catch (error) {
+      if (isAmbiguous(error, ordering)) {
+        for (const { respond } of building.responses) auditUnknownOutcome(respond)
+        this.#options.onAmbiguousCommit()
+      }
+      throw error
+    }
   }
 
   /**

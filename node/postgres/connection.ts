@@ -1,8 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRejection, sqlStateOf } from './failures.ts'
-import { type Statement, storeIdOf } from './statements.ts'
-import type { Statements } from './striped-statements.ts'
+import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
@@ -14,7 +13,7 @@ export interface ServerState {
    */
   isLost: boolean
   /**
-   * Whether `Connector.raise` has brought this server's revision counter up to date. If the data was copied from
+   * Whether `Ordering.raiseCounter` has brought this server's revision counter up to date. If the data was copied from
    * another database server, the counter may lag behind the revisions that clients have already seen.
    */
   isRaised: boolean

@@ -13,14 +13,18 @@ import {
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
+import type { OrderedConnection } from './ordering.ts'
 import {
   APPLICATION_NAME,
   REVISIONS_PER_TRANSACTION,
   STRIPED_REVISIONS,
+  type Statements,
   statementsFor,
   storeIdOf,
 } from './statements.ts'
-import { type Statements, stripedStatementsFor } from './striped-statements.ts'
+import { stripedStatementsFor } from './striped-statements.ts'
+import { StripedOrdering } from './stripes.ts'
+import { TransactionIdOrdering } from './transaction-ids.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
@@ -47,11 +51,6 @@ const CONNECT_MS_MAX = 5_000
 const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
-/**
- * How many extra blocks of revisions to skip after the data moves to a new database server. This safety margin is
- * needed because other Decree processes may have seen higher revisions than we have.
- */
-const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
 const POOLER_MS_MAX = 1_000
 /**
@@ -99,7 +98,7 @@ export class Connector {
   }
 
   /** Like `connect`, but retries for a while if the server is unreachable, since it may be starting. */
-  async open(): Promise<Connection> {
+  async open(): Promise<OrderedConnection> {
     const { connectMs = OPEN_TIMEOUT_MS } = this.#options
     const deadlineMs = performance.now() + connectMs
     for (;;) {
@@ -124,7 +123,7 @@ export class Connector {
    * Throws a `PostgresRejection` if the server cannot be used. Throws `ConnectionLost` if the connection breaks during
    * the checks.
    */
-  async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<Connection> {
+  async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<OrderedConnection> {
     if (this.#server.isLost) this.#server = { isLost: false, isRaised: false }
     const server = this.#server
     let client: Client
@@ -162,42 +161,29 @@ export class Connector {
     return client
   }
 
-  async #initializeConnection(client: Client, server: ServerState, mayWrite: boolean): Promise<Connection> {
+  async #initializeConnection(client: Client, server: ServerState, mayWrite: boolean): Promise<OrderedConnection> {
     const { revisions = REVISIONS_PER_TRANSACTION } = this.#options
     const engine =
       this.#options.engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
     const acceptsWrites = engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
-    const statements: Statements =
-      engine === 'postgres'
-        ? statementsFor(engine, this.#schema, revisions)
-        : stripedStatementsFor(engine, this.#schema)
+    const striped = engine === 'postgres' ? null : stripedStatementsFor(engine, this.#schema)
+    const statements = striped ?? statementsFor(engine, this.#schema, revisions)
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
+    const ordering = striped
+      ? new StripedOrdering(connection, striped.stripes, this.horizons)
+      : new TransactionIdOrdering(connection, this.horizons)
+    if (striped) this.horizons.blockRevisions = STRIPED_REVISIONS
     await Promise.all(statements.settings.map((setting) => connection.run(setting)))
-    if (statements.stripes) this.horizons.blockRevisions = STRIPED_REVISIONS
     const store = await this.#ensureTables(connection, statements)
     await this.#rejectIfDistributed(connection)
     if (this.#store === null) await this.#warnIfHashed(connection)
     this.#store ??= store
     connection.check({ store })
     if (!server.isRaised && acceptsWrites) {
-      await this.raise(connection)
+      await ordering.raiseCounter()
       server.isRaised = true
     }
-    return connection
-  }
-
-  /**
-   * Advances the revision counter past all revisions in use, so that none is issued twice. This is needed when the data
-   * was copied from another database server. Stripes are copied with the data, and need no adjustment.
-   */
-  async raise(connection: Connection): Promise<void> {
-    const { behind, raise } = connection.statements
-    if (behind === null) return
-    const [row] = await connection.run(behind, [this.horizons.highest])
-    const missing = Number(row?.missing)
-    if (missing <= 0) return
-    await connection.run(raise, [missing + COUNTER_MARGIN])
-    this.horizons.invalidateRevisions()
+    return Object.assign(connection, { ordering })
   }
 
   /**
@@ -281,7 +267,7 @@ export class Connector {
       let changes = statements.create
       try {
         const [meta] = await connection.run(statements.meta)
-        if (statements.stripes && Number(meta?.format) < statements.baseFormat) changes = statements.stripes.upgrade
+        if (Number(meta?.format) < statements.baseFormat) changes = statements.upgrade
         else if (meta !== undefined) return this.#checkFormat(meta, statements.baseFormat + LATEST.postgres)
       } catch (error) {
         if (!MISSING_TABLE_CODES.has(sqlStateOf(error) ?? '')) throw error

@@ -14,6 +14,10 @@ export function detectEngine(version: string): Engine {
 
 type Qualify = (table: string) => string
 
+type Run = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
+
+export const BEGIN_READ_ONLY = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
+
 const CURRENT = {
   /** What contains a store's tables. `name.table` finds a table in either a schema or a database. */
   namespace: 'SCHEMA',
@@ -28,9 +32,18 @@ const CURRENT = {
   /** Follows the SELECT of an upsert. An upsert that scans its table conflicts with every other writer. */
   avoidScan: '',
   parameter: (value: unknown): unknown => value,
+  /** Begins a read-only transaction on a distributed database, in a way that concurrent writes cannot abort. */
+  beginSnapshot: (run: Run): Promise<unknown> => run(BEGIN_READ_ONLY),
+}
+
+const YUGABYTE: typeof CURRENT = {
+  ...CURRENT,
+  // DEFERRABLE delays the transaction by the maximum clock skew.
+  beginSnapshot: (run) => run(`${BEGIN_READ_ONLY} DEFERRABLE`),
 }
 
 const COCKROACH_19: typeof CURRENT = {
+  ...CURRENT,
   namespace: 'DATABASE',
   partialIndex: () => '',
   idleTimeout: () => [],
@@ -49,7 +62,7 @@ const COCKROACH_19: typeof CURRENT = {
   parameter: (value) => (Buffer.isBuffer(value) ? `\\x${value.toString('hex')}` : value),
 }
 
-/** Returns everything that old releases of CockroachDB need in a different form. */
+/** Returns everything that differs between the databases, apart from their way of ordering transactions. */
 export function dialectOf(engine: Engine): typeof CURRENT {
-  return engine === 'cockroach-19' ? COCKROACH_19 : CURRENT
+  return { postgres: CURRENT, cockroach: CURRENT, 'cockroach-19': COCKROACH_19, yugabyte: YUGABYTE }[engine]
 }

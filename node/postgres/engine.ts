@@ -54,10 +54,9 @@ import { VERSION } from '../shared/version.ts'
 import { modulesTask, readTokens, restoreTask, tokensTask } from './administration.ts'
 import { readBackup } from './backup.ts'
 import type { BatchResult } from './batch.ts'
-import type { Connection } from './connection.ts'
 import { Connector, type ConnectorOptions } from './connector.ts'
-import { sampleHorizon } from './horizons.ts'
 import { type Lane, type LaneHost, openLane } from './lane.ts'
+import type { OrderedConnection } from './ordering.ts'
 import { type Sweeper, sweeper } from './sweeper.ts'
 import { type PostgresWatches, postgresWatches } from './watches.ts'
 
@@ -113,11 +112,16 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const connection = await connector.open()
     // Sample the database's transaction status twice. To start a watch at a write's revision, we need two samples that
     // predate the write (see `Horizons.knownAt`).
-    for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
+    for (let count = 0; count < 2; count += 1) await connection.ordering.sampleHorizon()
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
 
-  private constructor(options: EngineOptions, connector: Connector, connection: Connection, tokens: Tokens | null) {
+  private constructor(
+    options: EngineOptions,
+    connector: Connector,
+    connection: OrderedConnection,
+    tokens: Tokens | null,
+  ) {
     const onError = (error: unknown) => options.onError?.(error)
     this.#options = options
     this.#connector = connector

@@ -24,8 +24,8 @@ export class ConnectionLost extends Error {
  * What a statement's error means for its transaction:
  *
  * - `conflict`: the transaction conflicted with another and had no effect. It should be retried.
- * - `lost`: the connection broke. If the transaction was being committed, it may have taken effect.
- * - `failed`: the transaction had no effect, and a retry would fail too.
+ * - `lost`: the connection broke.
+ * - `failed`: a retry would fail too.
  */
 export type FailureKind = 'conflict' | 'lost' | 'failed'
 
@@ -61,6 +61,12 @@ export function failureKindOf(error: unknown): FailureKind {
   if (code === null) return 'failed'
   if (CONFLICT_CODES.has(code)) return 'conflict'
   return CONNECTION_LOST_CODES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
+}
+
+/** Whether a transaction may have taken effect, although `error` was thrown after its COMMIT had been sent. */
+export function isAmbiguous(error: unknown, { mayFailAfterCommit }: { readonly mayFailAfterCommit: boolean }): boolean {
+  const failure = failureKindOf(error)
+  return failure === 'lost' || (failure === 'failed' && mayFailAfterCommit)
 }
 
 /** Returns the error's SQLSTATE code, or null if the error did not come from the server. */

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { allFrom, Horizons } from './horizons.ts'
 import { REVISIONS_PER_TRANSACTION } from './statements.ts'
+import { horizonOf } from './transaction-ids.ts'
 
 const row = (ended: number, next: number, running: readonly number[] = []) => ({
   revision: String(ended + 1),
@@ -17,7 +18,7 @@ test('a transaction is known to have seen only what had finished two samples bef
     [2, 3],
     [3, 4],
   ] as const) {
-    horizons.add(horizons.from(row(ended * REVISIONS_PER_TRANSACTION - 1, next * REVISIONS_PER_TRANSACTION), 0))
+    horizons.add(horizonOf(row(ended * REVISIONS_PER_TRANSACTION - 1, next * REVISIONS_PER_TRANSACTION), 0, horizons))
   }
   const seenBy = (transaction: number) => horizons.knownAt(transaction * REVISIONS_PER_TRANSACTION + 1)
   expect(seenBy(1)).toBe(null)
@@ -44,13 +45,13 @@ test("another application's long transaction does not hold back the horizon", ()
     20 * REVISIONS_PER_TRANSACTION,
     30 * REVISIONS_PER_TRANSACTION,
   ]
-  const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
+  const before = horizonOf(row(foreign - 1, next, [foreign, own]), horizons.floor, horizons)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
   // `add` returns true because some transactions are still running.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
-  const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
+  const after = horizonOf(row(foreign - 1, next, [foreign, own]), horizons.floor, horizons)
   expect(after).toEqual({ ended: own - 1, next, unassigned: next, unseen: [ownRange, allFrom(next)] })
-  expect(horizons.add(horizons.from(row(next - 1, next), horizons.floor))).toBe(false)
+  expect(horizons.add(horizonOf(row(next - 1, next), horizons.floor, horizons))).toBe(false)
 })

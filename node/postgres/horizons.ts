@@ -1,7 +1,4 @@
-import type { Connection, Row } from './connection.ts'
-import { failureKindOf } from './failures.ts'
 import { REVISIONS_PER_TRANSACTION, STRIPES } from './statements.ts'
-import { blockOf, blocksOf, revisionAfter } from './stripes.ts'
 
 /** An inclusive range of revisions. With `stripe`, it contains only that stripe's revisions. */
 export type Range = readonly [first: number, last: number, stripe?: number]
@@ -27,8 +24,6 @@ export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
-/** Raising a stripe aborts any batch that is using it, so a stripe must first be idle for this long. */
-export const STRIPE_IDLE_MS = 1_000
 
 /** Returns the range that covers `revision` and all later revisions. */
 export function allFrom(revision: number): Range {
@@ -81,29 +76,6 @@ export class Horizons {
   }
 
   /**
-   * Builds a `Horizon` from the result row of `Statements.horizon`.
-   *
-   * `floor` must be the value of `this.floor` from before the query was sent. With a newer floor, a transaction that
-   * was still running during the query could be mistaken for a finished one.
-   */
-  from(row: Row | undefined, floor: number): Horizon {
-    if (row?.blocks !== undefined) {
-      const firsts = blocksOf(row).map(revisionAfter)
-      const next = Math.max(...firsts)
-      const unseen = firsts.map((first, stripe): Range => [first, Number.MAX_SAFE_INTEGER, stripe])
-      return { ended: Math.min(...firsts) - 1, next, unassigned: next, unseen }
-    }
-    const running = Array.isArray(row?.running) ? row.running.map(Number) : []
-    const next = Number(row?.next)
-    this.#highest = Math.max(this.#highest, next - 1)
-    const own = running
-      .filter((first) => first >= floor)
-      .map((first): Range => [first, first + this.blockRevisions - 1])
-    const ended = Math.max(Number(row?.revision), floor) - 1
-    return { ended, next, unassigned: Number(row?.unassigned), unseen: [...own, allFrom(next)] }
-  }
-
-  /**
    * Records a sample. Returns true if a transaction seems to be long-running, meaning that it was unfinished in both
    * this sample and the previous one. For the first sample, returns true if any transaction is unfinished.
    */
@@ -114,12 +86,13 @@ export class Horizons {
     return horizon.ended + 1 < Math.min(horizon.next, last?.next ?? horizon.next)
   }
 
-  /** Returns the stripes that hold back the horizon and have not changed for `STRIPE_IDLE_MS`. */
-  idleStripes(): readonly number[] {
-    const before = this.#horizons.findLast(({ atMs }) => atMs <= performance.now() - STRIPE_IDLE_MS)
-    const now = this.#horizons.at(-1)
-    if (before === undefined || now === undefined) return []
-    return now.unseen.flatMap(([first], id) => (first < now.next && first === before.unseen[id]?.[0] ? [id] : []))
+  /** Returns the latest sample that is at least `ms` old. */
+  olderThan(ms: number): Horizon | undefined {
+    return this.#horizons.findLast(({ atMs }) => atMs <= performance.now() - ms)
+  }
+
+  raiseHighest(revision: number): void {
+    this.#highest = Math.max(this.#highest, revision)
   }
 
   raiseFloor(floor: number): void {
@@ -140,30 +113,8 @@ export class Horizons {
     if (seen === undefined) return null
     const earlier = seen.unseen
       // The transactions of one stripe commit in order, so the write has seen all earlier ones in its stripe.
-      .filter(([, , stripe]) => stripe !== blockOf(revision) % STRIPES)
+      .filter(([, , stripe]) => stripe !== (first / this.blockRevisions) % STRIPES)
       .map(([from, to, ...stripe]): Range => [from, Math.min(to, first - 1), ...stripe])
     return { ended: seen.ended, unseen: [...earlier, allFrom(revision + 1)] }
-  }
-}
-
-/** Asks the database which transactions have finished, and records the result in `horizons`. */
-export async function sampleHorizon(connection: Connection, horizons: Horizons): Promise<void> {
-  const { horizon, floor, stripes } = connection.statements
-  const [row] = await connection.run(horizon)
-  connection.check(row)
-  const hasLongTransaction = horizons.add(horizons.from(row, horizons.floor))
-  // A long-running transaction holds back the horizon. We can ignore the transaction if it belongs to another
-  // application.
-  if (hasLongTransaction && floor !== null) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
-  if (stripes === undefined) return
-  const idle = horizons.idleStripes()
-  if (idle.length === 0) return
-  const blocks = blocksOf(row)
-  const idleMax = Math.max(...blocks.filter((_, id) => idle.includes(id)))
-  try {
-    await connection.run(stripes.raiseIdle, [idle, idleMax, Math.max(...blocks)])
-  } catch (error) {
-    // After a conflict, the next sample shows which stripes are still idle.
-    if (failureKindOf(error) !== 'conflict') throw error
   }
 }

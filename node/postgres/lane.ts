@@ -10,21 +10,12 @@ import {
   type Work,
   WorkQueue,
 } from '../exec/index.ts'
-import {
-  type BatchOptions,
-  type BatchResult,
-  RevisionCounterBehind,
-  type Task,
-  transact,
-  WriteRequired,
-} from './batch.ts'
-import type { Connection } from './connection.ts'
+import { type BatchOptions, type BatchResult, type Task, transact, WriteRequired } from './batch.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
 import { describeDatabaseError, failureKindOf, PostgresRejection } from './failures.ts'
-import { STRIPE_IDLE_MS } from './horizons.ts'
 import { lazyConnection } from './lazy-connection.ts'
-import { blocksOf, Stripe } from './stripes.ts'
+import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionCounterBehind } from './ordering.ts'
 
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'ran' | 'audit'> {
   readonly connector: Connector
@@ -47,8 +38,6 @@ interface Attempt {
   readonly mayBeCommitted: boolean
 }
 
-/** With stripes, reads that still conflict after this many retries move to the write lane, which can take locks. */
-const READ_RETRIES_MAX = 4
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
@@ -68,13 +57,12 @@ export type Lane = ReturnType<typeof openLane>
 export function openLane(
   host: LaneHost,
   mayWrite: boolean,
-  first: Connection | null,
+  first: OrderedConnection | null,
   batchMax = host.connector.horizons.blockRevisions / 2,
 ) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
   const queue = new WorkQueue(host.room)
   const contention = new Contention()
-  const stripe = new Stripe()
   /** Requests that returned to the queue after an attempt that may have committed them. */
   const uncertain = new WeakSet<Work['request']>()
   let waiting: Task[] = []
@@ -112,15 +100,13 @@ export function openLane(
 
   const settle = async (attempt: Attempt): Promise<void> => {
     let { works, tasks, mayBeCommitted } = attempt
-    let hasConflicted = false
-    let needsTurn = false
+    let caution: Caution = 'none'
     for (let tries = 0; ; tries += 1) {
       const beganMs = performance.now()
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
-      const inTurn: boolean = mayWrite && (needsTurn || contention.isHigh)
-      let isCommitting = false
-      let connection: Connection | null = null
+      const plan: Plan = { mayWrite, caution: caution === 'none' && mayWrite && contention.isHigh ? 'turn' : caution }
+      let connection: OrderedConnection | null = null
       try {
         connection = await lazy.get()
         const done = await transact(connection, works, tasks, {
@@ -128,18 +114,19 @@ export function openLane(
           logRedacted: host.logRedacted,
           ran: host.ran,
           audit: host.audit,
-          mayWrite,
-          inTurn,
-          stripe,
-          hasConflicted,
-          ended: host.connector.horizons.floor - 1,
+          ...plan,
           // If a deadline passed while we reconnected, the executor would report that the request has never run.
           nowMs: mayBeCommitted ? beganMs : performance.now(),
-          committing: () => {
-            isCommitting = true
+          onAmbiguousCommit: () => {
+            mayBeCommitted = true
           },
         })
-        if (tasks.some(({ restores }) => restores)) await host.connector.raise(connection)
+        if (tasks.some(({ restores }) => restores)) {
+          await connection.ordering.raiseCounter().catch((error: unknown) => {
+            mayBeCommitted = true
+            throw error
+          })
+        }
         if (mayBeCommitted) for (const { request } of done.left) uncertain.add(request)
         for (const left of [...done.left].reverse()) queue.putBack(queued(left))
         if (!done.wasOvertaken) contention.committed()
@@ -147,23 +134,14 @@ export function openLane(
         return
       } catch (error) {
         const failure = failureKindOf(error)
-        const hasMoved = await cleanUp(failure === 'lost' ? null : connection, mayWrite && !inTurn)
-        // A conflict over the stripe says nothing about the keys, so the batch first tries another stripe.
-        const isContended = failure === 'conflict' && !hasMoved
-        if (isContended && !needsTurn) contention.conflicted()
-        hasConflicted ||= isContended && (inTurn || !mayWrite)
-        // A batch this slow would lose any stripe, because the stripe appears idle.
-        hasConflicted ||= hasMoved && tries > 0 && performance.now() - beganMs > STRIPE_IDLE_MS
-        needsTurn = !hasMoved || tries > 0
-        const hasStripes = connection?.statements.stripes !== undefined
-        const isStarving = hasStripes && !mayWrite && isContended && tries >= READ_RETRIES_MAX
-        if (error instanceof WriteRequired || isStarving) return host.onNeedsWrite(works)
         reason = describeDatabaseError(error)
+        const remedy = await recover(connection, error, plan, tries, performance.now() - beganMs)
+        if (remedy.isContended && caution === 'none') contention.conflicted()
+        caution = remedy.caution
+        if (error instanceof WriteRequired || (!mayWrite && caution === 'exclusive')) return host.onNeedsWrite(works)
         if (error instanceof RevisionCounterBehind && connection !== null) {
-          if (await succeeds(host.connector.raise(connection))) continue
+          if (await succeeds(connection.ordering.raiseCounter())) continue
         }
-        // A distributed commit can fail in more ways than we know, so only a conflict proves that it had no effect.
-        if (failure === 'lost' || (hasStripes && failure === 'failed')) mayBeCommitted ||= isCommitting
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
         const pauseMsMax = Math.min(
           2 ** (tries + 1),
@@ -174,23 +152,23 @@ export function openLane(
     }
   }
 
-  /**
-   * Rolls back a failed attempt, or drops the connection if it is null. Returns true if the attempt used this process's
-   * stripe and has lost it to another process.
-   */
-  const cleanUp = async (connection: Connection | null, usedStripe: boolean): Promise<boolean> => {
-    if (connection === null) {
-      lazy.drop()
-      return false
+  /** Rolls back a failed attempt, or drops its connection. Returns how to begin the next attempt. */
+  const recover = async (
+    connection: OrderedConnection | null,
+    error: unknown,
+    plan: Plan,
+    retries: number,
+    tookMs: number,
+  ): Promise<Remedy> => {
+    const failure = failureKindOf(error)
+    if (connection === null || failure === 'lost') lazy.drop()
+    else {
+      const { rollback, ordering } = connection
+      const results = Promise.all([rollback(), failure === 'conflict' && ordering.afterConflict(plan, retries, tookMs)])
+      const remedy = (await succeeds(results)) && (await results)[1]
+      if (remedy) return remedy
     }
-    const { stripes } = connection.statements
-    const results = Promise.all([
-      connection.rollback(),
-      usedStripe &&
-        stripes !== undefined &&
-        connection.run(stripes.barrier).then(([row]) => stripe.moveIfChanged(blocksOf(row))),
-    ])
-    return (await succeeds(results)) && (await results)[1]
+    return { caution: plan.caution === 'none' ? 'turn' : plan.caution, isContended: false }
   }
 
   /**

@@ -1,6 +1,6 @@
 import { hash, randomUUID } from 'node:crypto'
 import { FEATURES, LATEST } from '../../proto/wire/features.ts'
-import { dialectOf, type Engine } from './dialect.ts'
+import { BEGIN_READ_ONLY, dialectOf, type Engine } from './dialect.ts'
 
 /** A statement that is prepared once for each connection. */
 export interface Statement {
@@ -61,13 +61,14 @@ const CONCURRENT_MAX = 1_000_000
  */
 export const RANGE_BYTES = 4 * 1024 * 1024
 
-const BEGIN_READ_ONLY = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
-
 /**
  * The key of the advisory lock held while creating tables. The value is arbitrary, but unlikely to be used by other
  * applications.
  */
 const SCHEMA_LOCK_KEY = 0x6465_6372_6565
+
+/** The SQL statements for the store in one schema. */
+export type Statements = ReturnType<typeof statementsFor>
 
 /**
  * Builds the SQL statements for PostgreSQL. For a distributed database, `stripedStatementsFor` replaces those that
@@ -85,7 +86,6 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const dialect = dialectOf(engine)
   const baseFormat = isPostgres ? 0 : STRIPED_FORMAT
   const millisecondsOf = (timestamp: string): string => `floor(${dialect.seconds(timestamp)} * 1000)::int8`
-  const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, 1)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
@@ -124,6 +124,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       `INSERT INTO ${meta} VALUES (1, ${FEATURES.base.postgres}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
       'COMMIT',
     ],
+    /** Converts a store whose format is below `baseFormat`. */
+    upgrade: [] as string[],
     meta: `SELECT format, store FROM ${meta}`,
     useModulesFormat: raiseFormat(meta, baseFormat + FEATURES.modules.postgres),
     typesFormat: raiseFormat(meta, baseFormat + FEATURES.types.postgres),
@@ -148,16 +150,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Returns the amount to add to `meta.base` so that revisions do not go backwards. New revisions must exceed `$1`
      * and every revision already used for an entry or a session id.
      *
-     * On PostgreSQL, revisions come from transaction ids, and the data may have been copied from a server with higher
-     * ids. CockroachDB and YugabyteDB need no adjustment.
+     * Revisions come from transaction ids, and the data may have been copied from a server with higher ids.
      */
-    behind: onlyPostgres(
-      prepared(`SELECT greatest(
+    behind: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
         (SELECT max(substr(split_part(encode(id, 'escape'), '.', 1), 2)::int8) FROM ${sessions}
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) / ${revisions} + 1
         - base - pg_snapshot_xmax(pg_current_snapshot())::text::int8 AS missing FROM ${meta}`),
-    ),
     /** Raises all future revisions by adding `$1` to `meta.base`. */
     raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
     /**
@@ -175,21 +174,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** Returns the special sessions that record the progress of restores. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
-    /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
-    beginBackup: [
-      ...dialect.idleTimeout(90_000),
-      ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
-      // On PostgreSQL, a serializable transaction would conflict with writers, so use REPEATABLE READ. That level never
-      // blocks, and still sees everything committed before the backup began.
-      //
-      // On YugabyteDB, DEFERRABLE delays the transaction by the maximum clock skew, so that concurrent writes cannot
-      // cause a read restart error.
-      isPostgres
-        ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
-        : isYugabyte
-          ? `${BEGIN_READ_ONLY} DEFERRABLE`
-          : BEGIN_READ_ONLY,
-    ],
+    /** The settings for a backup, whose transaction may sit idle while it waits for the client. */
+    backupSettings: [...dialect.idleTimeout(90_000), ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : [])],
     /**
      * Returns the number of keys (`entries`), the number of keys with an expiry time (`expiring`), the highest revision
      * (`revision`) and the database server's current time (`ms`).
@@ -270,7 +256,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           LIMIT $3::int8`),
     /**
      * Reports which transactions have finished and which are still running:
-     * - `store`, `revision`, `reading`: the same as in `readingHead`.
+     * - `ms`, `store`, `revision`, `reading`: the same as in `readingHead`.
      * - `next`: one more than the highest revision reserved by a finished transaction.
      * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
@@ -279,7 +265,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * been assigned an id.
      */
     horizon:
-      prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
+      prepared(`SELECT ${ms}, store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
             (base + next_id::text::int8 + age(next_id::xid)) * ${revisions} AS unassigned,
             (base + next_id::text::int8) * ${revisions} AS next, ARRAY(
               SELECT (base + xip::text::int8) * ${revisions} FROM pg_snapshot_xip(pg_current_snapshot()) AS xip) AS running
@@ -291,8 +277,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * obtaining a transaction id. If a transaction finishes before we can inspect its locks, we conservatively assume
      * that it belonged to Decree.
      */
-    floor: onlyPostgres(
-      prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
+    floor: prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
             SELECT transactionid::text::int8 AS id FROM held AS own WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock'
               AND NOT EXISTS (SELECT FROM held WHERE virtualtransaction = own.virtualtransaction AND relation = ${literal(meta)}::regclass))
           SELECT (base + coalesce(
@@ -300,7 +285,6 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
                 WHERE xip::text::int8 % 4294967296 NOT IN (SELECT id FROM foreigners)),
               pg_snapshot_xmax(pg_current_snapshot())::text::int8)) * ${revisions} AS floor
           FROM ${meta} WHERE id = 1`),
-    ),
     /** Returns the `revision` up to which tombstones may have been dropped. */
     collected: `SELECT revision FROM ${name('collected')}`,
     /** Returns the sessions for the array of ids in `$1`. */
@@ -318,10 +302,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Returns the entry count (`entries`), the session count (`sessions`), and the combined size of the two tables
      * (`bytes`). For large tables, the counts are estimates.
      */
-    usage: onlyPostgres(
-      `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
-        pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`,
-    ),
+    usage: isPostgres
+      ? `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
+        pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`
+      : null,
     /** Returns up to `$1` expired keys, oldest first. */
     expired: prepared(
       `SELECT key FROM ${entries} WHERE expires <= ${now} AND value IS NOT NULL ORDER BY expires LIMIT $1`,

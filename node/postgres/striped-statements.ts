@@ -11,9 +11,8 @@ import {
   statementsFor,
 } from './statements.ts'
 
-/** The SQL statements for the store in one schema. Only distributed databases have `stripes`. */
-export type Statements = ReturnType<typeof statementsFor> &
-  Partial<Pick<ReturnType<typeof stripedStatementsFor>, 'stripes'>>
+/** The statements that only `StripedOrdering` uses. */
+export type StripeStatements = ReturnType<typeof stripedStatementsFor>['stripes']
 
 /** Builds the SQL statements for a distributed database. See `statementsFor` and docs/internals/stripes.md. */
 export function stripedStatementsFor(engine: Engine, schema: string) {
@@ -55,6 +54,20 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
       `INSERT INTO ${meta} VALUES (1, ${STRIPED_FORMAT + FEATURES.base.postgres}, '${STRIPED_PREFIX}${randomUUID()}', 0, NULL)
         ON CONFLICT DO NOTHING`,
     ],
+    /**
+     * Converts a store of version 0.3.0 or earlier, which took its blocks from `meta.base` and a sequence. Existing
+     * entries have no stripe, so watches cannot start before the conversion.
+     */
+    upgrade: [
+      ...addStripes,
+      `${common.begin};
+      UPDATE ${meta} SET format = format + ${STRIPED_FORMAT}, store = '${STRIPED_PREFIX}' || store,
+        base = (greatest(base, (SELECT last_value FROM ${name('revisions')})) + 1) * ${REVISIONS_PER_TRANSACTION / STRIPED_REVISIONS}
+        WHERE format < ${STRIPED_FORMAT};
+      UPDATE ${stripes} SET block = greatest(block, (SELECT base FROM ${meta}));
+      UPDATE ${collected} SET revision = greatest(revision, (SELECT base FROM ${meta}) * ${STRIPED_REVISIONS});
+      COMMIT`,
+    ],
     settings: [
       ...common.settings,
       // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
@@ -65,13 +78,12 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
       // On YugabyteDB, this would make the barrier lock the stripes.
       ...(engine === 'yugabyte' ? [] : [`SET default_transaction_isolation = 'serializable'`]),
     ],
-    beginBackup: [barrier.text, ...common.beginBackup],
     takeTurn,
     /** Returns `ms`, `store`, `restoring`, and the `block` of stripe `$1`. */
     head: prepared(`SELECT ${ms}, store, restoring, (SELECT block FROM ${stripes} WHERE id = $1::int8) AS block
       FROM ${meta} WHERE id = 1`),
     readingHead: prepared(`SELECT ${ms}, store, restoring FROM ${meta} WHERE id = 1`),
-    horizon: prepared(`SELECT store, ${blocks} FROM ${meta} WHERE id = 1`),
+    horizon: prepared(`SELECT ${ms}, store, ${blocks} FROM ${meta} WHERE id = 1`),
     // On CockroachDB, `/` returns a decimal.
     continueAbove: prepared(`WITH told AS (
         UPDATE ${collected} SET revision = greatest(revision, $1::int8) WHERE id = 1 RETURNING id)
@@ -91,20 +103,6 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
       raise: prepared(`UPDATE ${stripes} SET block = greatest(block, $2::int8) WHERE id = $1::int8`),
       /** Raises the stripes in the array `$1` to the block `$3`, unless they have passed the lower block `$2`. */
       raiseIdle: prepared(`UPDATE ${stripes} SET block = $3::int8 WHERE id = ANY($1::int8[]) AND block <= $2::int8`),
-      /**
-       * Converts a store of version 0.3.0 or earlier, which took its blocks from `meta.base` and a sequence. Existing
-       * entries have no stripe, so watches cannot start before the conversion.
-       */
-      upgrade: [
-        ...addStripes,
-        `${common.begin};
-        UPDATE ${meta} SET format = format + ${STRIPED_FORMAT}, store = '${STRIPED_PREFIX}' || store,
-          base = (greatest(base, (SELECT last_value FROM ${name('revisions')})) + 1) * ${REVISIONS_PER_TRANSACTION / STRIPED_REVISIONS}
-          WHERE format < ${STRIPED_FORMAT};
-        UPDATE ${stripes} SET block = greatest(block, (SELECT base FROM ${meta}));
-        UPDATE ${collected} SET revision = greatest(revision, (SELECT base FROM ${meta}) * ${STRIPED_REVISIONS});
-        COMMIT`,
-      ],
       range: withHorizon(common.range.text, 'key'),
       /** Returns up to `$1` keys with unseen revisions. */
       names: withHorizon(`SELECT key FROM ${entries} WHERE ${isUnseen(2)} LIMIT $1::int8`, 'key'),

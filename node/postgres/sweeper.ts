@@ -3,7 +3,6 @@ import { DEFAULT_EXECUTOR_OPTIONS } from '../exec/index.ts'
 import { readTokens } from './administration.ts'
 import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
-import { sampleHorizon } from './horizons.ts'
 import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
@@ -53,7 +52,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const connection = await lazy.get()
     if (isClosed) return lazy.drop()
     const { statements } = connection
-    await sampleHorizon(connection, connector.horizons)
+    await connection.ordering.sampleHorizon()
     onTokens(await readTokens(connection))
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {

@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Connector } from '../../node/postgres/connector.ts'
-import { sampleHorizon } from '../../node/postgres/horizons.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
 test('a watch that starts after a slow write includes an older transaction that committed during the write', async () => {
@@ -20,8 +19,8 @@ test('a watch that starts after a slow write includes an older transaction that 
   }
   const sampler = await connect()
   const sampleTwice = async () => {
-    await sampleHorizon(sampler, connector.horizons)
-    await sampleHorizon(sampler, connector.horizons)
+    await sampler.ordering.sampleHorizon()
+    await sampler.ordering.sampleHorizon()
   }
 
   await sampleTwice()

@@ -1,0 +1,120 @@
+import type { Connection, Row } from './connection.ts'
+import { allFrom, type Horizon, type Horizons, type Range } from './horizons.ts'
+import {
+  type ChangeQuery,
+  type ChangeSnapshot,
+  type Ordering,
+  type Plan,
+  type Remedy,
+  RevisionCounterBehind,
+  type Start,
+} from './ordering.ts'
+
+/**
+ * How many extra blocks of revisions to skip after the data moves to a new database server. This safety margin is
+ * needed because other Decree processes may have seen higher revisions than we have.
+ */
+const COUNTER_MARGIN = 100_000
+
+/**
+ * Orders transactions on a single PostgreSQL primary, where serializable transactions are already strictly
+ * serializable (see `Statements.begin`). Revisions come from transaction ids. Transactions can commit out of order, so
+ * readers ask the database which ones are still running.
+ */
+export class TransactionIdOrdering implements Ordering {
+  readonly mayFailAfterCommit = false
+  readonly entryParameters = []
+  readonly #connection: Connection
+  readonly #horizons: Horizons
+
+  constructor(connection: Connection, horizons: Horizons) {
+    this.#connection = connection
+    this.#horizons = horizons
+  }
+
+  async begin({ mayWrite, caution }: Plan): Promise<Start> {
+    const { begin, run, statements } = this.#connection
+    const ended = this.#horizons.floor - 1
+    const [, , [head]] = await Promise.all([
+      begin(mayWrite ? statements.begin : statements.beginReading),
+      mayWrite && caution !== 'none' && run(statements.takeTurn),
+      run(mayWrite ? statements.head : statements.readingHead),
+    ])
+    const revision = Number(head?.revision) - 1
+    const seen = Math.max(Number(head?.xmin) - 1, ended)
+    if (mayWrite) return { head, revision, seenAtLeast: seen }
+    return { head, revision: Math.max(revision, ended), seenAtLeast: seen < Number(head?.xmax) - 1 ? seen : undefined }
+  }
+
+  skipPast(revision: number): never {
+    throw new RevisionCounterBehind(revision)
+  }
+
+  beforeWrites(): undefined {}
+
+  waitedFor(): boolean {
+    return false
+  }
+
+  async afterConflict(): Promise<Remedy> {
+    return { caution: 'turn', isContended: true }
+  }
+
+  async raiseCounter(): Promise<void> {
+    const { run, statements } = this.#connection
+    const [row] = await run(statements.behind, [this.#horizons.highest])
+    const missing = Number(row?.missing)
+    if (missing <= 0) return
+    await run(statements.raise, [missing + COUNTER_MARGIN])
+    this.#horizons.invalidateRevisions()
+  }
+
+  async sampleHorizon(): Promise<number> {
+    const { run, check, statements } = this.#connection
+    const [row] = await run(statements.horizon)
+    check(row)
+    const hasLongTransaction = this.#horizons.add(horizonOf(row, this.#horizons.floor, this.#horizons))
+    // A long-running transaction holds back the horizon. We can ignore the transaction if it belongs to another
+    // application.
+    if (hasLongTransaction) this.#horizons.raiseFloor(Number((await run(statements.floor))[0]?.floor))
+    return Number(row?.ms)
+  }
+
+  async readChanges({ name, unseen, values }: ChangeQuery): Promise<ChangeSnapshot> {
+    const { begin, run, commit, check, statements } = this.#connection
+    const { floor } = this.#horizons
+    const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
+    const [, [row], [collected], rows] = await Promise.all([
+      begin(statements.beginReading),
+      run(statements.horizon),
+      run(statements.collected),
+      run(statements[name], [...bounds, ...values]),
+      commit(),
+    ])
+    check(row)
+    return { rows, horizon: horizonOf(row, floor, this.#horizons), collected: Number(collected?.revision) }
+  }
+
+  async beginBackup(): Promise<void> {
+    // A serializable transaction would conflict with writers. REPEATABLE READ never blocks, and still sees everything
+    // that committed before the backup began.
+    await this.#connection.run('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+  }
+}
+
+/**
+ * Builds a `Horizon` from the result row of `Statements.horizon`.
+ *
+ * `floor` must be the value of `horizons.floor` from before the query was sent. With a newer floor, a transaction that
+ * was still running during the query could be mistaken for a finished one.
+ */
+export function horizonOf(row: Row | undefined, floor: number, horizons: Horizons): Horizon {
+  const running = Array.isArray(row?.running) ? row.running.map(Number) : []
+  const next = Number(row?.next)
+  horizons.raiseHighest(next - 1)
+  const own = running
+    .filter((first) => first >= floor)
+    .map((first): Range => [first, first + horizons.blockRevisions - 1])
+  const ended = Math.max(Number(row?.revision), floor) - 1
+  return { ended, next, unassigned: Number(row?.unassigned), unseen: [...own, allFrom(next)] }
+}
