@@ -37,6 +37,8 @@ export function postgresWatch(
   /** Wakes the watch; null if it is not waiting for changes. */
   let stopWaiting: (() => void) | null = null
   let isClosed = false
+  /** The changes that the client has been sent. Null while it needs all entries. */
+  let known: SeenChanges | null = null
 
   /** Reads the page of changes with `unseen` revisions that follows the page `previous`. */
   const changesIn = (unseen: readonly Range[], previous: readonly Row[] = []) => {
@@ -56,20 +58,23 @@ export function postgresWatch(
    * entries.
    */
   async function* changes(before: SeenChanges, sendIfEmpty: boolean): AsyncGenerator<Batch, SeenChanges | null> {
-    let known = before
+    let seen = before
     for (let isBegun = sendIfEmpty; ; isBegun = true) {
-      const { horizon, forgotten, rows } = await changesIn(known.unseen)
-      if (known.ended < forgotten) return null
+      const first = await changesIn(seen.unseen)
+      const { horizon, rows } = first
+      if (seen.ended < first.forgotten) return null
       if (rows.length < ROWS_MAX) {
         if (rows.length > 0 || isBegun) yield { ...batchOf(horizon.ended, rows), merged: rows.length > 0 }
         return horizon
       }
-      let page = rows
-      while (page.length > 0 && !isClosed) {
-        yield { ...batchOf(horizon.ended, page), merged: true, more: true }
-        page = page.length < ROWS_MAX ? [] : (await changesIn(known.unseen, page)).rows
+      let page = first
+      while (page.rows.length > 0 && !isClosed) {
+        yield { ...batchOf(horizon.ended, page.rows), merged: true, more: true }
+        if (page.rows.length < ROWS_MAX) break
+        page = await changesIn(seen.unseen, page.rows)
+        if (seen.ended < page.forgotten) return null
       }
-      known = horizon
+      seen = horizon
     }
   }
 
@@ -98,7 +103,7 @@ export function postgresWatch(
   async function* follow(): AsyncGenerator<Batch, void> {
     // A client that only wants future changes is treated as having seen everything so far.
     const now = async (): Promise<SeenChanges> => (await changesIn([])).horizon
-    let known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
+    known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
     if (known !== null) known = yield* changes(known, true)
     while (!isClosed) {
       if (known === null) {
@@ -138,11 +143,21 @@ export function postgresWatch(
   }
   return {
     prefix,
-    get isBehind(): boolean {
-      return chunk !== null || stopWaiting === null
+    /** The client has been sent all changes up to this revision. */
+    get revision(): number {
+      return known?.ended ?? 0
     },
+    /** The stream never has to wait for this watch, because it reports the lowest `revision` of its watches. */
+    isBehind: false,
     effort: 0,
     poll,
+    /**
+     * Call this instead of `poll` if no watched key has changed up to `horizon`. Without it, a quiet watch would seem to
+     * have missed the tombstones of other keys.
+     */
+    skipTo: (horizon: SeenChanges): void => {
+      if (stopWaiting !== null && !isDue) known = horizon
+    },
     close: (): void => {
       isClosed = true
       poll()

@@ -25,30 +25,35 @@ export type PostgresWatches = ReturnType<typeof postgresWatches>
 export function postgresWatches(connector: Connector) {
   const reader = changeReader(connector)
   const work = new SlicedWork()
-  const streams = new Set<WatchStream<PostgresWatch>>()
+  /** The watches of each stream. */
+  const streams = new Map<WatchStream<PostgresWatch>, Set<PostgresWatch>>()
   const watches = new Set<PostgresWatch>()
   /** Tracks which changes the poller has already seen, so that each change wakes the watches only once. */
   let known: SeenChanges = { ended: 0, unseen: [allFrom(0)] }
   let [nextPollMs, nextBeatMs] = [0, 0]
   let isPolling = false
 
-  const hub: StreamHub<PostgresWatch> = {
+  const hubFor = (own: Set<PostgresWatch>): StreamHub<PostgresWatch> => ({
     options: DEFAULT_WATCH_OPTIONS,
     isReady: true,
+    // The poller can be ahead of a watch that is still querying its changes.
     get revision() {
-      return known.ended
+      let lowest = known.ended
+      for (const { revision } of own) lowest = Math.min(lowest, revision)
+      return lowest
     },
     close: (watch) => {
+      own.delete(watch)
       watches.delete(watch)
       watch.close()
     },
     // Never called, because this backend has no Paxos decrees to wait for.
     await: () => undefined,
-  }
+  })
 
   /** Terminates all streams, so that their clients retry or switch to another server. */
   const reject = (why: string): void => {
-    const ended = [...streams]
+    const ended = [...streams.keys()]
     streams.clear()
     for (const stream of ended) stream.reject(why)
   }
@@ -63,6 +68,7 @@ export function postgresWatches(connector: Connector) {
     const areAllNamed = rows.length < POLLED_KEYS_MAX && ended >= forgotten
     for (const watch of watches) {
       if (!areAllNamed || changed.some((key) => key.startsWith(watch.prefix))) watch.poll()
+      else watch.skipTo(horizon)
     }
   }
 
@@ -81,14 +87,16 @@ export function postgresWatches(connector: Connector) {
       return watches.size
     },
     accept: (call: WatchCall): ServedCall => {
-      const stream = new WatchStream(hub, work, call)
-      streams.add(stream)
+      const own = new Set<PostgresWatch>()
+      const stream = new WatchStream(hubFor(own), work, call)
+      streams.set(stream, own)
       return stream
     },
     begin: (stream: WatchStream<PostgresWatch>, id: number, prefix: string, after: number | null): void => {
       stream.add(id, (wake) => {
         const watch = postgresWatch(prefix, after, reader, fail, wake)
         watches.add(watch)
+        streams.get(stream)?.add(watch)
         return watch
       })
     },
@@ -110,7 +118,7 @@ export function postgresWatches(connector: Connector) {
       }
       if (nowMs < nextBeatMs) return
       nextBeatMs = nowMs + HEARTBEAT_INTERVAL_MS
-      for (const stream of streams) stream.sendHeartbeat()
+      for (const stream of streams.keys()) stream.sendHeartbeat()
     },
     stop: async (): Promise<void> => {
       reject('this server is stopping.')

@@ -1,0 +1,62 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { PostgresEngine } from '../../node/postgres/index.ts'
+import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
+import { openStore } from './open-store.ts'
+
+let server: PostgresServer
+beforeAll(async () => {
+  server = await PostgresServer.start()
+})
+afterAll(() => server.stop())
+
+/** Watches the prefixes on one stream. Resolves with the list that receives the responses, after each first batch. */
+async function watchAll({ watches }: PostgresEngine, prefixes: readonly string[]): Promise<WatchResponse[]> {
+  const responses: WatchResponse[] = []
+  const stream = watches.accept({
+    write: (response, written) => {
+      responses.push(WatchResponse.decode(response))
+      setImmediate(written)
+    },
+    reject: () => {},
+  }) as Parameters<typeof watches.begin>[0]
+  for (const [id, prefix] of prefixes.entries()) watches.begin(stream, id + 1, prefix, 0)
+  const whole = () => responses.flatMap(({ batches }) => batches.filter(({ more }) => !more))
+  await waitFor('the first batches', () => whole().length === prefixes.length)
+  responses.length = 0
+  return responses
+}
+
+/** Moves the time at which a key's tombstone is dropped into the past, and waits until that has happened. */
+async function dropTombstone(schema: string, key: string): Promise<void> {
+  server.query(`UPDATE ${schema}.entries SET expires = extract(epoch FROM now()) * 1000 WHERE key = '${key}'`)
+  await waitFor('the sweep', () => server.query(`SELECT count(*) FROM ${schema}.entries WHERE key = '${key}'`) === '0')
+}
+
+describe.each(['postgres', 'other'] as const)('with the statements for %s databases,', (kind) => {
+  const open = (name: string) => openStore({ url: server.url(), schema: `${name}_${kind}`, engine: kind })
+
+  test('a stream reports no revision before all its watches have received the changes up to it', async () => {
+    const { db, engine } = await open('progress')
+    const rooms = Array.from({ length: 100 }, (_, n) => `room/${n}/`)
+    const responses = await watchAll(engine, rooms)
+    const written = await db.run('for room in $rooms { put room 1; }', { rooms })
+    if (written.status !== 'committed') throw new Error('the write aborted')
+    const first = await waitFor('progress', () => responses.find(({ revision }) => revision >= written.revision))
+    const changes = responses.slice(0, responses.indexOf(first) + 1).flatMap(({ batches }) => batches)
+    expect(changes.flatMap(({ changes }) => changes.map(({ key }) => key)).sort()).toEqual(rooms.toSorted())
+  })
+
+  test("a quiet watch does not reload after other keys' tombstones are dropped", async () => {
+    const { db, engine } = await open('quiet')
+    const responses = await watchAll(engine, ['quiet/'])
+    await db.put('other', 1)
+    const { revision } = await db.delete('other')
+    await waitFor('progress', () => responses.some((response) => response.revision >= revision))
+    await dropTombstone(`quiet_${kind}`, 'other')
+    await db.put('quiet/k', 1)
+    const batch = await waitFor('the change', () => responses.flatMap(({ batches }) => batches)[0])
+    expect(batch).toMatchObject({ reset: false, changes: [{ key: 'quiet/k' }] })
+  })
+})
