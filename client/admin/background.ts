@@ -19,11 +19,12 @@ export function leaderCallCounter(access: ClusterAccess): CountCalls {
     const known = leader === undefined ? undefined : await fetchNodeStatus(access, leader, { load: true })
     const isLeading = known?.reached && known.status.role === 'leader'
     const servers = isLeading ? [known] : await fetchClusterStatus(access, { load: true })
-    const found = servers.find((server) => server.reached && server.status.role === 'leader')
-    leader = found?.address
-    // A server on PostgreSQL counts only its own clients.
-    const load = found?.reached && !usesPostgres(servers) ? found.status.load : undefined
-    return load === undefined ? null : load.committed + load.aborted + load.failed
+    const leaders = servers.flatMap((server) => (server.reached && server.status.role === 'leader' ? [server] : []))
+    // On PostgreSQL, every server leads and counts only its own clients. Only those wait for that server's batches.
+    const counted = usesPostgres(servers) ? leaders : leaders.slice(0, 1)
+    leader = counted.length === 1 ? counted[0]?.address : undefined
+    const loads = counted.flatMap(({ status }) => status.load ?? [])
+    return loads.length === 0 ? null : loads.reduce((sum, load) => sum + load.committed + load.aborted + load.failed, 0)
   }
 }
 

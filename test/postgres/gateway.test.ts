@@ -3,7 +3,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { credentials } from '@grpc/grpc-js'
+import { Etcd3 } from 'etcd3'
+import { Client } from 'pg'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { leaderCallCounter } from '../../client/admin/background.ts'
 import { connect } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -119,4 +123,36 @@ test('with TLS, clients need a certificate, and their sessions fail over to anot
   await db.run(add)
   expect(await db.get('n')).toBe(3)
   await expect(connect({ servers: first, timeoutMs: 1_000 })).rejects.toMatchObject({ code: 'not_allowed' })
+})
+
+test('bulk commands count the calls of all servers, so that an idle store is not taken for a busy one', async () => {
+  server.query('CREATE DATABASE counted')
+  await using gateways = ProcessCluster.gateways(await freeAddresses(2), server.url('counted'))
+  await using first = await connect({ servers: gateways.addresses[0]!, timeoutMs: 30_000 })
+  await using second = await connect({ servers: gateways.addresses[1]!, timeoutMs: 30_000 })
+  const countCalls = leaderCallCounter({ servers: gateways.addresses, credentials: credentials.createInsecure() })
+  // Each connection's first call follows its greeting, which is counted too.
+  await Promise.all([first.get('k'), second.get('k')])
+  const before = await countCalls()
+  expect(before).not.toBeNull()
+  await Promise.all([first.get('k'), second.get('k'), second.get('k')])
+  expect(await countCalls()).toBe(before! + 3)
+})
+
+test("an etcd header's revision is never below those of the returned keys", async () => {
+  server.query('CREATE DATABASE etcd')
+  const [etcd = ''] = await freeAddresses(1)
+  await using gateways = ProcessCluster.gateways(await freeAddresses(1), server.url('etcd'), ['--etcd', etcd])
+  await waitFor('the server', () => gateways.output(gateways.addresses[0]!).includes("serving etcd's clients"))
+  const client = new Etcd3({ hosts: etcd })
+  await client.put('k').value('0')
+  // An unfinished transaction on the store holds back the revision of reads.
+  const older = new Client(server.url('etcd'))
+  await older.connect()
+  onTestFinished(() => older.end().finally(() => client.close()))
+  await older.query('BEGIN; SELECT pg_current_xact_id() FROM decree.meta')
+  const { header } = await client.put('k').value('1')
+  const read = { request_range: { key: Buffer.from('k') } }
+  const reads = [client.get('k').exec(), client.getAll().exec(), client.kv.txn({ success: [read] })]
+  expect((await Promise.all(reads)).map((response) => response.header.revision)).toEqual(Array(3).fill(header.revision))
 })

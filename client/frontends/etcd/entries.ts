@@ -60,3 +60,11 @@ export function textIn(value: WireValue | undefined): string {
   if (text === undefined) throw unexpectedResponse('a text')
   return text
 }
+
+/**
+ * Returns the revision for the header of a read. On a SQL database, a read can return entries that are newer than its
+ * own revision, which etcd clients do not expect. A watch can also start after such an entry without missing a change.
+ */
+export function revisionCovering(revision: number, entries: readonly KeyValue[]): number {
+  return entries.reduce((highest, { modRevision }) => Math.max(highest, Number(modRevision)), revision)
+}

@@ -11,7 +11,7 @@ import { readsOf, unexpectedResponse } from '../../program/requests.ts'
 import { snapshotEntries } from '../../watch/snapshot-entries.ts'
 import { type EtcdCall, headerAt, headerNow, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
-import { foundEntry, keyValue } from './entries.ts'
+import { foundEntry, keyValue, revisionCovering } from './entries.ts'
 import { compacted, EtcdError, futureRevision } from './errors.ts'
 import { fixed } from './fixed-programs.ts'
 import { History, lacksHistory, readWholePage, revisionOf } from './history.ts'
@@ -120,7 +120,8 @@ async function readKey(call: EtcdCall, request: RangeRequest): Promise<RangeResp
   const response = await run(call, GET, { key }, { reads: true })
   const entry = foundEntry(key, response.value.value, readsOf(response))
   const found = entry === undefined ? [] : [entry]
-  return { header: headerOf(response), ...buildRangeResponse(request, found, BigInt(found.length)) }
+  const header = headerAt(revisionCovering(Number(headerOf(response).revision), found))
+  return { header, ...buildRangeResponse(request, found, BigInt(found.length)) }
 }
 
 async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
@@ -129,7 +130,10 @@ async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promi
   const keys = rangeOf(request.key, request.rangeEnd)
   const { revision, entries } = (await readWholePage(call, spansOf(keys))) ?? (await readSnapshot(call, prefixOf(keys)))
   const found = entries.filter(({ key }) => isIn(keys, key)).map((entry) => keyValue(entry.key, entry))
-  return { header: headerAt(revision), ...buildRangeResponse(request, found, BigInt(found.length)) }
+  return {
+    header: headerAt(revisionCovering(revision, found)),
+    ...buildRangeResponse(request, found, BigInt(found.length)),
+  }
 }
 
 /** Reads a prefix from a watch's snapshot. Without a history, several pages would not show a single revision. */

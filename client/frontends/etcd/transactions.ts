@@ -5,7 +5,7 @@ import { listOf, type Reads, readsOf, unexpectedResponse } from '../../program/r
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asInt, asString } from '../../wire/parts.ts'
 import { type EtcdCall, run } from './call.ts'
-import { foundEntry, intOf, textIn } from './entries.ts'
+import { foundEntry, intOf, revisionCovering, textIn } from './entries.ts'
 import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, resultLost, tooLarge } from './errors.ts'
 import type { History } from './history.ts'
 import { withEntries } from './txn-history.ts'
@@ -125,7 +125,11 @@ async function execute(
       if (result instanceof EtcdError) throw unexpectedResponse('a transaction')
       return [step, result] as const
     })
-  return { revision: response.value.revision, taken, found: new Map(found) }
+  const revision = found.reduce(
+    (highest, [, { entries }]) => revisionCovering(highest, entries),
+    response.value.revision,
+  )
+  return { revision, taken, found: new Map(found) }
 }
 
 function decodeFound(result: WireValue | undefined, reads: Reads): Found {
