@@ -1,3 +1,4 @@
+import { randomInt, randomUUID } from 'node:crypto'
 import { type Database, DecreeError } from '../client/index.ts'
 import { connectPostgres } from '../client/postgres.ts'
 import { closedLoop } from '../test/harness/callers/closed-loop.ts'
@@ -11,7 +12,21 @@ import type { Stage } from './stage.ts'
 export const ROUND_TRIP_MS = 40
 /** Eight applications on separate keys must commit this many times as many writes as one. */
 const SPEEDUP_MIN = 4
+/** With expiring keys, eight applications must reach this share of their rate with permanent keys. */
+const EXPIRING_SHARE_MIN = 2 / 3
 const INCREMENT = 'put $key (get $key ?? 0) + 1;'
+const RANDOM_KEYS = 10_000
+
+/** Each workload's program, and the key for a caller's next call. */
+const WORKLOADS = {
+  separate: { text: INCREMENT, keyOf: (caller: number) => caller },
+  new: { text: INCREMENT, keyOf: () => randomUUID() },
+  'new, expiring after 2 s': { text: 'put $key (get $key ?? 0) + 1 ttl 2000;', keyOf: () => randomUUID() },
+  'random, out of 10,000': { text: INCREMENT, keyOf: () => randomInt(RANDOM_KEYS) },
+  'separate, and 1% on one': { text: INCREMENT, keyOf: (caller: number) => (randomInt(100) === 0 ? 'hot' : caller) },
+  one: { text: INCREMENT, keyOf: () => 'hot' },
+}
+type Keys = keyof typeof WORKLOADS
 const WATCHED_WRITES = 50
 
 /** Measures how writes on CockroachDB scale with the number of applications, and how soon a watcher sees them. */
@@ -25,9 +40,8 @@ export async function scaleOut(stage: Stage, options: Options, say: ReportProgre
   )
   const watchMs = await measureWatch(cluster)
   const loads = [
-    { applications: 1, keys: 'separate' },
-    { applications: 8, keys: 'separate' },
-    { applications: 8, keys: 'one' },
+    { applications: 1, keys: 'separate' as Keys },
+    ...(Object.keys(WORKLOADS) as Keys[]).map((keys) => ({ applications: 8, keys })),
   ].map((load) => ({ ...load, runs: [] as Run[] }))
   for (let round = 1; round <= options.rounds; round += 1) {
     for (const { applications, keys, runs } of loads) {
@@ -36,8 +50,12 @@ export async function scaleOut(stage: Stage, options: Options, say: ReportProgre
         cockroachUrl(`127.0.0.1:${relays[(round + n) % 3]?.port}`),
       )
       const all = await Promise.all(urls.map((url) => connectPostgres(url)))
-      const keyOf = (caller: number) => `${round}/${applications}/${keys === 'one' ? 'hot' : caller}`
-      runs.push(await measure(all, keyOf, options).finally(() => Promise.all(all.map((db) => db.close()))))
+      const keyOf = (caller: number) => `${round}/${applications}/${keys}/${WORKLOADS[keys].keyOf(caller)}`
+      runs.push(
+        await measure(all, WORKLOADS[keys].text, keyOf, options).finally(() =>
+          Promise.all(all.map((db) => db.close())),
+        ),
+      )
     }
   }
   const median = (values: readonly number[]) => spreadOf(values)?.median ?? Number.NaN
@@ -61,7 +79,9 @@ export async function scaleOut(stage: Stage, options: Options, say: ReportProgre
     ],
     rows,
   )
-  const scales = (rows[1]?.speedup ?? 0) >= SPEEDUP_MIN
+  const speedupOf = (keys: Keys) => rows.findLast((row) => row.keys === keys)?.speedup ?? 0
+  const scales = speedupOf('separate') >= SPEEDUP_MIN
+  const expires = speedupOf('new, expiring after 2 s') >= EXPIRING_SHARE_MIN * speedupOf('new')
   return {
     tables: [table],
     notes: [
@@ -71,6 +91,7 @@ export async function scaleOut(stage: Stage, options: Options, say: ReportProgre
     failures: [
       ...new Set(rows.flatMap(({ errors }) => errors)),
       ...(scales ? [] : [`Eight applications committed less than ${SPEEDUP_MIN} times as many writes as one.`]),
+      ...(expires ? [] : ['Expiring keys were written at less than two thirds of the rate of permanent keys.']),
     ],
   }
 }
@@ -78,7 +99,7 @@ export async function scaleOut(stage: Stage, options: Options, say: ReportProgre
 type Run = Awaited<ReturnType<typeof measure>>
 
 /** Increments counters from all applications. Throws an Error if two calls read the same value of a counter. */
-async function measure(all: readonly Database[], keyOf: (caller: number) => string, options: Options) {
+async function measure(all: readonly Database[], text: string, keyOf: (caller: number) => string, options: Options) {
   const callers = Math.max(...options.callers)
   const fromMs = performance.now() + options.warmUp * 1_000
   const untilMs = fromMs + options.seconds * 1_000
@@ -89,7 +110,7 @@ async function measure(all: readonly Database[], keyOf: (caller: number) => stri
   const call = async (db: Database, key: string): Promise<boolean> => {
     const beganMs = performance.now()
     const result = await db
-      .run(INCREMENT, { key })
+      .run(text, { key })
       .catch((error) => void errors.push(`A call failed with ${DecreeError.from(error).code}.`))
     const endedMs = performance.now()
     if (endedMs >= fromMs) latenciesMs.push(endedMs - beganMs)
