@@ -29,7 +29,7 @@ const SLOW = [
   'node/{api/session,store/sweeping}.test.ts',
 ]
 
-/** The files that only `npm run test:all` runs. */
+/** The files that only `npm run test:all` and `npm run test:cockroach` run. */
 const LONG = [
   // Benchmarks, and tests of the testing tools that need processes or run mutants.
   'bench/bench.test.ts',
@@ -43,6 +43,8 @@ const LONG = [
   'test/cluster/{comparison,doctor,full,lines,locks,names,operate}.test.ts',
   'test/etcd/{patroni,sessions}.test.ts',
   'test/redis/ownership.test.ts',
+  // This needs a C compiler, and a second CockroachDB cluster.
+  'test/cockroach/skew.test.ts',
   // This needs kube-apiserver, and downloads it if necessary.
   'test/kubernetes/*.test.ts',
   // These repeat, with many processes, what other tests check in one process.
@@ -77,12 +79,12 @@ export default defineConfig(({ mode }) => ({
       ...(mode === 'browser' ? [] : BROWSER),
       ...(mode.startsWith('cockroach') ? [] : COCKROACH),
       ...(mode === 'quick' ? SLOW : []),
-      ...(mode === 'slow' ? LONG : []),
+      ...(mode === 'slow' || mode === 'cockroach-short' ? LONG : []),
     ],
     setupFiles: ['test/support/seed.ts', 'test/support/encoded-values.ts', 'test/support/v8-flags.ts'],
     pool: 'forks',
-    // Run browser tests one file at a time, because three nodes and a browser already saturate two cores.
-    fileParallelism: mode !== 'browser',
+    // Three nodes and a browser already saturate two cores, and so does a CockroachDB cluster.
+    fileParallelism: mode !== 'browser' && mode !== 'cockroach',
     // Test files share loaded modules, because reloading them for each file takes as long as most tests.
     isolate: false,
     sequence: { sequencer: LongestFirst },

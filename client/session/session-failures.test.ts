@@ -313,6 +313,19 @@ describe('expired sessions', () => {
     ])
   })
 
+  test('a call moves to a new session despite an earlier attempt, if the server knows that none has run', async () => {
+    let [opened, broken] = [6, 0]
+    const server = await serve((received) => {
+      const { request, frame, reply, hangUp } = received
+      if (isGreeting(request)) defaultBehaviour(received)
+      else if (request.kind?.$case === 'open') reply({ $case: 'opened', value: { session: ++opened } })
+      else if (broken++ === 0) hangUp()
+      else reply(frame.session === 7 ? failed('session_expired', 'the session is retired', false) : committed({}))
+    })
+    expect(await (await join(server)).run('put "a" 1;')).toMatchObject({ status: 'committed' })
+    expect(server.frames.at(-1)?.session).toBe(8)
+  })
+
   test('a call fails with outcome unknown if an earlier attempt may have been executed', async () => {
     let broken = 0
     const server = await serve(

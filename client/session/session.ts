@@ -409,7 +409,7 @@ export class Session implements StreamOwner {
 
   #failed(call: SessionCall, stream: Stream, failed: Failed): void {
     const code = errorCode(failed.code)
-    if (code === 'session_expired') return this.#expired(call, failed.message)
+    if (code === 'session_expired') return this.#expired(call, failed)
     if (!failed.unknown) call.forgetCopy()
     // A node up to 0.2.0 rejects a request with an id. The preferred server can translate it for an older leader.
     const { home = stream } = this.routes
@@ -431,8 +431,13 @@ export class Session implements StreamOwner {
   /**
    * Handles `session_expired`, which means that the server did not know the session and did not execute this attempt.
    */
-  #expired(call: SessionCall, message: string): void {
+  #expired(call: SessionCall, { message, unknown }: Failed): void {
     if (call.session === this.#cluster.id) this.#cluster.id = 0
+    // A server on a distributed database retires sessions, and then knows that no copy of the request can ever run.
+    if (!unknown) {
+      call.askedOn.length = 0
+      call.attemptsInDoubt = 0
+    }
     call.forgetCopy()
     if (outcomeOf(call) === 'unknown') return this.#fail(call, failureOf(call, 'session_expired', message))
     this.#resendInNewSession(call)

@@ -21,6 +21,7 @@ export { failed, RETRY_RESPONSE, type Request, type Respond, type Response, type
 export { checkNotRestoring, RESTORED_ACCESS_KEY, type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 export { isRestoreInProgress, latestRestore } from './restore-record.ts'
 export { requestBytes } from './run.ts'
+export { lookUp } from './sessions.ts'
 export { entryBytes } from './size.ts'
 export { NotParsed, StoredPrograms } from './stored-programs.ts'
 export { WaitingRoom } from './waiting-room.ts'

@@ -1,9 +1,8 @@
-import type { Program, ScanRange } from '../../lang/index.ts'
+import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { isModuleKey, markedSyntax, type SyntaxFeature } from '../../proto/wire/entries-format.ts'
-import { ACCESS_KEY, type Tokens } from '../access/index.ts'
-import { SUMMARY_PREFIX } from '../codec/modules.ts'
+import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
   auditUnknownOutcome,
@@ -18,18 +17,17 @@ import {
   type NotParsed,
   type Respond,
   type Response,
-  type StoredPrograms,
-  sessionOfClaim,
   type Work,
 } from '../exec/index.ts'
 import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
-import { decodeSession, encodeSession, type Session } from '../store/index.ts'
+import type { PatchEntry } from '../store/index.ts'
 import type { Row } from './connection.ts'
 import { isAmbiguous } from './failures.ts'
-import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
+import { FetchedView, type FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import type { OrderedConnection, Plan } from './ordering.ts'
-import { predictReads, RepeatableIds } from './predict-reads.ts'
+import { expectedProgram, initialFetchSet, predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
+import { decodeSessionRow, isNewInRetiredSession, nextSessionRow, SESSION_RETIRED } from './session-rows.ts'
 import type { Statement } from './statements.ts'
 
 /** The outcome of a committed batch. */
@@ -64,6 +62,7 @@ export interface Task {
   change(leaderState: LeaderState, outdated?: string): void
   /** The task's deadline, on the same clock as request deadlines. */
   readonly deadlineMs: number
+  committed?(): void
   /** Called if the change failed or its outcome is unknown. */
   failed(why: string): void
 }
@@ -84,6 +83,8 @@ export class WriteRequired extends Error {}
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_RETENTION_MS = 600_000
+/** Longer than any clock skew, so that an expired key is expired on every server. */
+const EXPIRED_MS_MAX = 5_000
 /** The prefix of the hidden tombstones that `Batch.#orderBy` writes. */
 const ORDER_PREFIX = '\0order '
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
@@ -237,6 +238,10 @@ class Batch {
       // progress.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
+        if (isNewInRetiredSession(this.#view, leaderState.layers, work)) {
+          context.respond(work.respond, SESSION_RETIRED)
+          continue
+        }
         this.#ids.begin(work)
         try {
           const attempt = budget.isSpent
@@ -344,7 +349,7 @@ class Batch {
       const rows = this.#runInChunks(statements.sessions, [[...sessions].map(toBytes)])
       fetching.push(rows.then((found) => this.#view.addSessions(sessions, found.map(decodeSessionRow))))
     }
-    for (const range of scans.values()) fetching.push(this.#fetchPage(range))
+    for (const { range, rows } of scans.values()) fetching.push(this.#fetchPage(range, rows))
     await Promise.all(fetching)
   }
 
@@ -362,9 +367,9 @@ class Batch {
   }
 
   /** Fetches the first page of the range, or the last page for a reverse scan. */
-  async #fetchPage([prefix, from, to = '', isReverse = false]: ScanRange): Promise<void> {
+  async #fetchPage([prefix, from, to = '', isReverse = false]: ScanRange, rowsNeeded?: number): Promise<void> {
     const { range, rangeBack } = this.#connection.statements
-    const rows = PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.countPages(prefix))
+    const rows = rowsNeeded ?? PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.countPages(prefix))
     const end = to === endOfScan(prefix, '') ? prefixUpperBound(toBytes(prefix)) : toBytes(to)
     const found = await this.#connection.run(isReverse ? rangeBack : range, [toBytes(from), end, rows])
     const entries = found.map(decodeEntryRow)
@@ -423,9 +428,7 @@ class Batch {
             entries.map(([, { value }]) => encodeValue(value)),
             entries.map(([, { version }]) => version),
             entries.map(([, { revision }]) => revision),
-            entries.map(([, { value, expiresMs = null }]) =>
-              value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
-            ),
+            entries.map(([, entry]) => dueMsOf(entry, timeMs)),
           ],
           ...ordering.entryParameters,
         ),
@@ -438,7 +441,7 @@ class Batch {
           statements.writeSessions,
           [
             sessions.map(([id]) => toBytes(id)),
-            sessions.map(([id, update]) => encodeSession(this.#mergeSession(id, update))),
+            sessions.map(([id, update]) => nextSessionRow(this.#view, id, update, statements.sessionHistoryBytesMax)),
           ],
           this.#view.timeMs,
         ),
@@ -454,16 +457,12 @@ class Batch {
       throw error
     }
   }
+}
 
-  /**
-   * Returns the updated session: adds this batch's results, and removes the results that the client has acknowledged.
-   */
-  #mergeSession(id: string, update: Pick<Session, 'acked' | 'results'>): Session {
-    const held = this.#view.sessionIfFetched(id)
-    const acked = Math.max(held?.acked ?? 0, update.acked)
-    const results = [...(held?.results ?? []), ...update.results].filter(([number]) => number >= acked)
-    return { slot: 1, timeMs: this.#view.timeMs, dropped: false, acked, results: new Map(results) }
-  }
+/** Returns the column `expires`. A restored key that expired long ago gets a recent time, so that sweeps find it. */
+function dueMsOf({ value, expiresMs }: PatchEntry, timeMs: number): number | null {
+  if (value === null) return timeMs + TOMBSTONE_RETENTION_MS
+  return expiresMs === undefined ? null : Math.max(expiresMs, timeMs - EXPIRED_MS_MAX)
 }
 
 /** Sorts rows so that all transactions lock them in the same order, which prevents deadlocks. */
@@ -471,43 +470,6 @@ function sortedByKey<T>(named: ReadonlyMap<string, T>): readonly (readonly [stri
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
-/**
- * Returns the program that a request will probably run. For a stored program this is a guess, because the current
- * version is known only inside the transaction.
- */
-function expectedProgram({ program, request: { kind } }: Work, stored: StoredPrograms): Program | null {
-  return kind.type === 'call' ? (stored.latest(kind) ?? program) : program
-}
-
-const PREDICTION_MS_MAX = 20
-const PREDICTED_KEYS_MAX = 4_000
-
-function initialFetchSet(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
-  const wanted = new FetchSet()
-  wanted.keys.add(ACCESS_KEY)
-  // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key
-  // only costs an extra round trip.
-  const untilMs = performance.now() + PREDICTION_MS_MAX
-  for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
-  for (const work of works) {
-    const { session, kind, claim, caller } = work.request
-    const program = expectedProgram(work, stored)
-    if (kind.type === 'call') wanted.keys.add(SUMMARY_PREFIX + kind.module)
-    if (claim !== undefined) wanted.sessions.add(sessionOfClaim(claim, caller))
-    const isAffordable =
-      program?.name === undefined || (wanted.keys.size < PREDICTED_KEYS_MAX && performance.now() < untilMs)
-    if ('parameters' in kind && isAffordable)
-      for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
-    if (session !== '' && !isRead(work)) wanted.sessions.add(session)
-  }
-  return wanted
-}
-
 function decodeEntryRow(row: Readonly<Record<string, unknown>>) {
   return [toName(row.key), entryOf(row)] as const
-}
-
-function decodeSessionRow({ id, record }: Readonly<Record<string, unknown>>): readonly [string, Session] {
-  if (!Buffer.isBuffer(record)) throw new Error('a session in the database is not a bytea')
-  return [toName(id), decodeSession(record)]
 }

@@ -27,6 +27,7 @@ interface ExpectedStore {
 
 /** A statement that overrides the default timeout. `query_timeout` is in ms. */
 interface StatementWithTimeout {
+  readonly name?: string
   readonly text: string
   readonly query_timeout: number
 }

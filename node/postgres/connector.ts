@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { LATEST } from '../../proto/wire/features.ts'
@@ -51,7 +52,7 @@ const CONNECT_MS_MAX = 5_000
 const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
-/** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
+/** The timeout in ms for the extra connection that `#rejectIfShared` opens to test a connection pooler. */
 const POOLER_MS_MAX = 1_000
 /**
  * Maximum number of attempts to create the tables. An attempt can fail if another process is creating them at the same
@@ -64,6 +65,8 @@ const CREATE_RETRY_DELAY_MS_MAX = 200
  * apply the change.
  */
 const SCHEMA_CHANGE_MS_MAX = 60_000
+/** How long CockroachDB keeps the old versions of `hotTables`. This allows 1,600 versions of a row per second. */
+const ROW_HISTORY_SECONDS = 3_600
 /** The timeout for each step of adding the stripes to an older store, which indexes all entries. */
 const UPGRADE_MS_MAX = 6 * 3_600_000
 
@@ -166,6 +169,7 @@ export class Connector {
     const engine =
       this.#options.engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
     const acceptsWrites = engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
+    if (engine !== 'postgres') await this.#rejectIfShared(client)
     const striped = engine === 'postgres' ? null : stripedStatementsFor(engine, this.#schema)
     const statements = striped ?? statementsFor(engine, this.#schema, revisions)
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
@@ -176,7 +180,11 @@ export class Connector {
     await Promise.all(statements.settings.map((setting) => connection.run(setting)))
     const store = await this.#ensureTables(connection, statements)
     await this.#rejectIfDistributed(connection)
-    if (this.#store === null) await this.#warnIfHashed(connection)
+    if (this.#store === null) {
+      await this.#warnIfHashed(connection)
+      await this.#shortenRowHistory(connection)
+      if (statements.dialect.namespace === 'DATABASE') this.#warnIfDatabaseIsIgnored()
+    }
     this.#store ??= store
     connection.check({ store })
     if (!server.isRaised && acceptsWrites) {
@@ -209,6 +217,30 @@ export class Connector {
     this.#options.warn?.(`${this.address} orders the keys by their hashes, so every scan reads all keys. ${remedy}.`)
   }
 
+  /** Makes CockroachDB collect the old versions of rows that every batch rewrites. Also repairs a store of 0.4.0. */
+  async #shortenRowHistory({ run, statements: { dialect, parts } }: Connection): Promise<void> {
+    const shorten = async (table: string): Promise<void> => {
+      const [zone] = await run(`SHOW ZONE CONFIGURATION FOR TABLE ${table}`)
+      if (Number(/gc\.ttlseconds = (\d+)/.exec(String(zone?.raw_config_sql))?.[1]) <= ROW_HISTORY_SECONDS) return
+      const text = `ALTER TABLE ${table} CONFIGURE ZONE USING gc.ttlseconds = ${ROW_HISTORY_SECONDS}`
+      await run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX }).catch((error: unknown) => {
+        if (failureKindOf(error) === 'lost') throw error
+        const why = describeDatabaseError(error)
+        this.#options.warn?.(`${this.address} can run out of row versions under steady writes: ${why}. Run ${text}.`)
+      })
+    }
+    for (const table of dialect.hotTables) await shorten(parts.name(table))
+  }
+
+  /** Where a store is a database, only the schema selects it. Using the URL's database would hide existing stores. */
+  #warnIfDatabaseIsIgnored(): void {
+    const url = new URL(this.#options.url)
+    const hasSchema = this.#options.schema !== undefined || url.searchParams.has('schema')
+    if (hasSchema || ['', 'defaultdb', this.#schema].includes(url.pathname.slice(1))) return
+    const what = `keeps the store in the database ${this.#schema}, whichever database the URL names`
+    this.#options.warn?.(`${this.address} ${what}. Add ?schema=NAME to select a store.`)
+  }
+
   /** Checks the server's version and settings. Returns whether the server accepts writes. */
   async #checkServer(client: Client, mayWrite: boolean): Promise<boolean> {
     const { rows } = await client.query(`SELECT current_setting('server_version_num')::int AS version,
@@ -225,10 +257,7 @@ export class Connector {
     }
     // A connection pooler reports a fake process id in the handshake, so a mismatch with the real id reveals a pooler.
     const reportedPid = (client as Client & { readonly processID: number | null }).processID
-    if (this.#store === null && pid !== reportedPid && (await this.#isShared(client))) {
-      const remedy = 'Set its pool_mode to session'
-      throw this.#rejection('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
-    }
+    if (pid !== reportedPid) await this.#rejectIfShared(client)
     // Force synchronous commits, because a transaction must be durable before it is acknowledged.
     if (commit === 'off') await client.query('SET synchronous_commit = on')
     if (fsync === 'off' && this.#store === null) {
@@ -239,26 +268,28 @@ export class Connector {
   }
 
   /**
-   * Whether a connection pooler lends our database connection to other clients while we are idle. We cannot use such a
-   * pooler, because we would lose our settings and prepared statements.
+   * Throws if a connection pooler lends our database connection to other clients while we are idle. We would lose our
+   * settings and prepared statements. Only the first connection is checked.
    */
-  async #isShared(client: Client): Promise<boolean> {
+  async #rejectIfShared(client: Client): Promise<void> {
+    if (this.#store !== null) return
     // Change a session setting first, because some poolers then stop sharing the connection. Such poolers are safe to
     // use.
     await client.query(`SET application_name = '${APPLICATION_NAME}'`)
+    const probe = `decree_${randomBytes(8).toString('hex')}`
+    await client.query(`PREPARE ${probe} AS SELECT 1`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
-    const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
     try {
-      const own = await processOf(client)
       await other.connect()
-      return (await processOf(other)) === own
-    } catch (error) {
-      // The second client got no connection even though the first client was idle, so connections are not shared.
-      if (sqlStateOf(error) === null) return false
-      throw error
+      await other.query(`EXECUTE ${probe}`)
+    } catch {
+      // The second client has another connection, or got none although the first client was idle.
+      return
     } finally {
       await other.end()
     }
+    const remedy = 'Set its pool_mode to session'
+    throw this.#rejection('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
   }
 
   /** Creates the tables if they are missing, and adds the stripes to an older store. Returns the store's id. */

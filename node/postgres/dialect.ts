@@ -1,14 +1,15 @@
 /**
- * The supported SQL dialects. `cockroach-19` is CockroachDB before 20.2. Any other PostgreSQL-compatible database is
- * treated as `cockroach`, whose statements are also valid on PostgreSQL.
+ * The supported SQL dialects. `cockroach-19` is CockroachDB before 20.2. `other` is any unknown database that is
+ * compatible with PostgreSQL, and is assumed to be distributed.
  */
-export type Engine = 'postgres' | 'cockroach' | 'cockroach-19' | 'yugabyte'
+export type Engine = 'postgres' | 'cockroach' | 'cockroach-19' | 'yugabyte' | 'other'
 
 /** Identifies the database from the result of `SELECT version()`. */
 export function detectEngine(version: string): Engine {
   // Check for YugabyteDB first, because its version string also starts with "PostgreSQL".
   if (version.includes('-YB-')) return 'yugabyte'
   if (version.startsWith('PostgreSQL')) return 'postgres'
+  if (!version.startsWith('CockroachDB')) return 'other'
   return /^CockroachDB \w+ v?(19|20\.1)\./.test(version) ? 'cockroach-19' : 'cockroach'
 }
 
@@ -34,6 +35,8 @@ const CURRENT = {
   parameter: (value: unknown): unknown => value,
   /** Begins a read-only transaction on a distributed database, in a way that concurrent writes cannot abort. */
   beginSnapshot: (run: Run): Promise<unknown> => run(BEGIN_READ_ONLY),
+  /** The tables whose old row versions must be collected sooner than the database's default. */
+  hotTables: [] as readonly string[],
 }
 
 const YUGABYTE: typeof CURRENT = {
@@ -42,8 +45,20 @@ const YUGABYTE: typeof CURRENT = {
   beginSnapshot: (run) => run(`${BEGIN_READ_ONLY} DEFERRABLE`),
 }
 
-const COCKROACH_19: typeof CURRENT = {
+const COCKROACH: typeof CURRENT = {
   ...CURRENT,
+  // The planner scans small tables, and has no hint against it. These conditions are true, but lower its row estimate.
+  avoidScan: `WHERE ${[1, 2, 3, 4, 5, 6].map((bound) => `random() < ${bound}`).join(' AND ')}`,
+  // An ordinary transaction fails if it meets a write within the maximum clock offset after its start. A read at a fixed
+  // timestamp does not. The timestamp comes from the hybrid logical clock, so it is later than the barrier.
+  beginSnapshot: async (run) => {
+    const [row] = await run('SELECT cluster_logical_timestamp()::text AS timestamp')
+    return run(`BEGIN AS OF SYSTEM TIME '${row?.timestamp}'`)
+  },
+}
+
+const COCKROACH_19: typeof CURRENT = {
+  ...COCKROACH,
   namespace: 'DATABASE',
   partialIndex: () => '',
   idleTimeout: () => [],
@@ -56,13 +71,15 @@ const COCKROACH_19: typeof CURRENT = {
     UPSERT INTO ${name('turn')} VALUES (2 + lastval() % 1024, true);
     UPSERT INTO ${name('turn')} VALUES (2 + (lastval() - 1) % 1024, true);
     ROLLBACK TO SAVEPOINT cockroach_restart; ${lock}`,
-  // The planner scans small tables, and has no hint against it. These conditions are true, but lower its row estimate.
-  avoidScan: `WHERE ${[1, 2, 3, 4, 5, 6].map((bound) => `random() < ${bound}`).join(' AND ')}`,
+  // A row's versions of the last 25 hours may take 128 MiB. At 23 bytes each, that is only 65 batches per second.
+  hotTables: ['stripes', 'turn', 'tickets'],
   // Binary parameters must be valid UTF-8, which the end of a key range is not.
   parameter: (value) => (Buffer.isBuffer(value) ? `\\x${value.toString('hex')}` : value),
 }
 
 /** Returns everything that differs between the databases, apart from their way of ordering transactions. */
 export function dialectOf(engine: Engine): typeof CURRENT {
-  return { postgres: CURRENT, cockroach: CURRENT, 'cockroach-19': COCKROACH_19, yugabyte: YUGABYTE }[engine]
+  return { postgres: CURRENT, other: CURRENT, cockroach: COCKROACH, 'cockroach-19': COCKROACH_19, yugabyte: YUGABYTE }[
+    engine
+  ]
 }

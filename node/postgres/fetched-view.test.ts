@@ -29,7 +29,8 @@ test('a scan requests more data from where the fetched pages end', () => {
   const view = new FetchedView()
   const scan = (from: string, to = '', isReverse = false) =>
     [...view.scan('k', from, to, isReverse)].map(([key]) => key)
-  const lack = (isReverse: boolean) => [...(missingDataOf(view, () => scan('', '', isReverse))?.scans.values() ?? [])]
+  const lack = (isReverse: boolean) =>
+    [...(missingDataOf(view, () => scan('', '', isReverse))?.scans.values() ?? [])].map(({ range }) => range)
   const end = endOfScan('k', '')
   expect(lack(false)).toEqual([['k', 'k', end, false]])
   view.addPage('k', {

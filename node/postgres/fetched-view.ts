@@ -8,19 +8,22 @@ import { type Entry, type ReadView, type RecordCounts, type Session, StoreError 
 export class FetchSet {
   readonly keys = new Set<string>()
   readonly sessions = new Set<string>()
-  /** The key ranges to fetch for scans. The map is keyed by each range's JSON text, to eliminate duplicates. */
-  readonly scans = new Map<string, ScanRange>()
+  /**
+   * The key ranges to fetch for scans, each with the number of rows if that is known. The map is keyed by each range's
+   * JSON text, to eliminate duplicates.
+   */
+  readonly scans = new Map<string, { readonly range: ScanRange; readonly rows: number | undefined }>()
 
   /** Merges another `FetchSet` into this one and returns `this`. */
   with({ keys, sessions, scans }: FetchSet): this {
     for (const key of keys) this.keys.add(key)
     for (const session of sessions) this.sessions.add(session)
-    for (const range of scans.values()) this.addScan(range)
+    for (const { range, rows } of scans.values()) this.addScan(range, rows)
     return this
   }
 
-  addScan(range: ScanRange): void {
-    this.scans.set(JSON.stringify(range), range)
+  addScan(range: ScanRange, rows?: number): void {
+    this.scans.set(JSON.stringify(range), { range, rows })
   }
 }
 
@@ -95,10 +98,8 @@ export class FetchedView implements ReadView {
     this.#restores = found.map(([id, { timeMs }]) => [id, timeMs])
   }
 
-  /**
-   * Like `session`, but returns undefined instead of throwing if the session was never fetched, e.g. because it is new.
-   */
-  sessionIfFetched(id: string): Session | undefined {
+  /** Returns a session as it is stored (see `nextSessionRow`), or undefined if it is new or was never fetched. */
+  storedSession(id: string): Session | undefined {
     return this.#sessions.get(id)
   }
 
@@ -163,7 +164,9 @@ export class FetchedView implements ReadView {
 
   session(id: string): Session | undefined {
     if (!this.#sessions.has(id)) this.#throwNotFetched(({ sessions }) => sessions.add(id))
-    return this.#sessions.get(id)
+    const session = this.#sessions.get(id)
+    // A retired session still answers retries.
+    return session?.dropped ? { ...session, dropped: false } : session
   }
 
   /** Lists only the sessions that track the progress of a restore. This backend never needs to list other sessions. */

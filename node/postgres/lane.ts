@@ -131,6 +131,7 @@ export function openLane(
         for (const left of [...done.left].reverse()) queue.putBack(queued(left))
         if (!done.wasOvertaken) contention.committed()
         host.committed(done)
+        for (const task of tasks) task.committed?.()
         return
       } catch (error) {
         const failure = failureKindOf(error)

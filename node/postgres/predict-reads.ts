@@ -1,6 +1,62 @@
 import { randomUUID } from 'node:crypto'
 import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.ts'
-import type { Layers } from '../exec/index.ts'
+import { endOfScan, maxKey } from '../../lang/keys.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { ACCESS_KEY } from '../access/index.ts'
+import { SUMMARY_PREFIX } from '../codec/modules.ts'
+import { isRead, type Layers, type StoredPrograms, sessionOfClaim, type Work } from '../exec/index.ts'
+import { FIRST_USER_KEY } from '../shared/sorted-keys.ts'
+import { FetchSet } from './fetched-view.ts'
+
+const PREDICTION_MS_MAX = 20
+const PREDICTED_KEYS_MAX = 4_000
+/** Pages are fetched before their requests are authorized, so both their number and their size are limited. */
+const PREDICTED_PAGES_MAX = 8
+const PREDICTED_ROWS_MAX = 1_000
+
+/** Returns what a batch should fetch in its first round trip. */
+export function initialFetchSet(
+  works: readonly Work[],
+  tasks: readonly { readonly keys: readonly string[] }[],
+  stored: StoredPrograms,
+): FetchSet {
+  const wanted = new FetchSet()
+  wanted.keys.add(ACCESS_KEY)
+  // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key
+  // only costs an extra round trip.
+  const untilMs = performance.now() + PREDICTION_MS_MAX
+  for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
+  for (const work of works) {
+    const { session, kind, claim, caller } = work.request
+    const program = expectedProgram(work, stored)
+    if (kind.type === 'call') wanted.keys.add(SUMMARY_PREFIX + kind.module)
+    if (kind.type === 'rows' && wanted.scans.size < PREDICTED_PAGES_MAX) addPage(wanted, kind.query)
+    if (claim !== undefined) wanted.sessions.add(sessionOfClaim(claim, caller))
+    const isAffordable =
+      program?.name === undefined || (wanted.keys.size < PREDICTED_KEYS_MAX && performance.now() < untilMs)
+    if ('parameters' in kind && isAffordable)
+      for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
+    if (session !== '' && !isRead(work)) wanted.sessions.add(session)
+  }
+  return wanted
+}
+
+function addPage(wanted: FetchSet, { ranges, limit, reverse }: RowsQuery): void {
+  const range = ranges.at(reverse ? -1 : 0)
+  if (range === undefined) return
+  const { prefix, from, to } = range
+  const first = maxKey(maxKey(prefix, from), FIRST_USER_KEY)
+  // The additional row shows whether another page follows.
+  wanted.addScan([prefix, first, endOfScan(prefix, to), reverse], Math.min(limit, PREDICTED_ROWS_MAX) + 1)
+}
+
+/**
+ * Returns the program that a request will probably run. For a stored program this is a guess, because the current
+ * version is known only inside the transaction.
+ */
+export function expectedProgram({ program, request: { kind } }: Work, stored: StoredPrograms): Program | null {
+  return kind.type === 'call' ? (stored.latest(kind) ?? program) : program
+}
 
 /**
  * Dry-runs a program to find out which keys it needs, so that we can fetch them together instead of one per round trip.

@@ -85,18 +85,16 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const isYugabyte = engine === 'yugabyte'
   const dialect = dialectOf(engine)
   const baseFormat = isPostgres ? 0 : STRIPED_FORMAT
-  const millisecondsOf = (timestamp: string): string => `floor(${dialect.seconds(timestamp)} * 1000)::int8`
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, 1)
-  const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
-  // Unlike `clock_timestamp()`, `statement_timestamp()` is constant during a statement, so comparisons with it can use
-  // an index.
-  const now = millisecondsOf('statement_timestamp()')
-  const isOldTombstone = `expires <= ${now} AND value IS NULL`
+  const ms = `floor(${dialect.seconds('clock_timestamp()')} * 1000)::int8 AS ms`
   const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
+  const due = (condition: string) =>
+    prepared(`SELECT key, expires FROM ${entries}
+      WHERE expires BETWEEN $1::int8 AND $2::int8 AND ${condition} ORDER BY expires LIMIT $3::int8`)
   const tables = [
     `CREATE ${dialect.namespace} IF NOT EXISTS ${quoteIdentifier(schema)}`,
     `CREATE TABLE IF NOT EXISTS ${meta} (
@@ -115,6 +113,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     parts: { name, tables, ms },
     /** The number that is added to the formats in `FEATURES`. */
     baseFormat,
+    /** A session is retired once its row's versions add up to this size. See `nextSessionRow`. */
+    sessionHistoryBytesMax: isPostgres ? Number.POSITIVE_INFINITY : 16 * 1024 * 1024,
     create: [
       'BEGIN',
       `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`,
@@ -306,23 +306,26 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
         pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`
       : null,
-    /** Returns up to `$1` expired keys, oldest first. */
-    expired: prepared(
-      `SELECT key FROM ${entries} WHERE expires <= ${now} AND value IS NOT NULL ORDER BY expires LIMIT $1`,
-    ),
-    /** Deletes up to `$1` old tombstones. Returns their count as `dropped`, or no row if there were none. */
+    /** Returns up to `$3` keys that expire between the times `$1` and `$2`, oldest first. */
+    expired: due('value IS NOT NULL'),
+    /** Like `expired`, for tombstones. */
+    oldTombstones: due('value IS NULL'),
+    /** Deletes the tombstones among the keys `$1` that are due at the time `$2`. `+ 0` rules out the index of times. */
     dropTombstones: prepared(`WITH gone AS (
-        DELETE FROM ${entries} WHERE ${isOldTombstone} AND key IN (
-          SELECT key FROM ${entries} WHERE ${isOldTombstone} ORDER BY expires LIMIT $1::int8) RETURNING revision)
+        DELETE FROM ${entries} WHERE key = ANY($1::bytea[]) AND value IS NULL AND expires + 0 <= $2::int8 RETURNING revision)
       UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, total.revision)
-      FROM (SELECT max(revision) AS revision, count(*) AS dropped FROM gone) AS total WHERE total.dropped > 0
-      RETURNING total.dropped`),
+      FROM (SELECT max(revision) AS revision FROM gone) AS total WHERE total.revision IS NOT NULL`),
     /**
-     * Deletes idle sessions. A client's session times out after `$1` ms. A session that was created for just one
-     * request times out after `$2` ms.
+     * Takes or renews the right to sweep for the process `$1` at the time `$2`. Returns no row if another process has
+     * renewed it within `$3` ms. The right is a row among the sessions, where older versions ignore it.
      */
-    dropSessions: prepared(`DELETE FROM ${sessions}
-        WHERE NOT (id >= 'b'::bytea AND id < 'c'::bytea) AND changed < ${now} - CASE WHEN id >= 's'::bytea AND id < 't'::bytea THEN $1::int8 ELSE $2::int8 END`),
+    claimSweep: prepared(`INSERT INTO ${sessions} AS held (id, record, changed) SELECT 'w'::bytea, $1::bytea, $2::int8
+      ${dialect.avoidScan} ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed
+      WHERE held.record = excluded.record OR abs(held.changed - $2::int8) > $3::int8 RETURNING id`),
+    /** Returns the `id` and the time of the last change (`changed`) of the `$2` sessions after the id `$1`. */
+    sessionTimes: prepared(`SELECT id, changed FROM ${sessions} WHERE id > $1::bytea ORDER BY id LIMIT $2::int8`),
+    /** Deletes the sessions among the ids `$1` that have not changed since the time `$2`. */
+    dropSessions: prepared(`DELETE FROM ${sessions} WHERE id = ANY($1::bytea[]) AND changed < $2::int8`),
   }
 }
 

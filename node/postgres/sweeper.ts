@@ -1,75 +1,117 @@
+import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
+import { isOfKind } from '../codec/session-name.ts'
 import { DEFAULT_EXECUTOR_OPTIONS } from '../exec/index.ts'
 import { readTokens } from './administration.ts'
-import type { Connection } from './connection.ts'
+import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
+import type { Statement } from './statements.ts'
 
 /**
  * How often expired keys are deleted. Programs treat a key as missing as soon as it expires, but watches are notified
  * only when it is deleted.
  */
 const SWEEP_INTERVAL_MS = 500
-/** How often old tombstones and idle sessions are dropped. */
-const CLEANUP_INTERVAL_MS = 60_000
-/** Maximum number of expired keys deleted per sweep. */
-const EXPIRED_MAX = 500
-/**
- * Maximum number of tombstones dropped per SQL statement. Without a limit, the statement could time out after a mass
- * deletion.
- */
-const TOMBSTONES_MAX = 10_000
+/** If the sweeping process stops, another one takes over after this time. */
+const CLAIM_MS = 3_000
+/** How often idle sessions are dropped. */
+const SESSIONS_INTERVAL_MS = 60_000
+/** The maximum number of keys, tombstones and sessions per sweep. After a full page, the next sweep starts immediately. */
+const ROWS_MAX = 1_000
+/** A search for due rows starts this long before the previous search ended, to include slow commits. */
+const OVERLAP_MS = 20_000
+/** How often the search starts from the beginning, to include even slower commits, and the timeout for a search. */
+const FULL_SEARCH_INTERVAL_MS = 3_600_000
+const SEARCH_MS_MAX = 600_000
 
 /** How long the result of `usage` is cached. */
 const USAGE_CACHE_MS = 1_000
 
 /**
- * Runs periodic maintenance. Twice a second, it reloads the access tokens and deletes expired keys. About once a
- * minute, it also drops old tombstones and idle sessions.
+ * Runs periodic maintenance. Twice a second, it reloads the access tokens, and deletes expired keys and old tombstones.
+ * About once a minute, it also drops idle sessions.
  *
- * Every Decree server that shares the database sweeps the whole store. Errors can be ignored, because a later sweep
- * retries the work.
+ * Only one process at a time deletes keys, because its batches would otherwise conflict with those of every other
+ * process. Correctness does not depend on that. Errors can be ignored, because a later sweep retries the work.
  */
 export type Sweeper = ReturnType<typeof sweeper>
 
 /**
- * Creates a `Sweeper`. It deletes expired keys by queuing a request on `writes`. Each sweep also reloads the access
+ * Creates a `Sweeper`. It deletes expired keys by queuing a task on `writes`. Each sweep also reloads the access
  * tokens and passes them to `onTokens`, because another server may have changed them.
  */
 export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: Tokens | null) => void) {
   const lazy = lazyConnection(connector, false)
+  const processId = randomBytes(8)
+  const [findExpired, findTombstones] = [dueRowFinder(), dueRowFinder()]
   let nextMs = performance.now()
+  let nextClaimMs = 0
   // Add jitter, so that the servers sharing this database do not all run the same cleanup at the same time.
-  let nextRecordsMs = performance.now() + Math.random() * CLEANUP_INTERVAL_MS
-  let isBusy = false
+  let nextSessionsMs = performance.now() + Math.random() * SESSIONS_INTERVAL_MS
+  let lastSession: unknown = Buffer.alloc(0)
+  let [isBusy, isDeleting, isClosed] = [false, false, false]
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
   let usedMs = Number.NEGATIVE_INFINITY
-  let isClosed = false
 
   const sweep = async (): Promise<void> => {
     const connection = await lazy.get()
     if (isClosed) return lazy.drop()
-    const { statements } = connection
-    await connection.ordering.sampleHorizon()
+    const timeMs = await connection.ordering.sampleHorizon()
     onTokens(await readTokens(connection))
-    const rows = await connection.run(statements.expired, [EXPIRED_MAX])
-    if (rows.length > 0) {
-      const keys = rows.map(({ key }) => toName(key))
-      // `change` can be a no-op, because a transaction automatically deletes any expired keys that it loads.
-      writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
-    }
-    if (performance.now() < nextRecordsMs) return
-    nextRecordsMs = performance.now() + CLEANUP_INTERVAL_MS * (0.5 + Math.random())
-    const [row] = await connection.run(statements.dropTombstones, [TOMBSTONES_MAX])
-    if (Number(row?.dropped) === TOMBSTONES_MAX) {
-      // More tombstones may remain, so continue in the next sweep.
-      nextRecordsMs = 0
+    if (performance.now() >= nextClaimMs) await deleteDueRows(connection, timeMs)
+    if (performance.now() >= nextSessionsMs) await dropSessions(connection, timeMs)
+  }
+
+  const deleteDueRows = async (connection: Connection, timeMs: number): Promise<void> => {
+    const { run, statements } = connection
+    const [expired, tombstones] = await Promise.all([
+      isDeleting ? [] : findExpired(connection, statements.expired, timeMs),
+      findTombstones(connection, statements.oldTombstones, timeMs),
+    ])
+    // An idle store is never written to.
+    if (expired.length + tombstones.length === 0 && !isDeleting) return
+    if ((await run(statements.claimSweep, [processId, timeMs, CLAIM_MS])).length === 0) {
+      nextClaimMs = performance.now() + CLAIM_MS / 2
       return
     }
+    if (expired.length > 0) deleteKeys(expired.map(({ key }) => toName(key)))
+    if (tombstones.length > 0) await run(statements.dropTombstones, [tombstones.map(({ key }) => key), timeMs])
+    if (tombstones.length === ROWS_MAX) nextMs = 0
+  }
+
+  const deleteKeys = (keys: readonly string[]): void => {
+    isDeleting = true
+    writes.do({
+      keys,
+      // A batch deletes all expired keys that it fetches.
+      change: () => {},
+      deadlineMs: performance.now() + CLAIM_MS,
+      committed: () => {
+        isDeleting = false
+        if (keys.length === ROWS_MAX) nextMs = 0
+      },
+      failed: () => {
+        isDeleting = false
+      },
+    })
+  }
+
+  /** Examines one page of sessions. One statement for all of them would conflict with every writer, or time out. */
+  const dropSessions = async ({ run, statements }: Connection, timeMs: number): Promise<void> => {
+    const rows = await run(statements.sessionTimes, [lastSession, ROWS_MAX])
     const { sessionIdleMs, oneShotIdleMs } = DEFAULT_EXECUTOR_OPTIONS
-    await connection.run(statements.dropSessions, [sessionIdleMs, oneShotIdleMs])
+    const idleMsOf = (id: string) => (isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs)
+    const idle = rows.filter(({ id, changed }) => {
+      return !isOfKind('restore', toName(id)) && Number(changed) < timeMs - idleMsOf(toName(id))
+    })
+    // A session that has been used since the query has a much later time.
+    if (idle.length > 0) await run(statements.dropSessions, [idle.map(({ id }) => id), timeMs - oneShotIdleMs])
+    lastSession = rows[ROWS_MAX - 1]?.id ?? Buffer.alloc(0)
+    if (rows.length === ROWS_MAX) nextMs = 0
+    else nextSessionsMs = performance.now() + SESSIONS_INTERVAL_MS * (0.5 + Math.random())
   }
 
   return {
@@ -85,17 +127,36 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     tick: (): void => {
       if (isBusy || performance.now() < nextMs) return
       isBusy = true
+      nextMs = Number.POSITIVE_INFINITY
       sweep()
         .catch(() => lazy.drop())
         .finally(() => {
           isBusy = false
-          nextMs = performance.now() + SWEEP_INTERVAL_MS * (0.5 + Math.random())
+          nextMs = Math.min(nextMs, performance.now() + SWEEP_INTERVAL_MS * (0.5 + Math.random()))
         })
     },
     close: async (): Promise<void> => {
       isClosed = true
       await lazy.close()
     },
+  }
+}
+
+/**
+ * Returns a function that finds the oldest rows that are due at `timeMs`. Each search continues near the previous one,
+ * because the start of the index consists of deleted rows, which the database keeps for hours.
+ */
+function dueRowFinder() {
+  let fromMs = 0
+  let fullSearchAtMs = 0
+  return async ({ run }: Connection, statement: Statement, timeMs: number): Promise<readonly Row[]> => {
+    if (performance.now() >= fullSearchAtMs) {
+      fromMs = 0
+      fullSearchAtMs = performance.now() + FULL_SEARCH_INTERVAL_MS
+    }
+    const rows = await run({ ...statement, query_timeout: SEARCH_MS_MAX }, [fromMs, timeMs, ROWS_MAX])
+    fromMs = Math.min(Number(rows[0]?.expires ?? timeMs), timeMs - OVERLAP_MS)
+    return rows
   }
 }
 

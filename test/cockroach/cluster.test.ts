@@ -4,9 +4,12 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
+import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
 import { describeConformance } from '../postgres/conformance.ts'
+import { mirror } from '../postgres/mirror.ts'
+import { openStore } from '../postgres/open-store.ts'
 import { CHECKERS, databaseWorkloads } from '../postgres/workloads.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CockroachCluster, cockroachUrl, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
@@ -59,15 +62,62 @@ test('a slow writer commits, although a fast one keeps changing what it reads', 
   expect(await slow.get('hot', PATIENT)).toBe(writes + 1)
 })
 
-test('histories, a watch and a lock stay correct while nodes fail or join and ranges move', async () => {
+test('backups through one node are consistent while another node keeps writing', async () => {
+  const [{ db }, { engine }] = [
+    await openStore({ url: cluster.url(0, 'saved') }),
+    await openStore({ url: cluster.url(1, 'saved') }),
+  ]
+  const write = 'for n in range(20) { put ("k/" + str(n)) $step; }'
+  let written = 0n
+  let isWriting = true
+  const step = async (): Promise<void> => {
+    const result = await db.run(write, { step: written }, PATIENT)
+    if (result.status === 'committed') written = result.revision
+  }
+  await step()
+  const writing = (async () => {
+    while (isWriting) await step()
+  })()
+  try {
+    for (let round = 0; round < rounds(50, 15); round += 1) {
+      const before = written
+      const revisions: number[] = []
+      for await (const piece of engine.backup())
+        revisions.push(...BackupPiece.decode(piece).entries.map(({ revision }) => revision))
+      expect(revisions).toEqual(Array(20).fill(revisions[0]))
+      expect(revisions[0]).toBeGreaterThanOrEqual(before)
+    }
+  } finally {
+    isWriting = false
+    await writing
+  }
+})
+
+test('the old versions of rows that every batch rewrites are kept for an hour at most', async () => {
+  await openStore({ url: cluster.url(0) })
+  for (const table of ['stripes', 'turn', 'tickets']) {
+    const [zone] = await cluster.query(`SHOW ZONE CONFIGURATION FOR TABLE decree.${table}`)
+    expect(zone?.raw_config_sql).toContain('gc.ttlseconds = 3600,')
+  }
+})
+
+test("a warning explains that this release ignores the URL's database", async () => {
+  const warnings: string[] = []
+  for (const url of [cluster.url(0), cluster.url(0).replace(/defaultdb.*/, 'postgres')])
+    await openStore({ url, warn: (warning) => warnings.push(warning) })
+  expect(warnings).toEqual([expect.stringMatching(/\/postgres keeps the store in the database decree,/)])
+})
+
+test('histories, watches and a lock stay correct while servers restart, nodes fail or join, and ranges move', async () => {
   const random = new Random(Math.floor(Math.random() * 2 ** 31))
   // Each Decree server reaches a different node, through a relay that acts as its load balancer.
   const relays = await Promise.all([0, 1, 2].map((node) => Relay.open(cluster.target(node))))
   const servers = await freeAddresses(3)
-  for (const [node, relay] of relays.entries()) {
+  const gateways = relays.map((relay, node) => {
     const gateway = ProcessCluster.gateways([servers[node]!], cockroachUrl(`127.0.0.1:${relay.port}`))
     onTestFinished(() => gateway.stop().finally(() => relay.close()))
-  }
+    return gateway
+  })
   await using first = await connect({ servers: servers[0]!, ...PATIENT })
   await using second = await connect({ servers: servers[1]!, ...PATIENT })
   await using third = await connect({ servers: servers[2]!, ...PATIENT })
@@ -87,8 +137,16 @@ test('histories, a watch and a lock stay correct while nodes fail or join and ra
     await progress()
   }
 
+  await using watcher = await connect({ servers, ...PATIENT })
+  const rooms = mirror(watcher, first, rounds(50, 15), SETTLE_MS_MAX)
   await clients.connect()
   clients.begin(false)
+  for (const [node, gateway] of gateways.entries()) {
+    await rooms.delivering()
+    await gateway.kill(servers[node]!, node === 1 ? 'SIGKILL' : 'SIGTERM')
+    gateway.start(servers[node]!)
+    await [first, second, third][node]!.get('k', PATIENT)
+  }
   const checkObservers = observe(second, [first, third])
   for (let round = 0; round < rounds(2, 1); round += 1) {
     const [killed, paused] = [(round + 1) % 3, (round + 2) % 3]
@@ -110,7 +168,7 @@ test('histories, a watch and a lock stay correct while nodes fail or join and ra
   await cluster.start(3)
   await cluster.moveRange('decree.stripes', '2', [3, 0, 1])
   await progress()
-  await Promise.all([checkObservers(), clients.finish()])
+  await Promise.all([checkObservers(), rooms.check(), clients.finish()])
   clients.end([])
   expect(clients.problems(CHECKERS)).toEqual([])
 })

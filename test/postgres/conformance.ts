@@ -151,14 +151,17 @@ export function describeConformance(
     it('delete expired keys, and later their tombstones and old sessions', async () => {
       const connection = await connect()
       try {
-        const { entries, dropTombstones, dropSessions } = connection.statements
+        const { entries, sessionTimes, dropSessions } = connection.statements
         const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
         await both[0].put('brief', 1, { ttlMs: 1 })
         await waitFor('the tombstone', async () => (await stored())?.value === null)
-        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
-        await connection.run(dropTombstones, [100])
-        await connection.run(dropSessions, [3_600_000, 3_600_000])
-        expect(await stored()).toBeUndefined()
+        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = expires - 600000 WHERE key = 'brief'::bytea`)
+        await waitFor('the tombstone to be dropped', async () => (await stored()) === undefined)
+        await query(urlOf(0), `INSERT INTO ${schema}.sessions VALUES ('x1', 5, ''), ('x2', 6, '')`)
+        await connection.run(dropSessions, [[Buffer.from('x1'), Buffer.from('x2')], 6])
+        expect(await connection.run(sessionTimes, [Buffer.from('x'), 2])).toEqual([
+          { id: Buffer.from('x2'), changed: '6' },
+        ])
       } finally {
         await connection.close()
       }

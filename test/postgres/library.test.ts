@@ -124,6 +124,15 @@ describe('a store in PostgreSQL', () => {
     expect(value.map(([key]) => key)).toEqual(inRange.toSorted().reverse())
   })
 
+  test('reads each page of a scan or count in one round trip', async () => {
+    const [db] = await connections(1)
+    await db!.load(Array.from({ length: 1_200 }, (_, n) => [`k/${n}`, n]))
+    const spy = vi.spyOn(Client.prototype, 'query')
+    onTestFinished(() => spy.mockRestore())
+    expect(await db!.count('k/')).toBe(1_200)
+    expect(spy.mock.calls.filter(([sent]) => JSON.stringify(sent).includes('AS summed'))).toHaveLength(3)
+  })
+
   test('serializes concurrent calls from several connections, including calls on the same key', async () => {
     const all = await connections(3)
     const add = 'put "n" (get "n" ?? 0) + 1; put $own (get $own ?? 0) + 1;'
@@ -345,7 +354,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
           value: encodeValue(n, '$n'),
           version: 0,
           revision: n + 1,
-          expiresMs: 0,
+          expiresMs: n === 1 ? 1_000 : 0,
           created: 0,
           owner: '',
         }
@@ -369,6 +378,8 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
     // The second backup has a much lower revision than the first, but the store's revision must still increase.
     expect(await restore(5_000)).toBeGreaterThan(first)
+    const expired = `SELECT value IS NULL FROM "restored on ${kind}".entries WHERE key = 'k1001'`
+    await waitFor('a sweep to delete the key that expired long before the restore', () => server.query(expired) === 't')
   },
 )
 
@@ -404,21 +415,18 @@ test.each(['postgres', 'cockroach'] as const)(
   },
 )
 
-test('finding expired keys and dropping tombstones reads only the rows that are due', async () => {
+test('finding expired keys and old tombstones reads only the rows that are due', async () => {
   await (await PostgresEngine.open({ url: server.url(), schema: 'expiry' })).stop()
   server.query(`INSERT INTO expiry.entries SELECT n::text::bytea, 'x', 0, 1, 4e12 + n FROM generate_series(1, 20000) AS n;
     INSERT INTO expiry.entries SELECT ('gone' || n)::bytea, NULL, 0, n, n FROM generate_series(1, 3) AS n`)
-  const { settings, expired, dropTombstones } = statementsFor('postgres', 'expiry', REVISIONS_PER_TRANSACTION)
+  const { settings, expired, oldTombstones } = statementsFor('postgres', 'expiry', REVISIONS_PER_TRANSACTION)
   const execute = (sql: string, how = '') =>
-    server.query(`${settings.join(';')}; PREPARE it AS ${sql}; ${how} EXECUTE it(2)`)
+    server.query(`${settings.join(';')}; PREPARE it AS ${sql}; ${how} EXECUTE it(0, 2e12, 2)`)
   const skipped = (sql: string) =>
     Array.from(execute(sql, 'EXPLAIN ANALYZE').matchAll(/Rows Removed by Filter: (\d+)/g), ([, rows]) => Number(rows))
   expect(Math.max(...skipped(expired.text))).toBe(3)
-  execute(dropTombstones.text)
-  expect(
-    server.query(`SELECT count(*) - count(value), (SELECT revision FROM expiry.collected) FROM expiry.entries`),
-  ).toBe('1|2')
-  expect(Math.max(0, ...skipped(dropTombstones.text))).toBeLessThan(3)
+  expect(execute(oldTombstones.text).match(/\|\d+/g)).toEqual(['|1', '|2'])
+  expect(Math.max(0, ...skipped(oldTombstones.text))).toBe(0)
 })
 
 test.each(['postgres', 'cockroach'] as const)('on %s, a schema name may contain quotes', async (kind) => {

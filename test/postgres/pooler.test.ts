@@ -8,6 +8,7 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { freePort } from '../../proto/testing/addresses.ts'
 import { killAndWait } from '../support/commands.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
+import { openStore } from './open-store.ts'
 
 let server: PostgresServer
 let directory: string
@@ -66,3 +67,12 @@ test.each(['transaction', 'statement'])('PgBouncer is rejected in %s pooling mod
     })
   }),
 )
+
+test('PgBouncer is also checked in front of a distributed database', async () => {
+  const open = (url: string) => openStore({ url, schema: 'distributed', engine: 'other' })
+  await withPooler('transaction', (url) => expect(open(url)).rejects.toThrow(/Set its pool_mode to session/))
+  await withPooler('session', async (url) => {
+    await using db = (await open(url)).db
+    expect(await db.change('n', () => 1)).toBe(1)
+  })
+})

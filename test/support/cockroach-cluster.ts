@@ -7,6 +7,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { killAndWait, runCommand, stopOnError } from './commands.ts'
 import { findOrInstall } from './conda.ts'
+import { withClockAhead } from './go-clock.ts'
 import { waitFor } from './wait.ts'
 
 const NODES_MAX = 5
@@ -43,12 +44,16 @@ export class CockroachCluster {
   readonly #program: string
   readonly #addresses: readonly string[]
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-cockroach-'))
+  readonly #clocks: readonly Record<string, string>[]
   readonly #processes: ChildProcess[] = []
 
-  /** Starts three nodes, and resolves when every range is replicated. Installs CockroachDB if necessary. */
-  static async start(): Promise<CockroachCluster> {
+  /**
+   * Starts three nodes, and resolves when every range is replicated. Installs CockroachDB if necessary. `offsetsMs` sets
+   * the nodes' clocks ahead.
+   */
+  static async start(offsetsMs: readonly number[] = []): Promise<CockroachCluster> {
     const program = join(await findOrInstall(['cockroach'], 'COCKROACH_BIN', 'go-cockroach=19.2.7'), 'cockroach')
-    const cluster = new CockroachCluster(program, await freeAddresses(NODES_MAX))
+    const cluster = new CockroachCluster(program, await freeAddresses(NODES_MAX), offsetsMs)
     await stopOnError(cluster, async () => {
       const init = [program, 'init', '--insecure', '--host', cluster.#address(0)]
       const initialize = async () => (await runCommand(init, { env: ENVIRONMENT })).status === 0
@@ -61,9 +66,10 @@ export class CockroachCluster {
     return cluster
   }
 
-  private constructor(program: string, addresses: readonly string[]) {
+  private constructor(program: string, addresses: readonly string[], offsetsMs: readonly number[]) {
     this.#program = program
     this.#addresses = addresses
+    this.#clocks = offsetsMs.map((ms) => withClockAhead(program, ms, this.#directory))
   }
 
   #address(node: number): string {
@@ -100,7 +106,7 @@ export class CockroachCluster {
       `--join=${this.#addresses.slice(0, 3)}`,
     ]
     this.#processes[node] = spawn(this.#program, ['start', '--insecure', ...options], {
-      env: ENVIRONMENT,
+      env: { ...ENVIRONMENT, ...this.#clocks[node] },
       stdio: 'ignore',
     })
     this.#processes[node].on('exit', (status, signal) => {
