@@ -410,6 +410,8 @@ export class Session implements StreamOwner {
   #failed(call: SessionCall, stream: Stream, failed: Failed): void {
     const code = errorCode(failed.code)
     if (code === 'session_expired') return this.#expired(call, failed)
+    // This is how a 0.4.0 server rejects a write in a session that a newer server has retired.
+    if (code === 'settled' && call.mayWrite && call.session === this.#cluster.id) this.#cluster.id = 0
     if (!failed.unknown) call.forgetCopy()
     // A node up to 0.2.0 rejects a request with an id. The preferred server can translate it for an older leader.
     const { home = stream } = this.routes

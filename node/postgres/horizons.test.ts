@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { allFrom, Horizons } from './horizons.ts'
 import { REVISIONS_PER_TRANSACTION } from './statements.ts'
 import { horizonOf } from './transaction-ids.ts'
@@ -54,4 +54,16 @@ test("another application's long transaction does not hold back the horizon", ()
   const after = horizonOf(row(foreign - 1, next, [foreign, own]), horizons.floor, horizons)
   expect(after).toEqual({ ended: own - 1, next, unassigned: next, unseen: [ownRange, allFrom(next)] })
   expect(horizons.add(horizonOf(row(next - 1, next), horizons.floor, horizons))).toBe(false)
+})
+
+test('a burst of samples does not displace the old ones', () => {
+  const horizons = new Horizons()
+  const clock = vi.spyOn(performance, 'now')
+  onTestFinished(() => clock.mockRestore())
+  for (let n = 1; n <= 5_000; n += 1) {
+    // The first 1,200 samples are half a second apart, and the others one millisecond.
+    clock.mockReturnValue(500 * Math.min(n, 1_200) + n)
+    horizons.add(horizonOf(row(n * REVISIONS_PER_TRANSACTION - 1, n * REVISIONS_PER_TRANSACTION), 0, horizons))
+  }
+  expect(horizons.knownAt(50 * REVISIONS_PER_TRANSACTION + 1)).not.toBeNull()
 })

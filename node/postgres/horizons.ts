@@ -24,6 +24,7 @@ export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
+const SAMPLE_INTERVAL_MS = 500
 
 /** Returns the range that covers `revision` and all later revisions. */
 export function allFrom(revision: number): Range {
@@ -81,8 +82,13 @@ export class Horizons {
    */
   add(horizon: Horizon): boolean {
     const last = this.#horizons.at(-1)
-    this.#horizons.push({ ...horizon, atMs: performance.now() })
-    if (this.#horizons.length > HORIZONS_MAX) this.#horizons.shift()
+    const atMs = performance.now()
+    if (this.#horizons.length === HORIZONS_MAX) {
+      // Samples are frequent while the sweeper has a backlog. They must not displace the older ones.
+      if (atMs - (this.#horizons.at(-2)?.atMs ?? 0) < SAMPLE_INTERVAL_MS) this.#horizons.pop()
+      else this.#horizons.shift()
+    }
+    this.#horizons.push({ ...horizon, atMs })
     return horizon.ended + 1 < Math.min(horizon.next, last?.next ?? horizon.next)
   }
 

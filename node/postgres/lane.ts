@@ -169,7 +169,7 @@ export function openLane(
       const remedy = (await succeeds(results)) && (await results)[1]
       if (remedy) return remedy
     }
-    return { caution: plan.caution === 'none' ? 'turn' : plan.caution, isContended: false }
+    return { caution: mayWrite && plan.caution === 'none' ? 'turn' : plan.caution, isContended: false }
   }
 
   /**

@@ -8,8 +8,14 @@ import { toName } from './rows.ts'
 // Every batch rewrites the rows of its sessions. CockroachDB keeps a row's old versions for hours, and rejects writes
 // when they grow too large. So a client's session is retired before that happens, and the client opens another one.
 //
-// These rows have no other use for `slot` and `dropped`. `slot` is the total size of the row's versions, and `dropped`
-// marks a retired session. Version 0.4.0 takes such a session for expired, so it executes no request in it either.
+// These rows have no other use for `slot`, so it contains the total size of the row's versions. In memory, `dropped`
+// marks a retired session.
+
+/**
+ * A retired session is stored with this `acked`, and its real `acked` moves to `slot`. Version 0.4.0 then still answers
+ * retries, but executes nothing new. It would take a `dropped` row for proof that the request has not run.
+ */
+const ALL_ACKED = Number.MAX_SAFE_INTEGER
 
 /** What the database stores with each version of a row, apart from the results. */
 const VERSION_BYTES = 64
@@ -19,7 +25,8 @@ export const SESSION_RETIRED = failed('session_expired', 'the session has reache
 
 export function decodeSessionRow({ id, record }: Row): readonly [string, Session] {
   if (!Buffer.isBuffer(record)) throw new Error('a session in the database is not a bytea')
-  return [toName(id), decodeSession(record)]
+  const session = decodeSession(record)
+  return [toName(id), session.acked === ALL_ACKED ? { ...session, acked: session.slot - 1, dropped: true } : session]
 }
 
 /** Encodes a session after adding a batch's results, and removing the results that the client has acknowledged. */
@@ -33,8 +40,9 @@ export function nextSessionRow(
   const acked = Math.max(held?.acked ?? 0, update.acked)
   const results = [...(held?.results ?? []), ...update.results].filter(([number]) => number >= acked)
   const slot = results.reduce((sum, [, result]) => sum + result.length, (held?.slot ?? 0) + VERSION_BYTES)
-  const dropped = held?.dropped === true || (slot > historyBytesMax && isOfKind('client', id))
-  return encodeSession({ slot, timeMs: view.timeMs, dropped, acked, results: new Map(results) })
+  const isRetired = held?.dropped === true || (slot > historyBytesMax && isOfKind('client', id))
+  const counts = isRetired ? { slot: acked + 1, acked: ALL_ACKED } : { slot, acked }
+  return encodeSession({ ...counts, timeMs: view.timeMs, dropped: false, results: new Map(results) })
 }
 
 /** Whether the request must get `SESSION_RETIRED`. */

@@ -93,7 +93,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
   const due = (condition: string) =>
-    prepared(`SELECT key, expires FROM ${entries}
+    prepared(`SELECT key, expires, octet_length(value) AS bytes FROM ${entries}
       WHERE expires BETWEEN $1::int8 AND $2::int8 AND ${condition} ORDER BY expires LIMIT $3::int8`)
   const tables = [
     `CREATE ${dialect.namespace} IF NOT EXISTS ${quoteIdentifier(schema)}`,

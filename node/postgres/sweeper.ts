@@ -8,7 +8,7 @@ import type { Connector } from './connector.ts'
 import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
-import type { Statement } from './statements.ts'
+import { RANGE_BYTES, type Statement } from './statements.ts'
 
 /**
  * How often expired keys are deleted. Programs treat a key as missing as soon as it expires, but watches are notified
@@ -23,9 +23,9 @@ const SESSIONS_INTERVAL_MS = 60_000
 const ROWS_MAX = 1_000
 /** A search for due rows starts this long before the previous search ended, to include slow commits. */
 const OVERLAP_MS = 20_000
-/** How often the search starts from the beginning, to include even slower commits, and the timeout for a search. */
+/** How often the search starts from the beginning, to include even slower commits, and that search's timeout. */
 const FULL_SEARCH_INTERVAL_MS = 3_600_000
-const SEARCH_MS_MAX = 600_000
+const FULL_SEARCH_MS_MAX = 120_000
 
 /** How long the result of `usage` is cached. */
 const USAGE_CACHE_MS = 1_000
@@ -77,12 +77,20 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
       nextClaimMs = performance.now() + CLAIM_MS / 2
       return
     }
-    if (expired.length > 0) deleteKeys(expired.map(({ key }) => toName(key)))
+    if (expired.length > 0) deleteKeys(expired)
     if (tombstones.length > 0) await run(statements.dropTombstones, [tombstones.map(({ key }) => key), timeMs])
     if (tombstones.length === ROWS_MAX) nextMs = 0
   }
 
-  const deleteKeys = (keys: readonly string[]): void => {
+  const deleteKeys = (expired: readonly Row[]): void => {
+    // The batch fetches the values too.
+    const keys: string[] = []
+    let bytes = 0
+    for (const row of expired) {
+      if (bytes >= RANGE_BYTES) break
+      keys.push(toName(row.key))
+      bytes += Number(row.bytes)
+    }
     isDeleting = true
     writes.do({
       keys,
@@ -91,10 +99,12 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
       deadlineMs: performance.now() + CLAIM_MS,
       committed: () => {
         isDeleting = false
-        if (keys.length === ROWS_MAX) nextMs = 0
+        if (keys.length === ROWS_MAX || bytes >= RANGE_BYTES) nextMs = 0
       },
       failed: () => {
         isDeleting = false
+        // Give another process the chance to take over.
+        nextClaimMs = performance.now() + 2 * CLAIM_MS
       },
     })
   }
@@ -154,7 +164,8 @@ function dueRowFinder() {
       fromMs = 0
       fullSearchAtMs = performance.now() + FULL_SEARCH_INTERVAL_MS
     }
-    const rows = await run({ ...statement, query_timeout: SEARCH_MS_MAX }, [fromMs, timeMs, ROWS_MAX])
+    const search = fromMs === 0 ? { ...statement, query_timeout: FULL_SEARCH_MS_MAX } : statement
+    const rows = await run(search, [fromMs, timeMs, ROWS_MAX])
     fromMs = Math.min(Number(rows[0]?.expires ?? timeMs), timeMs - OVERLAP_MS)
     return rows
   }

@@ -10,6 +10,7 @@ import { CHECKERS } from '../postgres/workloads.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CockroachCluster, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
 import { Random } from '../support/random.ts'
+import { waitFor } from '../support/wait.ts'
 import { appendWorkload } from '../workload/append.ts'
 import { registerWorkload } from '../workload/register.ts'
 import { observe, PATIENT } from './observers.ts'
@@ -39,8 +40,7 @@ test('real-time order holds although the clocks of the nodes differ', async () =
   // The fast node serves `x`, and the slow node serves `y`. Only the barrier connects the two writes.
   await cluster.moveRange('decree.entries', `'x'::bytea`, [2, 1, 0])
   await cluster.moveRange('decree.entries', `'y'::bytea`, [0, 1, 2])
-  const aheadMs = Number((await fast.run('return now();', {}, PATIENT)).value) - Date.now()
-  expect(aheadMs, 'the skew').toBeGreaterThan(100)
+  await waitFor('the skew', async () => Number((await fast.run('return now();')).value) > Date.now() + 100)
 
   let written = 0
   const write = async (): Promise<void> => {

@@ -155,13 +155,12 @@ export function describeConformance(
         const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
         await both[0].put('brief', 1, { ttlMs: 1 })
         await waitFor('the tombstone', async () => (await stored())?.value === null)
-        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = expires - 600000 WHERE key = 'brief'::bytea`)
+        const nowMs = await connection.ordering.sampleHorizon()
+        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = ${nowMs} WHERE key = 'brief'::bytea`)
         await waitFor('the tombstone to be dropped', async () => (await stored()) === undefined)
-        await query(urlOf(0), `INSERT INTO ${schema}.sessions VALUES ('x1', 5, ''), ('x2', 6, '')`)
-        await connection.run(dropSessions, [[Buffer.from('x1'), Buffer.from('x2')], 6])
-        expect(await connection.run(sessionTimes, [Buffer.from('x'), 2])).toEqual([
-          { id: Buffer.from('x2'), changed: '6' },
-        ])
+        await query(urlOf(0), `INSERT INTO ${schema}.sessions VALUES ('x1', ${nowMs - 1}, ''), ('x2', ${nowMs}, '')`)
+        await connection.run(dropSessions, [[Buffer.from('x1'), Buffer.from('x2')], nowMs])
+        expect(await connection.run(sessionTimes, [Buffer.from('x'), 2])).toMatchObject([{ id: Buffer.from('x2') }])
       } finally {
         await connection.close()
       }

@@ -94,7 +94,7 @@ describe('on a distributed database, a busy client', () => {
     const spy = vi.spyOn(Client.prototype, 'query').mockImplementation(async function (this: Client, sent: unknown) {
       const { text, values } = sent as { text?: string; values?: Uint8Array[][] }
       if (text?.includes('sessions (id, record, changed) SELECT unnest'))
-        isRetiring = values?.[1]?.some((record) => decodeSession(record).dropped) === true
+        isRetiring = values?.[1]?.some((record) => decodeSession(record).acked > 1e9) === true
       const isCut = isRetiring && text === 'COMMIT'
       const result = await query.call(this, sent)
       if (!isCut) return result
