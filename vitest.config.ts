@@ -45,8 +45,9 @@ const LONG = [
   'test/redis/ownership.test.ts',
   // This needs a C compiler, and a second CockroachDB cluster.
   'test/cockroach/skew.test.ts',
-  // This needs kube-apiserver, and downloads it if necessary.
+  // These need kube-apiserver, or SeaweedFS and rclone, and download them if necessary.
   'test/kubernetes/*.test.ts',
+  'test/docs/object-storage.test.ts',
   // These repeat, with many processes, what other tests check in one process.
   'test/cluster/{backup,following,http,http-admin,metrics,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',

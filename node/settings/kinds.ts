@@ -1,5 +1,6 @@
 import { parseAddresses } from '../../proto/transport/address.ts'
 import { parsePath } from '../../proto/util/path.ts'
+import { parseSize } from '../../proto/util/size.ts'
 import { usage } from './error.ts'
 
 /** The JSON types that a settings file can use for a value. */
@@ -122,18 +123,6 @@ export const SWITCH: Kind<boolean> = {
  */
 const SIZE_BYTES_MIN = 16 * 2 ** 20
 
-const UNIT_BYTES: Readonly<Record<string, number>> = {
-  '': 1,
-  KB: 1e3,
-  MB: 1e6,
-  GB: 1e9,
-  TB: 1e12,
-  KiB: 2 ** 10,
-  MiB: 2 ** 20,
-  GiB: 2 ** 30,
-  TiB: 2 ** 40,
-}
-
 /** A number of bytes: `10GiB`, `500MB`, or a bare number; `off` means infinity. */
 export const SIZE_OR_OFF: Kind<number> = {
   ...KIND_DEFAULTS,
@@ -143,9 +132,8 @@ export const SIZE_OR_OFF: Kind<number> = {
   types: ['string', 'number'],
   read: ([text = '']) => {
     if (text === 'off') return Number.POSITIVE_INFINITY
-    const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?([KMGT]i?B)?$/.exec(text) ?? []
-    const bytes = Math.floor(Number(number) * (UNIT_BYTES[unit] ?? Number.NaN))
-    return bytes >= SIZE_BYTES_MIN && bytes <= Number.MAX_SAFE_INTEGER ? bytes : undefined
+    const bytes = parseSize(text)
+    return bytes !== undefined && bytes >= SIZE_BYTES_MIN ? bytes : undefined
   },
 }
 

@@ -9,3 +9,22 @@ export function sizeText(bytes: number): string {
   }
   return `${Number(size.toFixed(size < 10 && unit > 0 ? 1 : 0))} ${UNITS[unit]}`
 }
+
+const UNIT_BYTES: Readonly<Record<string, number>> = {
+  '': 1,
+  KB: 1e3,
+  MB: 1e6,
+  GB: 1e9,
+  TB: 1e12,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  TiB: 2 ** 40,
+}
+
+/** Parses a size such as `10GiB`, `500MB` or a bare number of bytes. Returns undefined for any other text. */
+export function parseSize(text: string): number | undefined {
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?([KMGT]i?B)?$/.exec(text) ?? []
+  const bytes = Math.floor(Number(number) * (UNIT_BYTES[unit] ?? Number.NaN))
+  return bytes <= Number.MAX_SAFE_INTEGER ? bytes : undefined
+}

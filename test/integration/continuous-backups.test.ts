@@ -66,6 +66,8 @@ beforeAll(async () => {
   recorder.record(join(backups, `${backupName(SECOND_MS)}.changes-2`))
   await write()
   await recorder.close()
+  // Version 0.4.0 gave open files their final names.
+  for (const name of readdirSync(backups)) renameSync(join(backups, name), join(backups, name.replace('.open', '')))
 })
 
 afterAll(async () => {
@@ -286,7 +288,7 @@ it('the backup of an empty replacement cluster does not hide the lost cluster', 
   expect((await runClient(['get', 'k', '--from', directory, '--at', justBefore])).stdout).toBe('2\n')
   expect((await getAt(directory, 2)).stdout).toBe('2\n')
   expect((await getAt(join(directory, backupName(SECOND_MS)), 2)).stdout).toBe('2\n')
-  expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('several clusters')
+  expect((await runClient(['get', 'k', '--from', directory])).stdout).toBe('3\n')
 })
 
 it('an approximate state needs consent, unless the requested keys did not change in its period', async () => {

@@ -12,11 +12,25 @@ export function startWriter(
   const events: (ScheduledBackup | DecreeError)[] = []
   const access = async () => ({ servers: [address], credentials: credentialsOf({ token }) })
   const stopping = new AbortController()
-  const all: WriterOptions = { everyMs: 3_600_000, keep: 48, report: (event) => events.push(event), ...options }
+  const warnings: string[] = []
+  const all: WriterOptions = {
+    everyMs: 3_600_000,
+    keep: 48,
+    report: (event) => events.push(event),
+    warn: (warning) => warnings.push(warning),
+    ...options,
+  }
   const done = new BackupWriter(access, directory, all).run(stopping.signal)
   const stop = () => {
     stopping.abort()
     return done
   }
-  return { events, done, stop, next: () => waitFor('a report', () => events.shift()), [Symbol.asyncDispose]: stop }
+  return {
+    events,
+    warnings,
+    done,
+    stop,
+    next: () => waitFor('a report', () => events.shift()),
+    [Symbol.asyncDispose]: stop,
+  }
 }

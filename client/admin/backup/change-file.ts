@@ -1,25 +1,32 @@
-import { type FileHandle, open, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { crc32 } from 'node:zlib'
+import { pipeline } from 'node:stream/promises'
+import { createGzip } from 'node:zlib'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { invalid } from '../../arguments.ts'
 import { systemReason } from '../words.ts'
 import type { BackupHead } from './format.ts'
-import { syncDirectoryAsync, undefinedIfMissing } from './whole-file.ts'
+import { type Coverage, type Frame, frameEncoder, framesIn } from './frames.ts'
+import { OPEN } from './series.ts'
+import { syncDirectoryAsync, undefinedIfMissing, writeWholeFile } from './whole-file.ts'
 
 // The files of a continuous backup. See "Change files" in docs/internals/formats.md.
 
-const FORMAT = 1
-const HEADER_BYTES = 28
-const CHECKED_BYTES = HEADER_BYTES - 4
-const READ_BYTES = 64 * 1024
+const OPEN_FORMAT = 1
+const FINISHED_FORMAT = 2
 
-/** A backup and its change files contain every change up to this revision, and every change up to this time. */
-export type Coverage = Pick<BackupHead, 'revision' | 'timeMs'>
+export type { Coverage }
 /** The state that a backup contains, or after which a change file begins. */
 export type Origin = Coverage & Pick<BackupHead, 'cluster'>
 
+/** The names of the change files that were before and after a file when it was finished. */
+export interface Neighbours {
+  readonly previous?: string | undefined
+  readonly next?: string | undefined
+}
+
 export interface ChangeFile {
+  /** The path that the file has once it is finished. */
   readonly path: string
   readonly origin: Origin
   /** Whether the file belongs to a later backup. Retention may have deleted the files before it. */
@@ -42,16 +49,20 @@ export interface ChangeBatch extends Coverage {
   readonly since: Coverage
 }
 
-const titleOf = (cluster: string): Buffer => Buffer.from(JSON.stringify({ decree: 'changes', format: FORMAT, cluster }))
+const titleOf = (format: number, cluster: string, neighbours?: Neighbours): Buffer =>
+  Buffer.from(JSON.stringify({ decree: 'changes', format, cluster, ...neighbours }))
 
-/** Writes a new change file. Calls must not overlap. */
+/** Writes a new, open change file. Calls must not overlap. */
 export class ChangeWriter implements ChangeFile {
   readonly path: string
   readonly origin: Origin
+  bytes = 0
+  /** Whether an `append` has succeeded. */
+  hasContent = false
+  /** When the first change was appended, by the monotonic clock. */
+  changedAtMs: number | undefined
+  readonly #encode = frameEncoder()
   #handle: FileHandle | undefined
-  #checksum = 0
-  #bytes = 0
-  #hasContent = false
 
   constructor(path: string, origin: Origin) {
     this.path = path
@@ -60,45 +71,71 @@ export class ChangeWriter implements ChangeFile {
 
   /** Appends parts of batches and syncs them. The first call creates the file. After an error, only `close` is allowed. */
   async append(batches: WatchBatch[], coverage: Coverage): Promise<void> {
+    if (batches.some(({ changes }) => changes.length > 0)) this.changedAtMs ??= performance.now()
     if (this.#handle === undefined) {
-      this.#handle = await open(this.path, 'ax', 0o600)
-      await this.#handle.appendFile(this.#frame(titleOf(this.origin.cluster), this.origin))
+      this.#handle = await open(this.path + OPEN, 'ax', 0o600)
+      await this.#handle.appendFile(this.#frame(titleOf(OPEN_FORMAT, this.origin.cluster), this.origin))
       await syncDirectoryAsync(dirname(this.path))
     }
     await this.#handle.appendFile(this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
     await this.#handle.datasync()
-    this.#hasContent = true
-    const found = await stat(this.path).catch(undefinedIfMissing)
-    if (found?.size !== this.#bytes) throw new Error('it was moved, deleted or changed')
+    this.hasContent = true
+    const found = await stat(this.path + OPEN).catch(undefinedIfMissing)
+    if (found?.size !== this.bytes) throw new Error('it was moved, deleted or changed')
   }
 
   async close(): Promise<void> {
     if (this.#handle === undefined) return
     await this.#handle.close()
     // On a full disk, every retry would otherwise leave another file behind.
-    if (!this.#hasContent) await rm(this.path, { force: true })
+    if (!this.hasContent) await rm(this.path + OPEN, { force: true })
   }
 
-  #frame(body: Uint8Array, { revision, timeMs }: Coverage): Buffer {
-    const header = Buffer.alloc(HEADER_BYTES)
-    header.writeUInt32LE(body.length, 0)
-    header.writeUInt32LE(crc32(body), 4)
-    header.writeDoubleLE(revision, 8)
-    header.writeDoubleLE(timeMs, 16)
-    this.#checksum = crc32(header.subarray(0, CHECKED_BYTES), this.#checksum)
-    header.writeUInt32LE(this.#checksum, CHECKED_BYTES)
-    this.#bytes += HEADER_BYTES + body.length
-    return Buffer.concat([header, body])
+  #frame(body: Uint8Array, coverage: Coverage): Buffer {
+    const frame = this.#encode(body, coverage)
+    this.bytes += frame.length
+    return frame
   }
 }
 
+/**
+ * Replaces an open file that is no longer being written with its finished form, which never changes. If that fails,
+ * renames the file as it is, and rethrows the error.
+ */
+export async function finishChangeFile(path: string, neighbours: Neighbours): Promise<void> {
+  const frames = async function* (cluster: string): AsyncGenerator<Buffer> {
+    const encode = frameEncoder()
+    /** Of several frames without changes, only the last one matters. */
+    let idle: Frame | undefined
+    for await (const frame of framesIn(path)) {
+      if (frame.body.length > 0 && idle !== undefined) yield encode(idle.body, idle)
+      idle = frame.body.length === 0 ? frame : undefined
+      if (idle === undefined)
+        yield encode(frame.isFirst ? titleOf(FINISHED_FORMAT, cluster, neighbours) : frame.body, frame)
+    }
+    if (idle !== undefined) yield encode(idle.body, idle)
+  }
+  // After a crash, both forms can exist.
+  if ((await stat(path).catch(undefinedIfMissing)) === undefined) {
+    try {
+      const cluster = (await readTitle(path))?.origin.cluster
+      if (cluster !== undefined)
+        await writeWholeFile(path, (to) => pipeline(frames(cluster), createGzip({ level: 1 }), to))
+    } catch (error) {
+      await rename(path + OPEN, path)
+      throw invalid(`${path} was not compressed: ${systemReason(error)}`)
+    }
+  }
+  await rm(path + OPEN, { force: true })
+}
+
 /** Reads a change file's header. Returns undefined if it is torn, and throws a `DecreeError` if it is unreadable. */
-export async function readOrigin(path: string): Promise<Origin | undefined> {
+export async function readTitle(path: string): Promise<(Neighbours & { readonly origin: Origin }) | undefined> {
   try {
-    for await (const { body, revision, timeMs } of framesIn(path)) {
-      const cluster = String(JSON.parse(body.toString()).cluster)
-      if (!body.equals(titleOf(cluster))) throw new Error('it is from a newer release')
-      return { cluster, revision, timeMs }
+    for await (const { body, revision, timeMs } of framesIn(path, true)) {
+      const { format, cluster, previous, next } = JSON.parse(body.toString())
+      if (format !== OPEN_FORMAT && format !== FINISHED_FORMAT) throw new Error('it is from a newer release')
+      return { origin: { cluster: String(cluster), revision, timeMs }, previous, next }
     }
     return undefined
   } catch (error) {
@@ -110,7 +147,7 @@ export async function readOrigin(path: string): Promise<Origin | undefined> {
 export class ChangeReader {
   /** What the backup and the batches read so far contain. */
   coverage: Coverage
-  /** The faults found so far. A torn end of a file is not a fault. */
+  /** The faults found so far. A torn end of an open file is not a fault. */
   readonly problems: string[] = []
   /** The fault that ends the coverage, unless another file has continued from there. */
   blocker: string | undefined
@@ -174,35 +211,4 @@ export class ChangeReader {
 /** Further transactions may follow in the same millisecond, and the time of a merged batch is only an upper bound. */
 export function timeCoveredBy({ merged, timeMs = 0 }: Pick<WatchBatch, 'merged' | 'timeMs'>): number {
   return merged ? 0 : timeMs - 1
-}
-
-async function* framesIn(
-  path: string,
-): AsyncGenerator<Coverage & { readonly isFirst: boolean; readonly body: Buffer }> {
-  const file = await open(path, 'r')
-  let unread = Buffer.alloc(0)
-  const take = async (bytes: number): Promise<Buffer | undefined> => {
-    while (unread.length < bytes) {
-      const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(Math.max(READ_BYTES, bytes)) })
-      if (bytesRead === 0) return undefined
-      unread = Buffer.concat([unread, buffer.subarray(0, bytesRead)])
-    }
-    const taken = unread.subarray(0, bytes)
-    unread = unread.subarray(bytes)
-    return taken
-  }
-  try {
-    let [at, checksum] = [0, 0]
-    for (let header = await take(HEADER_BYTES); header !== undefined; header = await take(HEADER_BYTES)) {
-      checksum = crc32(header.subarray(0, CHECKED_BYTES), checksum)
-      if (checksum !== header.readUInt32LE(CHECKED_BYTES)) throw new Error(`it is damaged at byte ${at}`)
-      const body = await take(header.readUInt32LE(0))
-      if (body === undefined) return
-      if (crc32(body) !== header.readUInt32LE(4)) throw new Error(`it is damaged after byte ${at}`)
-      yield { isFirst: at === 0, body, revision: header.readDoubleLE(8), timeMs: header.readDoubleLE(16) }
-      at += HEADER_BYTES + body.length
-    }
-  } finally {
-    await file.close()
-  }
 }

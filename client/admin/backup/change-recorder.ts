@@ -20,6 +20,8 @@ const FLUSH_MS = 500
 const FLUSH_BYTES = 1024 * 1024
 /** The recorder fails if this much is waiting for a slow disk. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024
+/** A file should be replaced once it has this size. */
+const FILE_BYTES = 16 * 1024 * 1024
 const POLL_MS = 10
 const CHANGE_BYTES = 200
 /** The recorder fails if no server has accepted its watch for this long. */
@@ -56,6 +58,8 @@ export class ChangeRecorder implements FeedConsumer {
   #pendingBytes = 0
   #coveredMs = 0
   #isServed = false
+  /** Whether the last part received is not the end of its batch. A batch cannot span two files. */
+  #isMidBatch = false
   /** A revision and a time at which it was current. Idle periods are covered only through such readings. */
   #reading: Coverage | 'requested' | undefined
   #flushTimer: NodeJS.Timeout | undefined
@@ -102,16 +106,28 @@ export class ChangeRecorder implements FeedConsumer {
     }
   }
 
+  /** The file that receives the changes. Once it has content, all earlier files are closed. */
+  get file(): Pick<ChangeWriter, 'path' | 'origin' | 'hasContent' | 'changedAtMs'> | undefined {
+    return this.#file
+  }
+
+  /** Whether the file is large or its first change is `fileMs` old, and a new file can begin without a new watch. */
+  isFileDue(fileMs: number): boolean {
+    const { bytes = 0, changedAtMs = Number.POSITIVE_INFINITY } = this.#file ?? {}
+    return this.#isServed && !this.#isMidBatch && (bytes >= FILE_BYTES || performance.now() - changedAtMs >= fileMs)
+  }
+
   /** Starts a new file with the changes after `from`. By default, the file continues the previous one. */
   record(path: string, from?: Origin): void {
     if (this.failure !== undefined) return
-    this.#closeFile()
+    const keepsWatch = from === undefined && this.#isServed && !this.#isMidBatch
+    this.#closeFile(keepsWatch)
     const origin = from ?? { cluster: this.cluster ?? '', revision: this.after, timeMs: this.#coveredMs }
     this.#file = new ChangeWriter(path, origin)
     this.cluster = origin.cluster
     this.after = origin.revision
     this.#coveredMs = origin.timeMs
-    this.#watch = this.#feed.add(this)
+    if (!keepsWatch) this.#watch = this.#feed.add(this)
     this.#flushTimer ??= setInterval(() => {
       this.#feed.credit(this.#watch)
       if (this.#isServed) this.#readClock()
@@ -126,6 +142,7 @@ export class ChangeRecorder implements FeedConsumer {
     if (isGap || this.cluster !== this.#file?.origin.cluster)
       return this.end(new Gap('the cluster was replaced, or no longer has all changes since the previous one'))
     this.#isServed = true
+    this.#isMidBatch = more
     this.#pending.push(part)
     for (const { key, value } of changes) this.#pendingBytes += CHANGE_BYTES + key.length + (value?.length ?? 0)
     if (!more) this.progressed(revision)
@@ -172,11 +189,11 @@ export class ChangeRecorder implements FeedConsumer {
     this.#session.close()
   }
 
-  #closeFile(): void {
-    this.#feed.remove(this.#watch)
+  #closeFile(keepsWatch = false): void {
+    if (!keepsWatch) this.#feed.remove(this.#watch)
     // The file must reach the revision at which the next one begins.
     if (this.#pending.length > 0 || this.failure === undefined) this.#flush()
-    this.#isServed = false
+    this.#isServed = keepsWatch
     this.#enqueue((file) => file.close())
   }
 

@@ -1,11 +1,11 @@
 import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
-import { type ChangeFile, type Coverage, compareCoverage, type Origin, readOrigin } from './change-file.ts'
+import { type ChangeFile, type Coverage, compareCoverage, type Neighbours, readTitle } from './change-file.ts'
 import { openBackup, readBackupHead } from './reader.ts'
-import { parseName } from './series.ts'
+import { OPEN, parseName } from './series.ts'
 
 // The files' headers determine their order and what they can restore. The time in a name comes from the clock of the
 // backup machine, which may have been wrong. See "Backup directories" in docs/internals/formats.md.
@@ -16,15 +16,22 @@ interface Named {
   readonly namedMs: number
   /** The number of a change file, or 0 for a full backup. */
   readonly number: number
+  /** Whether a change file is not finished yet. Its name then consists of `path` and `OPEN`. */
+  readonly isOpen: boolean
 }
 
-type Readable = Named & ChangeFile
+type Readable = Named & ChangeFile & Neighbours
+
+/** A directory can have a file for every minute of several days, and may be on a network share. */
+const CONCURRENT_READS = 16
 
 /** A full backup, and the change files that lead from it to the next one. */
-export interface Chain extends Readable {
+export interface Chain extends Named, ChangeFile {
   readonly changes: readonly Readable[]
   /** The state in the cluster's next backup. */
   readonly next: Coverage | undefined
+  /** The backup's last change file, if it is absent or still open. Retention never deletes such a file alone. */
+  readonly unfinished: string | undefined
 }
 
 /** The contents of a directory that `backup --every` writes to. */
@@ -44,13 +51,15 @@ export async function readDirectory(path: string, shouldVerify = (_backup: strin
   const files = await listFiles(path)
   const readable: Readable[] = []
   const unusable: Directory['unusable'][number][] = []
-  for (const file of files) {
-    try {
-      const origin = await (file.number > 0 ? readOrigin(file.path) : readBackup(file, shouldVerify(file.path)))
-      if (origin !== undefined) readable.push({ ...file, origin })
-    } catch (error) {
-      if (!(error instanceof DecreeError)) throw error
-      unusable.push({ ...file, problem: error.message })
+  const read = (file: Named) => (file.number > 0 ? readTitle(file.path) : readBackup(file, shouldVerify(file.path)))
+  for (let from = 0; from < files.length; from += CONCURRENT_READS) {
+    const group = files.slice(from, from + CONCURRENT_READS)
+    const titles = await Promise.allSettled(group.map(read))
+    for (const [index, file] of group.entries()) {
+      const title = titles[index]
+      if (title?.status === 'rejected' && !(title.reason instanceof DecreeError)) throw title.reason
+      if (title?.status === 'rejected') unusable.push({ ...file, problem: title.reason.message })
+      else if (title?.value !== undefined) readable.push({ ...file, ...title.value })
     }
   }
   readable.sort((a, b) => a.origin.timeMs - b.origin.timeMs)
@@ -70,24 +79,29 @@ export async function listFiles(directory: string): Promise<readonly Named[]> {
   const names = await readdir(directory).catch((error: unknown) => {
     throw invalid(`${directory} cannot be read: ${systemReason(error)}`)
   })
+  const all = new Set(names)
   const files = names.flatMap((name) => {
     const parsed = parseName(name)
-    return parsed === undefined ? [] : { ...parsed, path: join(directory, name) }
+    // A file can exist in both forms while it is being finished.
+    if (parsed === undefined || all.has(name + OPEN)) return []
+    const isOpen = name.endsWith(OPEN)
+    return { ...parsed, isOpen, path: join(directory, isOpen ? name.slice(0, -OPEN.length) : name) }
   })
   return files.sort((a, b) => a.namedMs - b.namedMs || a.number - b.number)
 }
 
-async function readBackup({ path, namedMs }: Named, shouldVerify: boolean): Promise<Origin> {
+async function readBackup({ path, namedMs }: Named, shouldVerify: boolean): Promise<Pick<ChangeFile, 'origin'>> {
   if (shouldVerify) await (await openBackup(path)).close()
   const { cluster, revision, timeMs } = await readBackupHead(path)
   // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
-  return { cluster, revision, timeMs: timeMs || namedMs }
+  return { origin: { cluster, revision, timeMs: timeMs || namedMs } }
 }
 
 /** Links the sorted files of one cluster. */
 function chainsOf(files: readonly Readable[]): readonly Chain[] {
   const [backups, changes] = [files.filter(({ number }) => number === 0), files.filter(({ number }) => number > 0)]
   const revisionByName = new Map(backups.map(({ namedMs, origin }) => [namedMs, origin.revision]))
+  const unfinished = unfinishedFiles(changes)
   return backups.map((backup) => {
     const { revision } = backup.origin
     const next = backups.find(({ origin }) => origin.revision > revision)?.origin
@@ -104,8 +118,20 @@ function chainsOf(files: readonly Readable[]): readonly Chain[] {
       if (itsRevision === revision) return file
       return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: itsRevision > revision }
     })
-    return { ...backup, next, changes: linked }
+    return { ...backup, next, changes: linked, unfinished: unfinished.get(backup.namedMs) }
   })
+}
+
+/** Finds each backup's `Chain.unfinished`, by the time in its name. */
+function unfinishedFiles(changes: readonly Readable[]): ReadonlyMap<number, string | undefined> {
+  const last = new Map<number, { readonly number: number; readonly path: string | undefined }>()
+  const note = (file: Pick<Named, 'namedMs' | 'number'> | undefined, path: string | undefined) => {
+    if (file && file.number > (last.get(file.namedMs)?.number ?? 0)) last.set(file.namedMs, { ...file, path })
+  }
+  for (const file of changes) note(file, file.isOpen ? file.path : undefined)
+  for (const { path, previous = '', next = '' } of changes)
+    for (const name of [previous, next]) note(parseName(name), join(dirname(path), name))
+  return new Map([...last].map(([namedMs, { path }]) => [namedMs, path]))
 }
 
 /**

@@ -27,25 +27,35 @@ export interface Series {
   readonly changes?: { readonly lagMs: number; readonly problem: string | undefined } | undefined
 }
 
+/** The values that only some backup commands report. */
+interface OptionalMetrics {
+  /** With `--archive-command`: the time up to which the copies are complete. */
+  readonly archivedMs?: number | undefined
+  readonly isSpaceLow?: boolean
+}
+
 /** Metrics about the latest backup, in Prometheus' text format. Only a continuous backup has `recordedMs`. */
-export function backupMetricsText(directory: string, latestMs: number, everyMs: number, recordedMs?: number): string {
-  const label = `{directory=${JSON.stringify(directory)}}`
+export function backupMetricsText(
+  directory: string,
+  latestMs: number,
+  everyMs: number,
+  recordedMs?: number,
+  { archivedMs, isSpaceLow = false }: OptionalMetrics = {},
+): string {
+  const gauge = (name: string, value: number | undefined, help: string): string =>
+    value === undefined
+      ? ''
+      : `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name}{directory=${JSON.stringify(directory)}} ${value}\n`
+  const time = (name: string, ms: number | undefined, help: string): string =>
+    gauge(`decree_backup_${name}_seconds`, ms && ms / 1_000, `${help}, in seconds since 1970.`)
   return [
-    '# HELP decree_backup_timestamp_seconds When the latest complete backup was made, in seconds since 1970.',
-    '# TYPE decree_backup_timestamp_seconds gauge',
-    `decree_backup_timestamp_seconds${label} ${Math.floor(latestMs / 1_000)}`,
-    '# HELP decree_backup_interval_seconds The time between two backups.',
-    '# TYPE decree_backup_interval_seconds gauge',
-    `decree_backup_interval_seconds${label} ${everyMs / 1_000}`,
-    ...(recordedMs === undefined
-      ? ['']
-      : [
-          '# HELP decree_backup_recorded_timestamp_seconds The time up to which all changes are saved, in seconds since 1970.',
-          '# TYPE decree_backup_recorded_timestamp_seconds gauge',
-          `decree_backup_recorded_timestamp_seconds${label} ${recordedMs / 1_000}`,
-          CONTINUOUS,
-        ]),
-  ].join('\n')
+    time('timestamp', latestMs - (latestMs % 1_000), 'When the latest complete backup was made'),
+    gauge('decree_backup_interval_seconds', everyMs / 1_000, 'The time between two backups.'),
+    gauge('decree_backup_space_low', Number(isSpaceLow), 'Whether the disk lacks the space for all backups.'),
+    time('archived_timestamp', archivedMs, 'The time of the newest state that the archive command has copied'),
+    time('recorded_timestamp', recordedMs, 'The time up to which all changes are saved'),
+    recordedMs === undefined ? '' : CONTINUOUS,
+  ].join('')
 }
 
 /** Writes the metrics file to the directory. Unlike the backups, the file is world-readable, regardless of the umask. */

@@ -1,5 +1,5 @@
 import { hash, randomBytes, randomInt } from 'node:crypto'
-import { open, readdir, readlink, rm, utimes, writeFile } from 'node:fs/promises'
+import { open, readdir, readFile, readlink, rm, utimes, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -34,8 +34,9 @@ export class Lease {
   /** Renews the lease, or acquires it if necessary. Throws `DirectoryInUse` and file system errors. */
   async hold(signal: AbortSignal): Promise<void> {
     if (this.#path && (await utimes(this.#path, new Date(), new Date()).then(() => true, undefinedIfMissing))) return
-    // Process IDs are comparable only within one machine and container.
-    const machine = hash('sha256', hostname() + (await readlink('/proc/self/ns/pid').catch(() => ''))).slice(0, 12)
+    // Process IDs are comparable only within one boot of one machine and container. Host names need not be unique.
+    const place = [readlink('/proc/self/ns/pid'), readFile('/proc/sys/kernel/random/boot_id', 'utf8')]
+    const machine = hash('sha256', hostname() + (await Promise.all(place).catch(() => ''))).slice(0, 12)
     const holders = async () => (await readdir(this.#directory)).filter((name) => name.startsWith(PREFIX))
     for (;;) {
       for (const name of await holders()) {

@@ -21,7 +21,7 @@ interface Description {
 
 /** Describes what one chain can restore. Passes each batch to `visit`, and stops when `visit` returns false. */
 export async function followChain(
-  { origin, changes, next }: Chain,
+  { origin, changes, next, unfinished }: Chain,
   visit = (_batch: ChangeBatch) => true,
 ): Promise<Description> {
   const { cluster } = origin
@@ -40,6 +40,9 @@ export async function followChain(
     if (!visit(batch)) break
   }
   const { coverage, problems } = reader
+  // Without a later backup, the last file may simply not be finished or copied yet.
+  if (unfinished !== undefined && coverage.revision < (next?.revision ?? 0))
+    problems.push(`${unfinished} is missing or incomplete`)
   periods.push({
     kind: 'exact',
     cluster,

@@ -4,9 +4,11 @@ import { basename, dirname } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { RESTORE_REVISIONS } from '../../../proto/util/revisions.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import { describeArgument, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
+import { entriesText } from '../words.ts'
 import { type Coverage, furthest } from './change-file.ts'
 import { type Chain, type Directory, readDirectory } from './directory.ts'
 import { describeDirectory, findEnd, followChain, lastChains, type Period, periodText, pointText } from './periods.ts'
@@ -18,8 +20,9 @@ export interface RecoveryPoint {
   /** A time or a revision. No later change is included. Default: the latest state in the directory. */
   readonly at?: Date | bigint | number | undefined
   /**
-   * Called if the transactions around `at` were recorded as one, and changed any of the requested keys. Return true to
-   * use the nearest earlier state. By default, the call fails.
+   * Called if the transactions around `at` were recorded as one, and changed any of the requested keys. Also called
+   * without `at`, if the newest cluster has far fewer entries than the one that it replaced. Return true to use the
+   * earlier state that the warning names. By default, the call fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -27,6 +30,9 @@ export interface RecoveryPoint {
 /** `prefix` promises that the caller reads only the keys that start with it. `onChecked` reports progress. */
 export type Selection = RecoveryPoint & { readonly prefix?: string; readonly onChecked?: (entries: number) => void }
 type Point = NonNullable<RecoveryPoint['at']>
+
+/** The time in a backup's name. As a point, it selects that backup, whose snapshot was taken slightly later. */
+export class BackupTime extends Date {}
 
 const PAGE_ENTRIES = 1_000
 
@@ -42,7 +48,7 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
     throw invalid(`at is ${describeArgument(at)}; it must be a Date or a revision`)
   // `openBackup` explains why a path cannot be read.
   const found = await stat(path).catch(() => undefined)
-  if (found?.isDirectory()) return recover(path, point)
+  if (found?.isDirectory()) return at === undefined ? recoverLatest(path, point) : recover(path, point)
   if (at === undefined) return openBackup(path, point.onChecked)
   if (found === undefined) throw invalid(`${path} does not exist`)
   const name = parseName(basename(path))
@@ -50,16 +56,51 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
+/** Opens the latest state, unless it is from a new cluster that replaced a lost one without being restored. */
+async function recoverLatest(path: string, selection: Selection): Promise<BackupFile> {
+  const directory = await readDirectory(path)
+  /** The revision of each cluster's last backup, newest cluster first. */
+  const clusters = [...new Map(directory.chains.map(({ origin }) => [origin.cluster, origin.revision]))].reverse()
+  const open = async (index: number): Promise<BackupFile> => {
+    const [[cluster] = [], [, earlierRevision] = []] = clusters.slice(index)
+    const state = await recover(path, selection, ({ origin }) => origin.cluster === cluster, directory)
+    // Only a restore makes the revision jump that far.
+    if (earlierRevision === undefined || state.head.revision >= earlierRevision + RESTORE_REVISIONS) return state
+    let [chosen, earlier]: (BackupFile | undefined)[] = []
+    try {
+      earlier = await open(index + 1)
+      const [count, earlierCount] = [state.trailer.entries, earlier.trailer.entries]
+      const hasData = await hasVisibleKeys(state)
+      if (hasData && 2 * count < earlierCount) {
+        const warning = `The newest cluster in ${path} was not restored from the one before it, and has only ${entriesText(count)}; a time selects it. The earlier cluster's latest state is ${pointText(earlier.head)}, with ${entriesText(earlierCount)}.`
+        if (!(await selection.confirm?.(warning))) throw invalid(warning)
+      }
+      chosen = hasData && 2 * count >= earlierCount ? state : earlier
+      return chosen
+    } finally {
+      for (const each of [state, earlier]) if (each !== chosen) await each?.close()
+    }
+  }
+  return open(0)
+}
+
+/** Hidden keys, which hold tokens and modules, sort first. */
+async function hasVisibleKeys(backup: BackupFile): Promise<boolean> {
+  for await (const page of backup.read()) if (page.some(({ key }) => !key.startsWith('\0'))) return true
+  return false
+}
+
 /** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */
 export async function recover(
   path: string,
   { at, confirm, prefix = '', onChecked }: Selection,
   isAllowed = (_chain: Chain) => true,
+  known?: Directory,
 ): Promise<BackupFile> {
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
   let latest: { readonly revision: number; readonly error: DecreeError } | undefined
   for (const suspects = new Set<string>(); ; ) {
-    const all = await readDirectory(path, (backup) => suspects.has(backup))
+    const all = (suspects.size === 0 && known) || (await readDirectory(path, (backup) => suspects.has(backup)))
     const { chain, changes, reached, period, following } = await selectState(
       { ...all, chains: all.chains.filter(isAllowed) },
       at,
@@ -87,10 +128,12 @@ export async function recover(
   }
 }
 
-async function selectState(directory: Directory, at: Point | undefined, wanted: string) {
+async function selectState(directory: Directory, at: Point | undefined, wanted: string): Promise<Replay> {
+  const named = at instanceof BackupTime && directory.chains.find(({ namedMs }) => namedMs === at.getTime())
+  if (named) return selectState({ ...directory, chains: [named] }, named.origin.revision, wanted)
   // The revisions of different clusters are unrelated.
   const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
-  const end = at === undefined && clusters.size === 1 ? await findEnd(directory) : undefined
+  const end = at === undefined ? await findEnd(directory) : undefined
   const states = end === undefined || end.problem ? [] : [await replayBest([end.chain], end.coverage.revision)]
   if (at !== undefined) {
     const earlier = directory.chains.filter(({ origin }) => distanceFrom(at, origin) <= 0)
@@ -100,7 +143,7 @@ async function selectState(directory: Directory, at: Point | undefined, wanted: 
   const [state, other] = states.filter((each) => each !== undefined)
   if (state !== undefined && other === undefined) return state
   const why =
-    other !== undefined || (at === undefined && clusters.size > 1)
+    other !== undefined
       ? `has ${wanted} of several clusters; specify a time, or a backup file and a point`
       : `does not cover ${wanted}`
   const { periods, problems } = await describeDirectory(directory)

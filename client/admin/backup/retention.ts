@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { entriesText } from '../words.ts'
@@ -6,7 +6,8 @@ import type { Backup } from './backup.ts'
 import { type Directory, readDirectory } from './directory.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
-import { backupName, isInFuture, outdatedBackups } from './series.ts'
+import { backupName, isInFuture, OPEN, outdatedBackups } from './series.ts'
+import { undefinedIfMissing } from './whole-file.ts'
 
 type Summary = Pick<Backup, 'cluster' | 'entries'>
 
@@ -25,6 +26,38 @@ function countedBackups({ chains }: Directory): readonly number[] {
     .map(({ namedMs }) => namedMs)
     .filter((ms) => !isInFuture(ms, Date.now()))
     .reverse()
+}
+
+/** Lists the backups whose files the latest state and a resumed recording need, whatever their names. */
+async function neededBackups(directory: Directory): Promise<readonly number[]> {
+  const chains = [directory.chains.at(-1), (await findEnd(directory))?.chain]
+  return chains.flatMap((chain) => (chain ? [chain, ...chain.changes] : [])).map(({ namedMs }) => namedMs)
+}
+
+/** Returns the total size of the files. */
+export async function bytesOf(files: Directory['files']): Promise<number> {
+  let bytes = 0
+  for (const { path, isOpen } of files)
+    bytes += (await stat(isOpen ? path + OPEN : path).catch(undefinedIfMissing))?.size ?? 0
+  return bytes
+}
+
+/** Deletes the backups in `old` with their changes, and returns the size of the deleted files. */
+async function remove({ chains, files }: Directory, old: ReadonlySet<number>): Promise<number> {
+  // A failed backup leaves a change file with its name, which is needed for as long as the backup before it.
+  const named = new Set(files.filter(({ number }) => number === 0).map(({ namedMs }) => namedMs))
+  const orphansOf = (isOld: boolean) =>
+    chains
+      .filter(({ namedMs }) => old.has(namedMs) === isOld)
+      .flatMap(({ changes }) => changes.filter(({ namedMs }) => !named.has(namedMs)))
+  const needed = new Set(orphansOf(false))
+  const unneeded = [
+    ...files.filter(({ namedMs }) => old.has(namedMs)),
+    ...orphansOf(true).filter((file) => !needed.has(file)),
+  ]
+  const bytes = await bytesOf(unneeded)
+  for (const { path, isOpen } of unneeded.reverse()) await rm(isOpen ? path + OPEN : path, { force: true })
+  return bytes
 }
 
 /**
@@ -56,15 +89,20 @@ export class Retention {
     return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
   }
 
-  /** Deletes the outdated backups with their changes, and returns their number. `madeMs` names a backup just taken. */
-  async prune(madeMs?: number): Promise<number> {
+  /**
+   * Deletes the outdated backups with their changes, and returns their number. `madeMs` names a backup just taken. A
+   * backup is kept while `isPending` returns true for one of its files.
+   */
+  async prune(madeMs?: number, isPending = (_path: string) => false): Promise<number> {
     const directory = await readDirectory(this.#directory)
-    const { chains, files } = directory
+    const { chains } = directory
     const [times, newest] = [countedBackups(directory), chains.at(-1)]
-    const recent = new Set(times.slice(0, this.#keep))
-    // Without a new backup, the latest state and the resumed recording need their files, whatever their names.
-    for (const chain of madeMs === undefined ? [newest, (await findEnd(directory))?.chain] : [])
-      for (const { namedMs } of chain ? [chain, ...chain.changes] : []) recent.add(namedMs)
+    const recent = new Set([
+      ...times.slice(0, this.#keep),
+      ...(madeMs === undefined ? await neededBackups(directory) : []),
+    ])
+    for (const chain of chains)
+      if ([chain, ...chain.changes].some(({ path }) => isPending(path))) recent.add(chain.namedMs)
     const byAge = outdatedBackups(
       times.toSorted((a, b) => b - a),
       this.#keep,
@@ -77,19 +115,28 @@ export class Retention {
         byAge.filter((ms) => !recent.has(ms)),
       ),
     )
-    // A failed backup leaves a change file with its name, which is needed for as long as the backup before it.
-    const named = new Set(files.filter(({ number }) => number === 0).map(({ namedMs }) => namedMs))
-    const orphansOf = (isOld: boolean) =>
-      chains
-        .filter(({ namedMs }) => old.has(namedMs) === isOld)
-        .flatMap(({ changes }) => changes.filter(({ namedMs }) => !named.has(namedMs)))
-    const needed = new Set(orphansOf(false))
-    const unneeded = [
-      ...files.filter(({ namedMs }) => old.has(namedMs)),
-      ...orphansOf(true).filter((file) => !needed.has(file)),
-    ]
-    for (const { path } of unneeded.reverse()) await rm(path, { force: true })
+    await remove(directory, old)
     return old.size
+  }
+
+  /**
+   * Deletes the oldest backups until `bytes` are freed, but none that the latest state needs or that precedes a
+   * suspected data loss. Returns the paths of the deleted backups, and the directory afterwards.
+   */
+  async makeRoom(bytes: number): Promise<{ readonly deleted: readonly string[]; readonly directory: Directory }> {
+    let directory = await readDirectory(this.#directory)
+    const needed = new Set(await neededBackups(directory))
+    const deleted: string[] = []
+    // Count the sizes instead of measuring again, because some file systems take a while to report the freed space.
+    let freedBytes = 0
+    for (const ms of countedBackups(directory).toReversed()) {
+      if (freedBytes >= bytes) break
+      if (needed.has(ms) || (await this.#safeToDelete(countedBackups(directory), [ms])).length === 0) continue
+      freedBytes += await remove(directory, new Set([ms]))
+      directory = { ...directory, chains: directory.chains.filter(({ namedMs }) => namedMs !== ms) }
+      deleted.push(join(this.#directory, backupName(ms)))
+    }
+    return { deleted, directory }
   }
 
   /**

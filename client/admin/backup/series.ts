@@ -21,9 +21,11 @@ const RETENTION_TIERS = [
 
 const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
 /** The suffix that turns a backup's name into that of one of its change files. */
-const CHANGES = /\.changes-(\d+)$/
-/** Matches files left by a process that was killed while writing a backup. */
-const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
+const CHANGES = /\.changes-(\d+)(\.open)?$/
+/** Follows the name of a change file until the file is finished. */
+export const OPEN = '.open'
+/** Matches files left by a process that was killed while writing a backup, or while finishing a change file. */
+const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz(\.changes-\d+)?\.partial-/
 
 /** Returns the file name for a backup taken at time `ms`. A name looks like `decree-20261221T030000Z.gz`. */
 export function backupName(ms: number): string {

@@ -1,26 +1,36 @@
 import { once } from 'node:events'
 import { rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
-import { systemReason } from '../words.ts'
+import { countText, systemReason } from '../words.ts'
+import { Archive } from './archive.ts'
 import { type Backup, backUp } from './backup.ts'
-import type { Origin } from './change-file.ts'
+import { finishChangeFile, type Origin } from './change-file.ts'
 import { ChangeRecorder, Gap } from './change-recorder.ts'
 import { listFiles, readDirectory } from './directory.ts'
 import { latestBackupMs, writeMetricsFile } from './freshness.ts'
 import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
-import { Retention } from './retention.ts'
-import { backupName, removePartial } from './series.ts'
+import { bytesOf, Retention } from './retention.ts'
+import { backupName, OPEN, removePartial } from './series.ts'
+import { measureSpace, UNLIMITED_SPACE } from './space.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 
 const STEP_MS = 200
 const METRICS_MS = 5_000
 const RESUME_DELAY_MS = 2_000
+/** A change file is finished this long after its first change. */
+const FILE_MS = 60_000
+/** Each step checks that this many of the needed files still exist. */
+const CHECKED_FILES_MAX = 10
+/** The time between two rounds of deleting backups for lack of space. */
+const ROOM_DELAY_MS = 10_000
+/** After such a round, the metrics report low space for two intervals, but at most this long. */
+const SPACE_LOW_MS_MAX = 7_200_000
 /** Limits the backups after failures and gaps, so that they do not make `--keep` delete the older ones. */
 const RETRY_DELAY_MS = 60_000
 /** An older gap before a backup stays open, because everything since would probably be recorded as one batch. */
@@ -36,6 +46,14 @@ export interface WriterOptions {
   readonly keep: number
   /** Whether to record the changes between the backups. Default false. */
   readonly continuous?: boolean | undefined
+  /** A program and its arguments that copy a finished file elsewhere. See `Archive`. */
+  readonly archiveCommand?: readonly string[] | undefined
+  /** The space that must stay free on the directory's file system. See `measureSpace`. */
+  readonly minFreeBytes?: number | undefined
+  /** Only tests override `FILE_MS`. */
+  readonly fileMs?: number
+  /** Receives a message when backups are deleted for lack of space. */
+  readonly warn: (warning: string) => void
   /** Receives each backup, and each failure that the writer retries. A recurring failure is reported only once. */
   readonly report: (event: ScheduledBackup | DecreeError) => void
 }
@@ -50,7 +68,7 @@ export interface ScheduledBackup extends Backup {
 
 /** The state of the recording. Full backups run in the background in every state. */
 type State =
-  /** The backups are not continuous. */
+  /** The backups are not continuous, or the writer is stopping and has saved all changes. */
   | { readonly name: 'off' }
   /** At `atMs`, the writer tries to continue where the directory ends. */
   | { readonly name: 'resuming'; readonly atMs: number }
@@ -59,12 +77,16 @@ type State =
   /** `namedMs` names the open file. `sizes` lists the files that the latest state needs; -1 means not yet created. */
   | { readonly name: 'recording'; readonly namedMs: number; readonly sizes: Map<string, number> }
 
-/** Owns a backup directory: takes scheduled backups, records the changes between them, and deletes old files. */
+/**
+ * Owns a backup directory: takes scheduled backups, records the changes between them, has the finished files copied, and
+ * deletes old files.
+ */
 export class BackupWriter {
   readonly #access: () => Promise<ClusterAccess>
   readonly #directory: string
   readonly #options: WriterOptions
   readonly #retention: Retention
+  readonly #archive: Archive | undefined
   readonly #halt = new AbortController()
   readonly #lastErrors = new Map<string, string>()
   #state: State
@@ -79,6 +101,15 @@ export class BackupWriter {
   #deleted = 0
   #latestMs: number | null = null
   #recordedMs = 0
+  /** Whether the directory may have open files besides the one that is being written. */
+  #hasFilesToFinish = true
+  #space = UNLIMITED_SPACE
+  #backupBytes = 0
+  #roomDueMs = 0
+  #spaceLowUntilMs = 0
+  /** Whether a new backup would free space, by replacing one that has many changes. */
+  #isReplacementDue = false
+  #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
   constructor(access: () => Promise<ClusterAccess>, directory: string, options: WriterOptions) {
@@ -86,12 +117,13 @@ export class BackupWriter {
     this.#directory = directory
     this.#options = options
     this.#retention = new Retention(directory, options.keep)
+    this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand)
     this.#state = options.continuous ? { name: 'resuming', atMs: 0 } : { name: 'off' }
   }
 
   /**
-   * Runs until `stop` is aborted and all earlier changes are on disk. Throws a `DecreeError` if those changes cannot be
-   * saved in time, if the directory is unusable at startup, or if another command owns the directory.
+   * Runs until `stop` is aborted and all earlier changes are on disk and copied. Throws a `DecreeError` if that is not
+   * possible in time, if the directory is unusable at startup, or if another command owns the directory.
    */
   async run(stop: AbortSignal): Promise<void> {
     const lease = new Lease(this.#directory)
@@ -104,13 +136,17 @@ export class BackupWriter {
           await this.#attempt('lease', () => lease.hold(signal))
         }
       }
-      await Promise.race([renew(), this.#loop(stop)])
+      await this.#archive?.load()
+      const copying = this.#archive?.run(signal, (copy) => this.#attempt('archive', copy))
+      await Promise.race([renew(), this.#loop(stop), this.#keepRoom(), ...(copying ? [copying] : [])])
     }
     const deadline = async () => {
       if (!stop.aborted) await once(stop, 'abort', { signal })
       await pause(FINISH_MS_MAX, undefined, { signal })
-      if (this.#options.continuous)
+      if (this.#state.name !== 'off')
         throw new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
+      if (this.#archive && (this.#hasFilesToFinish || !this.#archive.isComplete))
+        throw new DecreeError('timeout', 'the backup stopped before it could copy all files; the next run copies them')
     }
     try {
       await Promise.race([work(), deadline()])
@@ -126,16 +162,23 @@ export class BackupWriter {
   async #loop(stop: AbortSignal): Promise<void> {
     const { everyMs } = this.#options
     await removePartial(this.#directory)
-    this.#latestMs = latestBackupMs(await readDirectory(this.#directory))
+    const directory = await readDirectory(this.#directory)
+    this.#latestMs = latestBackupMs(directory)
+    this.#backupBytes = await bytesOf(directory.chains.slice(-1))
     this.#dueMs = performance.now() + Math.min(everyMs, (this.#latestMs ?? 0) + everyMs - Date.now())
     // If the disk is full, no backup succeeds until a lower `--keep` has taken effect.
     this.#startJob(() => this.#prune())
     for (let metricsMs = 0; ; await pause(STEP_MS, undefined, { signal: this.#halt.signal })) {
       const isStopping = stop.aborted
+      await this.#attempt('space', () => this.#measureSpace())
       await this.#transition(() => this.#step(isStopping))
+      await this.#transition(() => this.#attempt('finishing', () => this.#finishFiles()))
       const [{ name }, nowMs] = [this.#state, performance.now()]
-      if (isStopping && (name === 'off' || this.#recorder?.isFinished)) return
-      const isGapDue = name === 'awaitingBackup' && nowMs >= this.#gapDueMs
+      if (isStopping && name === 'off') {
+        if (!this.#hasFilesToFinish && this.#archive?.isComplete !== false) return
+        continue
+      }
+      const isGapDue = (name === 'awaitingBackup' || this.#isReplacementDue) && nowMs >= this.#gapDueMs
       if (this.#job === undefined && (nowMs >= this.#dueMs || isGapDue)) {
         if (nowMs < this.#dueMs) this.#gapDueMs = nowMs + RETRY_DELAY_MS
         this.#dueMs = nowMs + Math.min(everyMs, RETRY_DELAY_MS)
@@ -151,19 +194,78 @@ export class BackupWriter {
     if (this.#state.name === 'resuming' && performance.now() >= this.#state.atMs) await this.#resume()
     const [state, recorder] = [this.#state, this.#recorder]
     if (state.name !== 'recording' || recorder === undefined) return
+    if (this.#space.recordingError) throw this.#space.recordingError
     if (isStopping) await recorder.finish()
+    let left = isStopping ? state.sizes.size : Math.min(state.sizes.size, CHECKED_FILES_MAX)
     for (const [path, known] of state.sizes) {
-      const size = (await stat(path).catch(undefinedIfMissing))?.size ?? -1
+      if (left-- === 0) break
+      const size = await finishedBytesOf(path)
       if (size < known) throw recorder.failure ?? invalid(`${path} was moved, deleted or truncated`)
+      // Move the file to the end, so that the files take turns.
+      state.sizes.delete(path)
       state.sizes.set(path, size)
     }
     if (recorder.failure !== undefined) throw recorder.failure
+    if (recorder.isFinished) await this.#stopRecording({ name: 'off' })
+    else if (recorder.isFileDue(this.#options.fileMs ?? FILE_MS)) await this.#record(state.namedMs, state.sizes)
     if (recorder.savedMs === undefined) return
     this.#recordedMs = recorder.savedMs
     this.#lastErrors.delete('recording')
   }
 
+  async #stopRecording(next: State): Promise<void> {
+    await this.#recorder?.close()
+    this.#recorder = undefined
+    this.#hasFilesToFinish = true
+    this.#state = next
+  }
+
+  /** Finishes the files that are no longer being written, and tells the archive how far the finished files reach. */
+  async #finishFiles(): Promise<void> {
+    const current = this.#recorder?.file
+    if (current?.hasContent === false) return
+    if (this.#hasFilesToFinish) {
+      const files = (await listFiles(this.#directory)).filter(({ number }) => number > 0)
+      const nameAt = (index: number) => files[index] && basename(files[index].path)
+      for (const [index, { path, isOpen }] of files.entries()) {
+        if (!isOpen || path === current?.path) continue
+        const neighbours = { previous: nameAt(index - 1), next: nameAt(index + 1) }
+        await finishChangeFile(path, neighbours).finally(() => this.#archive?.fileAdded())
+      }
+      this.#hasFilesToFinish = false
+    }
+    if (this.#archive === undefined) return
+    // An idle cluster's finished files stay current without any new file.
+    const recordedMs = current?.changedAtMs === undefined ? this.#recordedMs : current.origin.timeMs
+    this.#archive.finishedMs = Math.max(this.#archive.finishedMs, recordedMs, this.#latestMs ?? 0)
+  }
+
+  async #measureSpace(): Promise<void> {
+    this.#space = await measureSpace(this.#directory, this.#backupBytes, this.#options.minFreeBytes)
+    if (this.#space.backupError) this.#abortBackup.abort(this.#space.backupError)
+  }
+
+  /** Deletes backups while the space is low. This runs beside the other work, which may be what needs the space. */
+  async #keepRoom(): Promise<never> {
+    for (; ; await pause(STEP_MS, undefined, { signal: this.#halt.signal })) {
+      const { missingBytes, changesBytesMax } = this.#space
+      if (missingBytes === 0 || performance.now() < this.#roomDueMs) continue
+      this.#roomDueMs = performance.now() + ROOM_DELAY_MS
+      await this.#attempt('room', async () => {
+        const { deleted, directory } = await this.#retention.makeRoom(missingBytes)
+        const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
+        this.#isReplacementDue = deleted.length === 0 && this.#job === undefined && changesBytes > changesBytesMax
+        if (deleted.length === 0) return
+        this.#spaceLowUntilMs = performance.now() + Math.min(2 * this.#options.everyMs, SPACE_LOW_MS_MAX)
+        const uncopied = deleted.some((path) => this.#archive?.has(path) === false) ? ' before they were copied' : ''
+        const which = `${countText(deleted.length, 'old backup')}, up to ${basename(deleted.at(-1) ?? '')}`
+        this.#options.warn(`the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`)
+      })
+    }
+  }
+
   async #resume(): Promise<void> {
+    if (this.#space.recordingError) throw this.#space.recordingError
     const directory = await readDirectory(this.#directory)
     const end = await findEnd(directory)
     this.#latestMs = latestBackupMs(directory)
@@ -190,11 +292,14 @@ export class BackupWriter {
   async #record(namedMs: number, sizes: Map<string, number>, from?: Origin): Promise<void> {
     const last = (await listFiles(this.#directory)).findLast((file) => file.namedMs === namedMs)
     // If the previous file was moved away, reusing its name would let one of the two overwrite the other.
-    const number = 1 + Math.max(last?.number ?? 0, this.#lastFile.namedMs === namedMs ? this.#lastFile.number : 0)
-    const path = join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
+    let number = 1 + Math.max(last?.number ?? 0, this.#lastFile.namedMs === namedMs ? this.#lastFile.number : 0)
+    const pathOf = () => join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
+    while (this.#archive?.has(pathOf())) number += 1
+    const path = pathOf()
     if (from !== undefined) await this.#connect()
     this.#recorder?.record(path, from)
     this.#lastFile = { namedMs, number }
+    this.#hasFilesToFinish = true
     this.#state = { name: 'recording', namedMs, sizes: sizes.set(path, -1) }
   }
 
@@ -208,17 +313,16 @@ export class BackupWriter {
   #transition(change: () => Promise<void>): Promise<unknown> {
     this.#transitions = this.#transitions.then(change).catch(async (error: unknown) => {
       this.#report('recording', error)
-      await this.#recorder?.close()
-      this.#recorder = undefined
-      this.#state =
-        error instanceof Gap
-          ? { name: 'awaitingBackup' }
-          : { name: 'resuming', atMs: performance.now() + RESUME_DELAY_MS }
+      if (this.#state.name === 'off') return
+      const atMs = performance.now() + RESUME_DELAY_MS
+      await this.#stopRecording(error instanceof Gap ? { name: 'awaitingBackup' } : { name: 'resuming', atMs })
     })
     return this.#transitions
   }
 
   async #backUp(beganMs: number): Promise<void> {
+    this.#isReplacementDue = false
+    if (this.#space.backupError) throw this.#space.backupError
     // After a clock correction, the name may be taken.
     const taken = new Set((await listFiles(this.#directory)).map(({ namedMs }) => namedMs))
     let namedMs = Math.floor(Date.now() / 1_000) * 1_000
@@ -230,17 +334,23 @@ export class BackupWriter {
       else if (this.#state.name === 'awaitingBackup') await this.#connect()
     })
     await this.#recorder?.retain()
-    const made = await backUpVerified({ ...(await this.#access()), signal: this.#halt.signal }, file)
+    const made = await this.#backUpVerified(file)
     this.#halt.signal.throwIfAborted()
     this.#dueMs = beganMs + this.#options.everyMs
     await this.#transition(async () => {
       const [state, sizes] = [this.#state, new Map([[file, 0]])]
       if (state.name === 'recording' && state.namedMs === namedMs && this.#recorder?.cluster === made.cluster)
-        this.#state = { ...state, sizes: sizes.set(`${file}.changes-1`, -1) }
+        this.#state = {
+          ...state,
+          sizes: new Map([...sizes, ...[...state.sizes].filter(([path]) => path.startsWith(file))]),
+        }
       else if (state.name === 'recording' || state.name === 'awaitingBackup')
         await this.#record(namedMs, sizes, { ...made, timeMs: made.time.getTime() })
     })
     this.#latestMs = namedMs
+    this.#recordedMs ||= namedMs
+    this.#backupBytes = await finishedBytesOf(file)
+    this.#roomDueMs = 0
     const warning = await this.#retention.add(namedMs, made)
     await this.#prune(namedMs)
     await this.#writeMetrics()
@@ -248,9 +358,30 @@ export class BackupWriter {
     this.#deleted = 0
   }
 
+  async #backUpVerified(file: string): Promise<Backup> {
+    this.#abortBackup = new AbortController()
+    const signal = AbortSignal.any([this.#halt.signal, this.#abortBackup.signal])
+    if (this.#archive) this.#archive.unverified = file
+    try {
+      const made = await backUp({ ...(await this.#access()), signal }, file)
+      await (await openBackup(file)).close()
+      // After a disaster, such backups would displace the real ones while the alerts stay quiet.
+      const isOther = ({ origin }: { origin: Origin }) => origin.cluster !== made.cluster
+      if (made.entries === 0 && (await readDirectory(this.#directory)).chains.some(isOther))
+        throw invalid(`the cluster is new and empty, so it is not backed up; restore ${this.#directory} into it`)
+      this.#archive?.fileAdded()
+      return made
+    } catch (error) {
+      await rm(file, { force: true })
+      throw this.#abortBackup.signal.reason ?? error
+    } finally {
+      if (this.#archive) this.#archive.unverified = undefined
+    }
+  }
+
   #prune(madeMs?: number): Promise<void> {
     return this.#attempt('retention', async () => {
-      this.#deleted += await this.#retention.prune(madeMs)
+      this.#deleted += await this.#retention.prune(madeMs, (path) => this.#archive?.has(path) === false)
     })
   }
 
@@ -259,7 +390,10 @@ export class BackupWriter {
     if (this.#latestMs === null && this.#lastErrors.size === 0) return
     const { everyMs, continuous } = this.#options
     const recordedMs = continuous ? this.#recordedMs : undefined
-    const write = () => writeMetricsFile(this.#directory, this.#latestMs ?? 0, everyMs, recordedMs)
+    // The space is sufficient again soon after each deletion, so a scrape would rarely see it missing.
+    const isSpaceLow = this.#space.missingBytes > 0 || performance.now() < this.#spaceLowUntilMs
+    const more = { archivedMs: this.#archive?.copiedMs, isSpaceLow }
+    const write = () => writeMetricsFile(this.#directory, this.#latestMs ?? 0, everyMs, recordedMs, more)
     await this.#transition(() => this.#attempt('metrics', write))
   }
 
@@ -292,13 +426,8 @@ export class BackupWriter {
   }
 }
 
-async function backUpVerified(access: ClusterAccess, file: string): Promise<Backup> {
-  const made = await backUp(access, file)
-  const { close } = await openBackup(file).catch(async (error: unknown) => {
-    // The new backup failed verification. Delete it, because a restore would reject it too.
-    await rm(file, { force: true })
-    throw error
-  })
-  await close()
-  return made
+/** Returns a file's size, or 0 if it is still open, or -1 if it does not exist. */
+async function finishedBytesOf(path: string): Promise<number> {
+  const finished = await stat(path).catch(undefinedIfMissing)
+  return finished?.size ?? ((await stat(path + OPEN).catch(undefinedIfMissing)) ? 0 : -1)
 }

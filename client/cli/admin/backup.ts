@@ -1,4 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import { parseSize } from '../../../proto/util/size.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
 import { BackupWriter, type WriterOptions } from '../../admin/backup/writer.ts'
@@ -40,6 +41,8 @@ interface BackupCommandOptions extends SharedOptions {
   readonly every?: string
   readonly keep?: string
   readonly continuous?: boolean
+  readonly archiveCommand?: string
+  readonly minFree?: string
 }
 
 /** Default number of recent backups to keep. */
@@ -55,6 +58,8 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
       if (given.continuous) throw new UsageError('--continuous needs --every.')
+      if (given.archiveCommand !== undefined) throw new UsageError('--archive-command needs --every.')
+      if (given.minFree !== undefined) throw new UsageError('--min-free needs --every.')
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
@@ -68,6 +73,8 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
     .option('--continuous', 'with --every: also record all changes between the backups')
+    .option('--archive-command <command>', 'with --every: copy each finished file, as in "rclone copy {path} remote:"')
+    .option('--min-free <size>', 'with --every: the disk space to leave free (default: 1GiB)')
     .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
     .option('--skip-damaged', `save what is readable; exit with ${INCOMPLETE_STATUS} if anything may be missing`)
     .option(
@@ -189,6 +196,13 @@ async function runScheduledBackups(
     throw new UsageError(`--every takes a time such as 30m, 1h or 1d, up to 7d, not ${JSON.stringify(every)}.`)
   }
   const keep = parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX)
+  const minFreeBytes = given.minFree === undefined ? undefined : parseSize(given.minFree)
+  if (given.minFree !== undefined && minFreeBytes === undefined)
+    throw new UsageError(`--min-free takes a size such as 500MB or 10GiB, not ${quoted(given.minFree)}.`)
+  const warn = (warning: string): void => {
+    if (json) stdout.write(`${JSON.stringify({ status: 'warning', warning })}\n`)
+    else stderr.write(`warning: ${warning}\n`)
+  }
   const report: WriterOptions['report'] = (made) => {
     if (json)
       stdout.write(`${made instanceof DecreeError ? errorJson(made) : JSON.stringify({ status: 'done', ...made })}\n`)
@@ -197,7 +211,7 @@ async function runScheduledBackups(
       const { file, entries, time, deleted, warning } = made
       const old = deleted === 0 ? '' : `; ${deleted} old backup${deleted === 1 ? '' : 's'} deleted`
       stdout.write(`${file} has ${entriesText(entries)} as of ${time.toISOString()}${old}\n`)
-      if (warning !== undefined) stderr.write(`warning: ${warning}\n`)
+      if (warning !== undefined) warn(warning)
     }
   }
   // Reject an invalid address now, because the writer retries every failure.
@@ -206,10 +220,27 @@ async function runScheduledBackups(
     everyMs,
     keep,
     continuous: given.continuous,
+    archiveCommand: given.archiveCommand === undefined ? undefined : parseArchiveCommand(given.archiveCommand),
+    minFreeBytes,
+    warn,
     report,
   })
   await finishOnSignal((stop) => writer.run(stop))
   return 0
+}
+
+/** Splits a command into words at spaces outside quotes. No shell ever sees the command or a file's name. */
+function parseArchiveCommand(text: string): readonly string[] {
+  const QUOTED = /"[^"]*"|'[^']*'/g
+  const unquoted = /["'|&;<>`$]/.exec(text.replace(QUOTED, ''))?.[0]
+  if (unquoted !== undefined)
+    throw new UsageError(
+      `--archive-command runs without a shell, so it cannot use ${unquoted}; put the command in a script.`,
+    )
+  if (!text.includes('{path}'))
+    throw new UsageError('--archive-command must contain {path}, which stands for the file.')
+  const words = text.match(/("[^"]*"|'[^']*'|\S)+/g) ?? []
+  return words.map((word) => word.replace(QUOTED, (part) => part.slice(1, -1)))
 }
 
 /**

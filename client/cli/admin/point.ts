@@ -1,4 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import { BackupTime } from '../../admin/backup/recovery.ts'
 import { UsageError } from '../usage.ts'
 
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
@@ -46,7 +47,7 @@ export function parsePoint(text: string, option: string): Date | number {
       .replace(/\s+/g, ' ')
       .replace(/^["[]|["\]]$/g, ''),
   )
-  if (time !== undefined) return time
+  if (time !== undefined) return /\d{8}T\d{6}Z/i.test(text) && /decree-|\.gz/i.test(text) ? new BackupTime(time) : time
   throw new UsageError(
     `${option} takes a revision, or a time with a zone such as 2026-12-28T14:02:59Z or "2026-12-28 15:02:59 +0100", not ${quoted(text)}.`,
   )
