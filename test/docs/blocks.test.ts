@@ -84,6 +84,9 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
     case 'python':
       // other-languages.test.ts runs these scripts.
       return expect(page.path).toBe('docs/other-languages.md')
+    case 'ini':
+      // object-storage.test.ts uses these files.
+      return expect(page.path).toBe('docs/operating/object-storage.md')
     case 'lua':
       // test/terminal/neovim.test.ts runs this configuration.
       return expect(page.path).toBe('docs/reference/modules.md')

@@ -156,7 +156,8 @@ describe('the archive command', () => {
     const [directory, bucket] = [newDirectory(), newDirectory()]
     const options = { archiveCommand: copyTo(bucket) }
     writeFileSync(join(bucket, 'down'), '')
-    await using writer = record(directory, options)
+    const writer = record(directory, options)
+    onTestFinished(async () => void (await Promise.allSettled([writer.stop()])))
     await waitFor('a failure', () => writer.events.join().includes('ended with status 3: no route'))
     for (const value of [1, 2]) await finishFile(directory, value)
     expect(metric(directory, 'archived')).toBe(0)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { beforeEach, expect, it } from 'vitest'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
-import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
+import { ChangeWriter, finishChangeFile } from '../../client/admin/backup/change-file.ts'
 import { Retention } from '../../client/admin/backup/retention.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -43,6 +43,7 @@ async function record(named: number, from: number, to: number, { number = 1, rew
   }))
   await writer.append(batches, pointAt(to))
   await writer.close()
+  await finishChangeFile(writer.path, {})
 }
 
 it('the gap that a deleted backup leaves is not damage', async () => {

@@ -30,7 +30,11 @@ function countedBackups({ chains }: Directory): readonly number[] {
 
 /** Lists the backups whose files the latest state and a resumed recording need, whatever their names. */
 async function neededBackups(directory: Directory): Promise<readonly number[]> {
-  const chains = [directory.chains.at(-1), (await findEnd(directory))?.chain]
+  const [newest, end] = [directory.chains.at(-1), await findEnd(directory)]
+  // After an idle period, the newest backup is also linked to its predecessor's last file, which adds nothing.
+  const own = newest && { ...newest, changes: newest.changes.filter(({ namedMs }) => namedMs === newest.namedMs) }
+  const ownEnd = own?.changes.length ? await findEnd({ ...directory, chains: [own] }) : undefined
+  const chains = ownEnd && end && ownEnd.coverage.revision >= end.coverage.revision ? [own] : [newest, end?.chain]
   return chains.flatMap((chain) => (chain ? [chain, ...chain.changes] : [])).map(({ namedMs }) => namedMs)
 }
 

@@ -206,8 +206,10 @@ export class BackupWriter {
       state.sizes.set(path, size)
     }
     if (recorder.failure !== undefined) throw recorder.failure
+    // Under heavy writes, a file can be due before its predecessor is finished.
+    const isFileDue = !this.#hasFilesToFinish && recorder.isFileDue(this.#options.fileMs ?? FILE_MS)
     if (recorder.isFinished) await this.#stopRecording({ name: 'off' })
-    else if (recorder.isFileDue(this.#options.fileMs ?? FILE_MS)) await this.#record(state.namedMs, state.sizes)
+    else if (isFileDue) await this.#record(state.namedMs, state.sizes)
     if (recorder.savedMs === undefined) return
     this.#recordedMs = recorder.savedMs
     this.#lastErrors.delete('recording')
