@@ -15,6 +15,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { backupName } from '../../client/admin/backup/series.ts'
+import { administer } from '../../client/admin.ts'
+import { connect } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { startWriter } from '../support/backup-writer.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -93,6 +95,13 @@ describe('finished change files', () => {
       writeFileSync(path, whole.subarray(0, length))
       expect(await list(copy), `${length} bytes`).toMatchObject({ status: 'damaged' })
     }
+  })
+
+  it('do not pass for the end of a copy if they are empty', async () => {
+    const copy = copyWithout((name) => !name.startsWith(first) || numberOf(name) > 3)
+    writeFileSync(join(copy, `${first}.changes-3`), '')
+    expect(await list(copy)).toMatchObject({ status: 'damaged' })
+    expect(await runClient(['get', 'k', '--from', copy])).toMatchObject({ status: 1 })
   })
 
   it.each([1, 2, 3])("are reported if a backup's files from number %i on are missing", async (number) => {
@@ -190,14 +199,18 @@ describe('the archive command', () => {
     expect(metric(directory, 'archived')).toBeLessThanOrEqual(writtenMs / 1_000)
   })
 
+  it('copies the latest backup before a backlog', async () => {
+    const [directory, bucket] = [newDirectory(), newDirectory()]
+    const names = [3, 2, 1].map((minutes) => backupName(Date.now() - minutes * 60_000))
+    for (const name of names) await node.admin.backup(join(directory, name))
+    await startWriter(node.address, directory, { archiveCommand: copyTo(bucket) }).stop()
+    expect(logOf(bucket)).toEqual([names[2], names[0], names[1]])
+  })
+
   it('makes --keep wait for the copies', async () => {
     const [directory, bucket] = [newDirectory(), newDirectory()]
     writeFileSync(join(bucket, 'down'), '')
-    await using writer = startWriter(node.address, directory, {
-      archiveCommand: copyTo(bucket),
-      everyMs: 1_000,
-      keep: 1,
-    })
+    await using writer = record(directory, { archiveCommand: copyTo(bucket), everyMs: 1_000, keep: 1 })
     const made = () => writer.events.flatMap((event) => ('file' in event ? [event] : []))
     await waitFor('three backups', () => made().length >= 3)
     expect(made().filter(({ file }) => !existsSync(file))).toEqual([])
@@ -279,7 +292,9 @@ describe('on a disk that is nearly full, the writer', () => {
 
   it('takes no backup that would use the reserved space', async () => {
     const directory = newDirectory()
-    await using writer = startWriter(node.address, directory, { minFreeBytes: 2 ** 52 })
+    onSmallDisk(directory).otherBytes = 10 * MiB
+    await expect(startWriter(node.address, directory, { minFreeBytes: 64 * MiB }).done).rejects.toThrow('must be less')
+    await using writer = startWriter(node.address, directory, { minFreeBytes: 60 * MiB })
     expect(String(await writer.next())).toContain('the backup cannot be written')
     expect(namesIn(directory, /gz/)).toEqual([])
   })
@@ -290,8 +305,9 @@ it('after a disaster, the directory restores the lost data, and later the data o
   onTestFinished(replacement.stop)
   await node.db.load(Array.from({ length: 10 }, (_, n) => [`data/${n}`, n]))
   await node.admin.backup(join(directory, backupName(Date.now() - 60_000)))
-  await using writer = startWriter(replacement.address, directory, { everyMs: 1_000 })
-  expect(String(await writer.next())).toContain('the cluster is new and empty')
+  const { secret: token } = await replacement.admin.tokens.add({ name: 'ops', admin: true })
+  await using writer = startWriter(replacement.address, directory, { continuous: true, everyMs: 1_000, token })
+  await waitFor('the refusal', () => writer.events.join().includes('the cluster is new and empty'))
 
   // An application that is still running writes to the new cluster, which is then backed up.
   const wrong = newDirectory()
@@ -304,7 +320,18 @@ it('after a disaster, the directory restores the lost data, and later the data o
   expect(await read()).toMatchObject({ status: 1, stderr: expect.stringContaining('has only 1 entry') })
   expect(await read('--yes')).toMatchObject({ status: 0, stdout: '1\n' })
 
-  await replacement.admin.restore(directory)
-  await replacement.db.run('for key, value in scan "" { delete key; } put "data/1" "restored";')
-  await waitFor('a backup of the restored cluster', async () => (await get('data/1', directory)) === 'restored')
+  // An undone restore raises the revision like a complete one.
+  await accidental.db.delete('data/1')
+  await accidental.admin.restore(directory)
+  await accidental.db.run('for key, value in scan "" { delete key; }')
+  await accidental.admin.backup(join(wrong, backupName(Date.now() + 1_000)))
+  expect(await read()).toMatchObject({ status: 0, stdout: '1\n' })
+
+  const access = { servers: replacement.address, token }
+  await administer(access).restore(directory)
+  await waitFor('a backup of the restored cluster', () => writer.events.some((event) => 'file' in event))
+  await using db = await connect(access)
+  await db.run('for key, value in scan "" { delete key; } put "data/1" "restored";')
+  await writer.stop()
+  expect(await get('data/1', directory)).toBe('restored')
 })

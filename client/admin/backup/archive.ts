@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { durationText, systemReason } from '../words.ts'
 import { listFiles } from './directory.ts'
+import { isInFuture } from './series.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 
 const POLL_MS = 200
@@ -16,14 +17,15 @@ const COMMAND_MS_MAX = 300_000
 const BYTES_PER_MS_MIN = 100
 const ERROR_CHARACTERS_MAX = 500
 
-/** Copies each finished file of a backup directory elsewhere, oldest first, by running the operator's command. */
+/**
+ * Copies each finished file of a backup directory elsewhere, by running the operator's command. The latest backup and its
+ * changes come first, so that a long backlog does not delay the newest state.
+ */
 export class Archive {
   /** The time up to which the directory's finished files are complete. The writer keeps this current. */
   finishedMs = 0
   /** The time up to which the copies are complete, or 0 if that is not known yet. */
   copiedMs = 0
-  /** A backup that must not be copied yet, because it may fail its verification. */
-  unverified: string | undefined
   readonly #directory: string
   readonly #command: readonly string[]
   /** Lists the names of the copied files. Each command has its own list, because it may have another destination. */
@@ -31,6 +33,8 @@ export class Archive {
   #copied = new Set<string>()
   #added = 1
   #handled = 0
+  /** The uncopied files from before the latest backup, newest first. */
+  #backlog: string[] = []
 
   /** `command` is a program and its arguments, in which `{path}` and `{name}` stand for the file. */
   constructor(directory: string, command: readonly string[]) {
@@ -50,7 +54,7 @@ export class Archive {
 
   /** Whether every finished file has been copied. */
   get isComplete(): boolean {
-    return this.#handled === this.#added
+    return this.#handled === this.#added && this.#backlog.length === 0
   }
 
   /** Call this when a file has been finished, before raising `finishedMs`. */
@@ -61,27 +65,28 @@ export class Archive {
   /** Copies files until `signal` fires. `attempt` must catch and report a failure. */
   async run(signal: AbortSignal, attempt: (act: () => Promise<void>) => Promise<void>): Promise<never> {
     for (let delayMs = POLL_MS; ; await pause(delayMs, undefined, { signal })) {
-      delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)
+      delayMs = Math.min(2 * Math.max(delayMs, POLL_MS), RETRY_DELAY_MS_MAX)
       await attempt(async () => {
         const [added, finishedMs] = [this.#added, this.finishedMs]
-        if (!this.isComplete) await this.#copyAll(signal)
+        if (this.#handled !== added) await this.#copyRecent(signal)
         this.#handled = added
         this.copiedMs = finishedMs
-        delayMs = POLL_MS
+        const old = this.#backlog.at(-1)
+        // A full disk may have removed the file.
+        if (old !== undefined && (await stat(old).catch(undefinedIfMissing))) await this.#copy(old, signal)
+        this.#backlog.pop()
+        delayMs = old === undefined ? POLL_MS : 1
       })
     }
   }
 
-  async #copyAll(signal: AbortSignal): Promise<void> {
-    const { unverified } = this
-    const files = await listFiles(this.#directory)
-    for (const { path, isOpen } of files) {
-      if (isOpen || this.has(path) || path === unverified || path === this.unverified) continue
-      await this.#copy(path, signal)
-      this.#copied.add(basename(path))
-      // If a crash loses this line, the file is copied again.
-      await appendFile(this.#listPath, `\n${basename(path)}`)
-    }
+  async #copyRecent(signal: AbortSignal): Promise<void> {
+    const files = (await listFiles(this.#directory)).filter(({ isOpen }) => !isOpen)
+    const latest = files.findLast(({ number, namedMs }) => number === 0 && !isInFuture(namedMs, Date.now()))
+    const pending = files.filter(({ path }) => !this.has(path))
+    const isOld = ({ namedMs }: { readonly namedMs: number }) => namedMs < (latest?.namedMs ?? 0)
+    this.#backlog = pending.flatMap((file) => (isOld(file) ? file.path : [])).reverse()
+    for (const file of pending) if (!isOld(file)) await this.#copy(file.path, signal)
     if (this.#copied.size < 2 * files.length + 1_000) return
     this.#copied = new Set(files.filter(({ path }) => this.has(path)).map(({ path }) => basename(path)))
     await writeFile(this.#listPath, [...this.#copied].join('\n'))
@@ -108,5 +113,8 @@ export class Archive {
     const lastLine = output.trim().split('\n').at(-1)
     if (why)
       throw invalid(`${basename(path)} was not copied, because ${program} ${why}${lastLine ? `: ${lastLine}` : ''}`)
+    this.#copied.add(basename(path))
+    // If a crash loses this line, the file is copied again.
+    await appendFile(this.#listPath, `\n${basename(path)}`)
   }
 }

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
@@ -50,6 +50,7 @@ export interface Directory {
 export async function readDirectory(path: string, shouldVerify = (_backup: string) => false): Promise<Directory> {
   const files = await listFiles(path)
   const readable: Readable[] = []
+  const headless: Named[] = []
   const unusable: Directory['unusable'][number][] = []
   const read = (file: Named) => (file.number > 0 ? readTitle(file.path) : readBackup(file, shouldVerify(file.path)))
   for (let from = 0; from < files.length; from += CONCURRENT_READS) {
@@ -60,8 +61,13 @@ export async function readDirectory(path: string, shouldVerify = (_backup: strin
       if (title?.status === 'rejected' && !(title.reason instanceof DecreeError)) throw title.reason
       if (title?.status === 'rejected') unusable.push({ ...file, problem: title.reason.message })
       else if (title?.value !== undefined) readable.push({ ...file, ...title.value })
+      else if (!file.isOpen) headless.push(file)
     }
   }
+  // A crash of version 0.4.0 could leave such a file too, but no finished file would name it.
+  for (const file of headless)
+    if (readable.some(({ next }) => next === basename(file.path)))
+      unusable.push({ ...file, problem: `${file.path} cannot be used: it is truncated` })
   readable.sort((a, b) => a.origin.timeMs - b.origin.timeMs)
   const newestFirst = new Set(readable.map(({ origin }) => origin.cluster).reverse())
   const chains = [...newestFirst].reverse().flatMap((cluster) => {

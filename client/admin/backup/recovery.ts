@@ -56,38 +56,52 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
-/** Opens the latest state, unless it is from a new cluster that replaced a lost one without being restored. */
+/**
+ * Opens the latest state. After a disaster, the directory can also have backups of a new cluster that never received the
+ * data. So a cluster supersedes its predecessor only if it has half as many keys, or had them after a restore.
+ */
 async function recoverLatest(path: string, selection: Selection): Promise<BackupFile> {
   const directory = await readDirectory(path)
-  /** The revision of each cluster's last backup, newest cluster first. */
-  const clusters = [...new Map(directory.chains.map(({ origin }) => [origin.cluster, origin.revision]))].reverse()
-  const open = async (index: number): Promise<BackupFile> => {
-    const [[cluster] = [], [, earlierRevision] = []] = clusters.slice(index)
-    const state = await recover(path, selection, ({ origin }) => origin.cluster === cluster, directory)
+  const clusters = [...new Set(directory.chains.map(({ origin }) => origin.cluster))]
+  const open = (cluster?: string) => recover(path, selection, ({ origin }) => origin.cluster === cluster, directory)
+  const count = (opening: Promise<BackupFile>) =>
+    opening.then(countKeysAndClose, (error: unknown) => {
+      if (!(error instanceof DecreeError)) throw error
+    })
+  let best = { cluster: clusters[0], keys: 0, revision: 0 }
+  let warning: string | undefined
+  for (const cluster of clusters.length > 1 ? clusters : []) {
+    const own = directory.chains.filter(({ origin }) => origin.cluster === cluster)
+    const { path: lastPath = '', origin: { revision = 0 } = {} } = own.at(-1) ?? {}
+    // If the cluster is chosen despite damage, opening it reports that damage.
+    const keys = (await count(open(cluster))) ?? (await count(openBackup(lastPath))) ?? best.keys
     // Only a restore makes the revision jump that far.
-    if (earlierRevision === undefined || state.head.revision >= earlierRevision + RESTORE_REVISIONS) return state
-    let [chosen, earlier]: (BackupFile | undefined)[] = []
-    try {
-      earlier = await open(index + 1)
-      const [count, earlierCount] = [state.trailer.entries, earlier.trailer.entries]
-      const hasData = await hasVisibleKeys(state)
-      if (hasData && 2 * count < earlierCount) {
-        const warning = `The newest cluster in ${path} was not restored from the one before it, and has only ${entriesText(count)}; a time selects it. The earlier cluster's latest state is ${pointText(earlier.head)}, with ${entriesText(earlierCount)}.`
-        if (!(await selection.confirm?.(warning))) throw invalid(warning)
-      }
-      chosen = hasData && 2 * count >= earlierCount ? state : earlier
-      return chosen
-    } finally {
-      for (const each of [state, earlier]) if (each !== chosen) await each?.close()
+    const restored = own.find(({ origin }) => origin.revision >= best.revision + RESTORE_REVISIONS)
+    const isEnough = (found: number | undefined) => 2 * (found ?? 0) >= best.keys
+    if (isEnough(keys) || (restored && isEnough(await count(openBackup(restored.path))))) {
+      best = { cluster, keys, revision }
+      warning = undefined
+    } else if (keys > 0) {
+      warning = `The newest data in ${path} has only ${entriesText(keys)}, and needs a point to select it. The latest state of the earlier cluster ${best.cluster} has ${entriesText(best.keys)}.`
     }
   }
-  return open(0)
+  if (warning !== undefined && !(await selection.confirm?.(warning))) throw invalid(warning)
+  return open(best.cluster)
 }
 
-/** Hidden keys, which hold tokens and modules, sort first. */
-async function hasVisibleKeys(backup: BackupFile): Promise<boolean> {
-  for await (const page of backup.read()) if (page.some(({ key }) => !key.startsWith('\0'))) return true
-  return false
+/** Counts a backup's entries without the hidden ones, which hold tokens and modules and sort first. */
+export async function countKeysAndClose(backup: BackupFile): Promise<number> {
+  let hidden = 0
+  try {
+    for await (const page of backup.read()) {
+      const first = page.findIndex(({ key }) => !key.startsWith('\0'))
+      hidden += first < 0 ? page.length : first
+      if (first >= 0) break
+    }
+    return backup.trailer.entries - hidden
+  } finally {
+    await backup.close()
+  }
 }
 
 /** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */

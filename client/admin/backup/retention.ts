@@ -105,8 +105,11 @@ export class Retention {
       ...times.slice(0, this.#keep),
       ...(madeMs === undefined ? await neededBackups(directory) : []),
     ])
-    for (const chain of chains)
-      if ([chain, ...chain.changes].some(({ path }) => isPending(path))) recent.add(chain.namedMs)
+    for (const chain of chains) {
+      // A later backup's open file is linked to all backups of an idle cluster, and may stay open for days.
+      const files = [chain, ...chain.changes].filter(({ isOpen, namedMs }) => !isOpen || namedMs === chain.namedMs)
+      if (files.some(({ path }) => isPending(path))) recent.add(chain.namedMs)
+    }
     const byAge = outdatedBackups(
       times.toSorted((a, b) => b - a),
       this.#keep,

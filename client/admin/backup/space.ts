@@ -27,11 +27,16 @@ export interface Space {
 
 export const UNLIMITED_SPACE: Space = { missingBytes: 0, changesBytesMax: Number.POSITIVE_INFINITY }
 
-/** `backupBytes` is the size of the latest backup. `minFreeBytes` defaults to 1 GiB, or half of a small file system. */
+/**
+ * `backupBytes` is the size of the latest backup. `minFreeBytes` defaults to 1 GiB, or half of a small file system.
+ * Throws a `DecreeError` if no deletion could ever free `minFreeBytes`.
+ */
 export async function measureSpace(directory: string, backupBytes: number, minFreeBytes?: number): Promise<Space> {
   const { bavail, blocks, bsize } = await statfs(directory)
   // Some network file systems report no size.
   if (blocks === 0) return UNLIMITED_SPACE
+  if ((minFreeBytes ?? 0) >= blocks * bsize)
+    throw invalid(`--min-free must be less than the ${sizeText(blocks * bsize)} of the disk of ${directory}`)
   const reservedBytes = minFreeBytes ?? Math.min(FREE_BYTES_DEFAULT, (blocks * bsize) / 2)
   const marginBytes = Math.min(MARGIN_BYTES, (blocks * bsize) / 32)
   const spareBytes = bavail * bsize - reservedBytes

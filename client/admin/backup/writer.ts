@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { rm, stat } from 'node:fs/promises'
+import { rename, rm, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
@@ -15,10 +15,11 @@ import { latestBackupMs, writeMetricsFile } from './freshness.ts'
 import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
+import { countKeysAndClose } from './recovery.ts'
 import { bytesOf, Retention } from './retention.ts'
 import { backupName, OPEN, removePartial } from './series.ts'
 import { measureSpace, UNLIMITED_SPACE } from './space.ts'
-import { undefinedIfMissing } from './whole-file.ts'
+import { syncDirectoryAsync, undefinedIfMissing } from './whole-file.ts'
 
 const STEP_MS = 200
 const METRICS_MS = 5_000
@@ -130,15 +131,24 @@ export class BackupWriter {
     const { signal } = this.#halt
     const work = async () => {
       await lease.hold(signal)
-      const renew = async () => {
+      await this.#archive?.load()
+      const backups = (await listFiles(this.#directory)).filter(({ number }) => number === 0)
+      this.#backupBytes = await bytesOf(backups.slice(-1))
+      await this.#measureSpace()
+      const every = async (ms: number, act: () => Promise<void>) => {
         for (;;) {
-          await pause(RENEWAL_MS, undefined, { signal })
-          await this.#attempt('lease', () => lease.hold(signal))
+          await pause(ms, undefined, { signal })
+          await act()
         }
       }
-      await this.#archive?.load()
-      const copying = this.#archive?.run(signal, (copy) => this.#attempt('archive', copy))
-      await Promise.race([renew(), this.#loop(stop), this.#keepRoom(), ...(copying ? [copying] : [])])
+      // Each of these must continue while the others wait for the disk or the network.
+      await Promise.race([
+        this.#loop(stop),
+        every(RENEWAL_MS, () => this.#attempt('lease', () => lease.hold(signal))),
+        every(STEP_MS, () => this.#attempt('space', () => this.#measureSpace())),
+        every(STEP_MS, () => this.#makeRoom()),
+        ...(this.#archive ? [this.#archive.run(signal, (copy) => this.#attempt('archive', copy))] : []),
+      ])
     }
     const deadline = async () => {
       if (!stop.aborted) await once(stop, 'abort', { signal })
@@ -162,15 +172,12 @@ export class BackupWriter {
   async #loop(stop: AbortSignal): Promise<void> {
     const { everyMs } = this.#options
     await removePartial(this.#directory)
-    const directory = await readDirectory(this.#directory)
-    this.#latestMs = latestBackupMs(directory)
-    this.#backupBytes = await bytesOf(directory.chains.slice(-1))
+    this.#latestMs = latestBackupMs(await readDirectory(this.#directory))
     this.#dueMs = performance.now() + Math.min(everyMs, (this.#latestMs ?? 0) + everyMs - Date.now())
     // If the disk is full, no backup succeeds until a lower `--keep` has taken effect.
     this.#startJob(() => this.#prune())
     for (let metricsMs = 0; ; await pause(STEP_MS, undefined, { signal: this.#halt.signal })) {
       const isStopping = stop.aborted
-      await this.#attempt('space', () => this.#measureSpace())
       await this.#transition(() => this.#step(isStopping))
       await this.#transition(() => this.#attempt('finishing', () => this.#finishFiles()))
       const [{ name }, nowMs] = [this.#state, performance.now()]
@@ -247,23 +254,20 @@ export class BackupWriter {
     if (this.#space.backupError) this.#abortBackup.abort(this.#space.backupError)
   }
 
-  /** Deletes backups while the space is low. This runs beside the other work, which may be what needs the space. */
-  async #keepRoom(): Promise<never> {
-    for (; ; await pause(STEP_MS, undefined, { signal: this.#halt.signal })) {
-      const { missingBytes, changesBytesMax } = this.#space
-      if (missingBytes === 0 || performance.now() < this.#roomDueMs) continue
-      this.#roomDueMs = performance.now() + ROOM_DELAY_MS
-      await this.#attempt('room', async () => {
-        const { deleted, directory } = await this.#retention.makeRoom(missingBytes)
-        const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
-        this.#isReplacementDue = deleted.length === 0 && this.#job === undefined && changesBytes > changesBytesMax
-        if (deleted.length === 0) return
-        this.#spaceLowUntilMs = performance.now() + Math.min(2 * this.#options.everyMs, SPACE_LOW_MS_MAX)
-        const uncopied = deleted.some((path) => this.#archive?.has(path) === false) ? ' before they were copied' : ''
-        const which = `${countText(deleted.length, 'old backup')}, up to ${basename(deleted.at(-1) ?? '')}`
-        this.#options.warn(`the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`)
-      })
-    }
+  async #makeRoom(): Promise<void> {
+    const { missingBytes, changesBytesMax } = this.#space
+    if (missingBytes === 0 || performance.now() < this.#roomDueMs) return
+    this.#roomDueMs = performance.now() + ROOM_DELAY_MS
+    await this.#attempt('room', async () => {
+      const { deleted, directory } = await this.#retention.makeRoom(missingBytes)
+      const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
+      this.#isReplacementDue = deleted.length === 0 && this.#job === undefined && changesBytes > changesBytesMax
+      if (deleted.length === 0) return
+      this.#spaceLowUntilMs = performance.now() + Math.min(2 * this.#options.everyMs, SPACE_LOW_MS_MAX)
+      const uncopied = deleted.some((path) => this.#archive?.has(path) === false) ? ' before they were copied' : ''
+      const which = `${countText(deleted.length, 'old backup')}, up to ${basename(deleted.at(-1) ?? '')}`
+      this.#options.warn(`the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`)
+    })
   }
 
   async #resume(): Promise<void> {
@@ -363,21 +367,22 @@ export class BackupWriter {
   async #backUpVerified(file: string): Promise<Backup> {
     this.#abortBackup = new AbortController()
     const signal = AbortSignal.any([this.#halt.signal, this.#abortBackup.signal])
-    if (this.#archive) this.#archive.unverified = file
+    // Neither a restore nor the archive may find a backup that is then discarded.
+    const unverified = `${file}.partial-unverified`
     try {
-      const made = await backUp({ ...(await this.#access()), signal }, file)
-      await (await openBackup(file)).close()
+      const made = await backUp({ ...(await this.#access()), signal }, unverified)
+      const keys = await countKeysAndClose(await openBackup(unverified))
       // After a disaster, such backups would displace the real ones while the alerts stay quiet.
-      const isOther = ({ origin }: { origin: Origin }) => origin.cluster !== made.cluster
-      if (made.entries === 0 && (await readDirectory(this.#directory)).chains.some(isOther))
+      const earlier = keys > 0 ? [] : (await readDirectory(this.#directory)).chains
+      if (earlier.length > 0 && earlier.every(({ origin }) => origin.cluster !== made.cluster))
         throw invalid(`the cluster is new and empty, so it is not backed up; restore ${this.#directory} into it`)
+      await rename(unverified, file)
+      await syncDirectoryAsync(this.#directory)
       this.#archive?.fileAdded()
       return made
     } catch (error) {
-      await rm(file, { force: true })
+      await rm(unverified, { force: true })
       throw this.#abortBackup.signal.reason ?? error
-    } finally {
-      if (this.#archive) this.#archive.unverified = undefined
     }
   }
 
