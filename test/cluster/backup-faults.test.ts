@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -14,7 +15,8 @@ import { waitFor as waitUpTo } from '../support/wait.ts'
 
 /** The test uses only the command line, so that it can examine the client of another release. */
 const TESTED = process.env.BACKUP_CLIENT ?? CLIENT
-const SEED = Number(process.env.BACKUP_SEED ?? 1)
+/** Long runs draw a new seed. Short runs must pass or fail for a change alone, so their seed is fixed. */
+const SEED = Number(process.env.BACKUP_SEED ?? rounds(randomInt(2 ** 31), 1))
 const HOUR_MS = 3_600_000
 /** A step may have to wait for several processes to start on a busy machine, or for a failed backup's retry. */
 const STEP_MS_MAX = 120_000
@@ -196,6 +198,7 @@ it(
   `despite faults, a restore produces the true state or says that it cannot (seed ${SEED})`,
   () =>
     withCluster([], async (cluster, db) => {
+      process.stdout.write(`backup faults with BACKUP_SEED=${SEED}\n`)
       const trial = new Trial(cluster, db)
       const { random, truths } = trial
       const faults = Object.entries(FAULTS)
