@@ -142,8 +142,9 @@ export async function restorePrefix(
   const hasOwners = await supportsOwners(request)
   const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
   const mustMatch = exact && !check
-  // Use a program that may write, because in a database the revision of a read can lag behind finished writes.
-  const began = mustMatch ? stateOf(await request(programOf('if false { delete "k"; }', {}))).at : undefined
+  // Use a program that may write, because in a database the revision of a read can lag behind finished writes. The
+  // program names no key, because the access token would have to cover that key.
+  const began = mustMatch ? stateOf(await request(programOf('for key in [] { delete key; }', {}))).at : undefined
   const [concurrent, blockedKeys] = [new Set<string>(), new Set<string>()]
   const missingOwners: string[] = []
   let compared = 0
