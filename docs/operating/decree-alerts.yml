@@ -1,6 +1,8 @@
 # Prometheus alerting rules for Decree. Add this file to `rule_files`.
 # The rules expect one scrape job per cluster, with a job name that begins with "decree". See metrics.md in this
 # directory for how to respond to each alert.
+# They work with scrape intervals of up to a minute. If `evaluation_interval` is shorter than the scrape interval, a
+# single scrape during a restart can raise an alert.
 groups:
   - name: decree
     rules:
@@ -107,6 +109,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} holds different or damaged data."
 
+      - alert: DecreeDataMissing
+        expr: decree_data_missing > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has started without its data."
+
+      - alert: DecreeDataUnsaved
+        expr: decree_data_unsaved > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The data files of {{ $labels.instance }} were deleted. Do not stop the node."
+
+      - alert: DecreeFilesDeleted
+        expr: decree_data_files_deleted > 0 unless decree_data_unsaved > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The data files of {{ $labels.instance }} were deleted, and the node has rewritten them."
+
+      - alert: DecreeAuditIncomplete
+        expr: time() - decree_audit_lost_timestamp_seconds < 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The audit log of {{ $labels.instance }} may have lost lines {{ $value | humanizeDuration }} ago."
+
       - alert: DecreeClockOff
         expr: abs(decree_clock_ahead_seconds) > 0
         for: 1m
@@ -122,17 +153,44 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
 
-      # These metrics come from the file that `client backup --every` writes for node_exporter.
+      # These metrics come from the file that `client backup --every` writes for node_exporter. Ages are measured at the
+      # time of the scrape, because `time()` would add up to one scrape interval.
       - alert: DecreeBackupOld
-        expr: abs(time() - decree_backup_timestamp_seconds) > 2 * decree_backup_interval_seconds
+        expr: abs(timestamp(decree_backup_timestamp_seconds) - decree_backup_timestamp_seconds) > 2 * decree_backup_interval_seconds
         labels:
           severity: warning
         annotations:
           summary: "The latest backup in {{ $labels.directory }} is {{ $value | humanizeDuration }} old."
 
       - alert: DecreeBackupBehind
-        expr: time() - decree_backup_recorded_timestamp_seconds > 60
+        expr: timestamp(decree_backup_recorded_timestamp_seconds) - decree_backup_recorded_timestamp_seconds > 60
+        for: 1m
         labels:
           severity: warning
         annotations:
           summary: "The continuous backup in {{ $labels.directory }} is {{ $value | humanizeDuration }} behind."
+
+      # `for` must exceed the time that it takes to copy a full backup.
+      - alert: DecreeBackupNotCopied
+        expr: (decree_backup_recorded_timestamp_seconds or decree_backup_timestamp_seconds) - decree_backup_archived_timestamp_seconds > 300
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The archive command has not copied the recent backups in {{ $labels.directory }}."
+
+      - alert: DecreeBackupSpaceLow
+        expr: decree_backup_space_low > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.directory }} is short of disk space, so backups are deleted early or not written."
+
+      # The other backup alerts need the metrics, which vanish with their machine. 15 days is Prometheus' default retention.
+      - alert: DecreeBackupMetricsMissing
+        expr: max by (instance, directory) (last_over_time(decree_backup_interval_seconds[15d])) unless on (instance, directory) decree_backup_interval_seconds
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} no longer reports on the backups in {{ $labels.directory }}."

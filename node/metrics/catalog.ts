@@ -60,6 +60,19 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     'Records that differ from those of another member or cannot be read; 100 at most.',
     ({ status }) => status.faults.length,
   ),
+  data_missing: gauge(
+    'Whether the node runs without the data of the member that had its address: 1 or 0.',
+    ({ status: { members, address, id } }) => flag(members.some((one) => one.address === address && one.id !== id)),
+  ),
+  data_files_deleted: gauge('Whether the data files were deleted while this process ran: 1 or 0.', ({ status }) =>
+    flag(Boolean(status.process?.deletedFiles)),
+  ),
+  data_unsaved: gauge('Whether the deleted data files have yet to be rewritten: 1 or 0.', ({ status }) =>
+    flag(status.process?.deletedFiles?.saved === false),
+  ),
+  audit_lost_timestamp_seconds: gauge('When the audit log last lost lines.', ({ status: { auditLostMs } }) =>
+    auditLostMs === undefined ? null : auditLostMs / 1_000,
+  ),
   transactions_in_progress: gauge(
     'Programs that are queued, running, or waiting for their slot or the leader.',
     ({ underWay }) => underWay,

@@ -31,15 +31,18 @@ export type Reading = Awaited<ReturnType<typeof readNode>>
  */
 export async function readNode({ node, countStreams }: RunningNode, dataDirectory: string | null, maxBytes: number) {
   const load = node.load?.()
+  const status = await node.status(false)
+  // The directory may have been deleted with the files. The other metrics must remain available to report that.
+  const ignoreIfDeleted = (error: unknown) => (status.process?.deletedFiles ? null : Promise.reject(error))
   return {
-    status: await node.status(false),
+    status,
     lagSlots: node.lagSlots,
     /** The number of programs that this node has received but not yet answered. */
     underWay: load?.waiting ?? 0,
     heavyPrograms: load?.heavy ?? [],
     streams: countStreams(),
     maxBytes,
-    disk: dataDirectory === null ? null : await readDisk(dataDirectory),
+    disk: dataDirectory === null ? null : await readDisk(dataDirectory).catch(ignoreIfDeleted),
   }
 }
 

@@ -32,6 +32,11 @@ it('the metrics page lists exactly the metrics that a node exports', () => {
   for (const row of rows) expect(row[3]).not.toBe('')
 })
 
+it('the metrics page lists exactly the metrics that a backup writes', () => {
+  const shown = tableRows(PAGE, 'Backup metrics').map(([name = '']) => name.replaceAll('`', ''))
+  expect(shown.sort()).toEqual([...BACKUP_METRICS.keys()].sort())
+})
+
 describe.each([
   ['alerts', [...rules.matchAll(/^ +expr: (.*)$/gm)].map(([, expression = '']) => expression)],
   ['dashboard', expressionsIn(JSON.parse(dashboard))],
