@@ -1,10 +1,12 @@
 import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import { expect, it, onTestFinished } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { runCommand } from '../support/commands.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -17,8 +19,8 @@ const linesOf = (text: string) =>
 it.each(['a node', 'a gateway'])('%s logs who wrote which keys, and each administrative action', async (kind) => {
   const postgres = kind === 'a gateway' ? await PostgresServer.start() : undefined
   onTestFinished(() => postgres?.stop())
-  const [servers = '', http = ''] = await freeAddresses(2)
-  const options = ['--log-format', 'json', '--http', http]
+  const [servers = '', http = '', metrics = ''] = await freeAddresses(3)
+  const options = ['--log-format', 'json', '--http', http, '--metrics', metrics]
   await using cluster = new ProcessCluster([servers], () => ({
     prefix: [],
     options,
@@ -77,6 +79,9 @@ it.each(['a node', 'a gateway'])('%s logs who wrote which keys, and each adminis
     )
     const { findings } = await administer({ servers, token }).doctor()
     expect(findings.some(({ code }) => code === 'audit-incomplete')).toBe(isReported)
+    const exported = await (await fetch(`http://${metrics}/metrics`)).text()
+    const lostSeconds = Number(/^decree_audit_lost_timestamp_seconds (.*)/m.exec(exported)?.[1])
+    expect(Math.abs(Date.now() / 1_000 - lostSeconds) < 3_600).toBe(isReported)
     await cluster.kill(servers, signal)
     if (signal === 'SIGKILL') appendFileSync(file, '{"time":"20')
   }
@@ -112,6 +117,41 @@ it.each(['audit.jsonl', 'logs/audit.jsonl'])(
     expect(readFileSync(file, 'utf8')).toContain('"keys":["k"]')
   },
 )
+
+it("the manual's logrotate file loses no lines of a busy node", async () => {
+  const { servers, cluster, start } = await oneNode()
+  const [file = '', rules = '', state = ''] = ['audit.jsonl', 'rules', 'state'].map((name) =>
+    join(cluster.directory, name),
+  )
+  const shipped = readFileSync(new URL('../../docs/operating/decree.logrotate', import.meta.url), 'utf8')
+  const user = `su ${process.getuid?.()} ${process.getgid?.()}`
+  const local = shipped.replace('/var/log/decree/audit.jsonl', file).replace('su decree decree', user)
+  writeFileSync(rules, local, { mode: 0o644 })
+  await using db = await start(file)
+  let [writes, isWriting] = [0, true]
+  const writing = (async () => {
+    while (isWriting) await db.put('k', ++writes)
+  })()
+  const awaitWrite = () => waitFor('a logged write', () => readFileSync(file, 'utf8').includes('"sequence"'))
+  try {
+    for (let rotation = 0; rotation < 3; rotation += 1) {
+      await awaitWrite()
+      expect(await runCommand(['logrotate', '--force', '--state', state, rules])).toMatchObject({
+        status: 0,
+        stderr: '',
+      })
+    }
+    await awaitWrite()
+  } finally {
+    isWriting = false
+    await writing
+  }
+  await cluster.kill(servers, 'SIGTERM')
+  const compressed = [3, 2].map((n) => gunzipSync(readFileSync(`${file}.${n}.gz`)))
+  const lines = linesOf([...compressed, readFileSync(`${file}.1`), readFileSync(file)].join(''))
+  const sequences = Array.from({ length: writes }, (_, n) => n + 1)
+  expect(lines.map(({ audit, sequence }) => audit ?? sequence)).toEqual(['started', ...sequences, 'stopped'])
+})
 
 it('a burst reaches standard output intact when that is a socket', async () => {
   const { servers, cluster, start } = await oneNode()
