@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { runCommand } from '../support/commands.ts'
+import { readPage } from './blocks.ts'
+
+/** systemd rates a unit from 0 to 10. It calls an exposure below 5 "OK", and one of 9 or more "UNSAFE". */
+const EXPOSURE_MAX = 2.5
+
+function unitOf(page: string, name: string): string {
+  return readPage(`docs/operating/${page}`).blocks.find(({ note }) => note === name)?.text ?? ''
+}
+
+describe.each([
+  ['decree.service', 'install.md'],
+  ['decree-backup.service', 'backups.md'],
+])('%s', (name, page) => {
+  const unit = unitOf(page, name)
+
+  it('has a low exposure', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'decree-units-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const file = join(directory, name)
+    writeFileSync(file, `${unit}\n`)
+    const { stdout } = await runCommand(['systemd-analyze', 'security', '--offline=true', file])
+    expect(Number(/Overall exposure level for \S+ ([\d.]+)/.exec(stdout)?.[1]), stdout).toBeLessThan(EXPOSURE_MAX)
+  })
+
+  it('leaves Node.js its compiler and the files in /proc', () => {
+    expect(unit).not.toMatch(/^(MemoryDenyWriteExecute|ProcSubset)=/m)
+    // Without this setting, a system call that a newer Node.js merely tries would kill the process.
+    expect(unit).toMatch(/^SystemCallErrorNumber=/m)
+  })
+})
+
+it('the backup can write to its directory, and can run the archive command while it stops', () => {
+  const lines = unitOf('backups.md', 'decree-backup.service').split('\n')
+  const directory = lines
+    .find((line) => line.startsWith('ExecStart='))
+    ?.split(' ')
+    .at(-1)
+  expect(lines).toEqual(expect.arrayContaining([`ReadWritePaths=${directory}`, 'KillMode=mixed']))
+})
