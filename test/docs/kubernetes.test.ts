@@ -1,21 +1,26 @@
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { StatefulSet } from 'kubernetes-types/apps/v1.js'
+import type { Deployment, StatefulSet } from 'kubernetes-types/apps/v1.js'
+import type { Container } from 'kubernetes-types/core/v1.js'
 import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { FakeDns, randomHosts } from '../../proto/testing/names.ts'
 import { Processes } from '../support/cluster.ts'
-import { runCommand, SERVER } from '../support/commands.ts'
+import { CLIENT, runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 import { ROOT, readPage } from './blocks.ts'
 import { commandsOf, withCompiledScripts } from './shell.ts'
 import { compilerOptions, formatDiagnostics } from './snippets.ts'
 
-const resources = parseAllDocuments(readFileSync(join(ROOT, 'docs/operating/kubernetes/decree.yaml'), 'utf8')).map(
-  (document) => document.toJS() as { readonly apiVersion: string; readonly kind: string },
-)
+const resourcesIn = (name: string) =>
+  parseAllDocuments(readFileSync(join(ROOT, 'docs/operating/kubernetes', name), 'utf8')).map(
+    (document) => document.toJS() as { readonly apiVersion: string; readonly kind: string },
+  )
+const resources = resourcesIn('decree.yaml')
+const backupResources = resourcesIn('backup.yaml')
 
 /**
  * Validates each manifest by compiling it as an object literal against types generated from the published Kubernetes
@@ -50,7 +55,8 @@ describe('the manifests', () => {
 
   it('conform to the Kubernetes schemas', () => {
     expect(resources.map(({ kind }) => kind)).toEqual(['Service', 'PodDisruptionBudget', 'StatefulSet'])
-    expect(schemaErrorsOf(resources)).toEqual([])
+    expect(backupResources.map(({ kind }) => kind)).toEqual(['PersistentVolumeClaim', 'Service', 'Deployment'])
+    expect(schemaErrorsOf([...resources, ...backupResources])).toEqual([])
     const [service] = resources as [{ readonly apiVersion: string; readonly kind: string; readonly spec: object }]
     const misspelled = { ...service, spec: { ...service.spec, publishNotReadyAdresses: true } }
     expect(schemaErrorsOf([misspelled])).toEqual([expect.stringContaining('publishNotReadyAdresses')])
@@ -94,6 +100,18 @@ class Pods extends Processes {
     const address = `${name}.decree.default.svc`
     this.#names.set(address, host)
     this.#hosts.set(name, host)
+    const data = `DECREE_DATA_DIR=${this.dataDirectory(name)}`
+    this.run(name, [...this.#names.prefix, ...this.#variablesOf(container, name, host), data, process.execPath, SERVER])
+  }
+
+  startBackup(): void {
+    const deployment = backupResources.find(({ kind }) => kind === 'Deployment') as Deployment
+    const [backup] = deployment.spec?.template.spec?.containers ?? []
+    const args = (backup?.args ?? []).map((arg) => arg.replace(/\/secrets|(?=\/backups)/, this.directory))
+    this.run('backup', [...this.#names.prefix, ...this.#variablesOf(backup), process.execPath, CLIENT, ...args])
+  }
+
+  #variablesOf(container: Container | undefined, name = '', host = ''): readonly string[] {
     const known: Record<string, string> = {}
     for (const variable of container?.env ?? []) {
       const field = variable.valueFrom?.fieldRef?.fieldPath
@@ -101,11 +119,9 @@ class Pods extends Processes {
       known[variable.name] = value.replace(/\$\((\w+)\)/g, (_, other: string) => known[other] ?? '')
     }
     // All pods share this machine, so give each its own listen address and point the TLS paths to the test directory.
-    const own = Object.entries(known).map(([variable, value]) =>
+    return Object.entries(known).map(([variable, value]) =>
       `${variable}=${value}`.replace('0.0.0.0', host).replace('=/tls/', `=${this.directory}/`),
     )
-    const data = `DECREE_DATA_DIR=${this.dataDirectory(name)}`
-    this.run(name, [...this.#names.prefix, ...own, data, process.execPath, SERVER])
   }
 
   async isReady(name: string): Promise<boolean> {
@@ -120,10 +136,10 @@ class Pods extends Processes {
   }
 }
 
-it('the pods form a cluster, survive an address change, scale up, and recover from a lost volume', {
+it('the pods form a cluster, survive an address change, scale up, recover from a lost volume, and are backed up', {
   timeout: 180_000,
 }, async () => {
-  const pods = new Pods(['decree-0', 'decree-1', 'decree-2', 'decree-3'])
+  const pods = new Pods(['decree-0', 'decree-1', 'decree-2', 'decree-3', 'backup'])
   const [first = '', moved = '', ...hosts] = randomHosts(5)
   const ready = (name: string) => waitFor(`${name} to be ready`, () => pods.isReady(name))
   try {
@@ -148,11 +164,11 @@ it('the pods form a cluster, survive an address change, scale up, and recover fr
     pods.start('decree-1', hosts[0] ?? '')
     pods.start('decree-2', hosts[1] ?? '')
     for (const name of ['decree-0', 'decree-1', 'decree-2']) await ready(name)
-    const db = await connect({
+    const access = {
       servers: ['decree-0.decree.default.svc', 'decree-1.decree.default.svc'],
       tls: { ca: file('ca.crt'), cert: file('shop.pem'), key: file('shop-key.pem') },
-      timeoutMs: 30_000,
-    })
+    }
+    const db = await connect({ ...access, timeoutMs: 30_000 })
     await db.put('a', 'A')
 
     const began = performance.now()
@@ -170,6 +186,12 @@ it('the pods form a cluster, survive an address change, scale up, and recover fr
     await ready('decree-1')
     expect(await db.get('a')).toBe('A')
     await db.close()
+
+    writeFileSync(file('token'), (await administer(access).tokens.add({ name: 'backup', admin: true })).secret)
+    mkdirSync(file('backups'))
+    pods.startBackup()
+    const read = [process.execPath, CLIENT, 'get', 'a', '--from', file('backups')]
+    await waitFor('the backup', async () => (await runCommand(read)).stdout === 'A')
     expect(pods.strays).toEqual([])
   } finally {
     await pods.stop()
