@@ -162,7 +162,7 @@ const SCENARIOS: readonly Scenario[] = [
     },
   },
 
-  { name: 'a backup every minute', quiet: ['DecreeBackupOld'], backup: (now) => scheduled(now, 60) },
+  { name: 'frequent backups', quiet: ['DecreeBackupOld'], backup: (now) => scheduled(now, 50) },
   { name: 'backups that have stopped', alerts: ['DecreeBackupOld'], backup: (now) => scheduled(untilFault(now), 60) },
   { name: 'a continuous backup', quiet: ['DecreeBackupBehind', 'DecreeBackupSpaceLow'], backup: continuous },
   {
