@@ -18,7 +18,7 @@ const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 /** The type of each node metric, by name. */
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
-const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0))
+const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0, { archivedMs: 0 }))
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)

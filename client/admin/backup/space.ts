@@ -1,7 +1,12 @@
 import { statfs } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { sizeText } from '../../../proto/util/size.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
+import { countText } from '../words.ts'
+import type { Archive } from './archive.ts'
+import { listFiles } from './directory.ts'
+import { bytesOf, type Retention } from './retention.ts'
 
 /** Four times the space below which a node on the same file system makes its cluster reject writes. */
 const FREE_BYTES_DEFAULT = 1024 * 1024 * 1024
@@ -9,45 +14,84 @@ const FREE_BYTES_DEFAULT = 1024 * 1024 * 1024
 const MARGIN_BYTES = 64 * 1024 * 1024
 /** The next backup may be this much larger than the previous one. */
 const GROWTH = 1.25
+/** The time between two rounds of deleting backups. */
+const ROUND_DELAY_MS = 10_000
+/** The space is sufficient again soon after each round, so a scrape of the metrics would rarely see it missing. */
+const LOW_MS = 2 * 3_600_000
 
 /**
- * What a backup directory may do with the free space of its file system. As the space shrinks, old backups are deleted
- * first, then the recording stops, and finally full backups stop too.
+ * Keeps a backup directory from filling its file system. As the free space shrinks, old backups are deleted first, then
+ * the recording must stop, and finally full backups must stop too.
  */
-export interface Space {
-  /** How much must be deleted to make room for the next backup. */
-  readonly missingBytes: number
-  /** A new backup should replace the latest one if that one's changes take more space than this. */
-  readonly changesBytesMax: number
+export class SpaceBudget {
   /** Why no changes may be recorded, if so. */
-  readonly recordingError?: DecreeError | undefined
+  recordingError: DecreeError | undefined
   /** Why no backup may be written, if so. */
-  readonly backupError?: DecreeError | undefined
-}
+  backupError: DecreeError | undefined
+  /** Whether a new backup would free space, by replacing one that has many changes. */
+  isReplacementDue = false
+  readonly #directory: string
+  readonly #minFreeBytes: number | undefined
+  #backupBytes = 0
+  #marginBytes = 0
+  /** How much must be deleted to make room for the next backup. */
+  #missingBytes = 0
+  #roundDueMs = 0
+  #lowUntilMs = 0
 
-export const UNLIMITED_SPACE: Space = { missingBytes: 0, changesBytesMax: Number.POSITIVE_INFINITY }
+  /** `minFreeBytes` defaults to 1 GiB, or half of a small file system. */
+  constructor(directory: string, minFreeBytes?: number) {
+    this.#directory = directory
+    this.#minFreeBytes = minFreeBytes
+  }
 
-/**
- * `backupBytes` is the size of the latest backup. `minFreeBytes` defaults to 1 GiB, or half of a small file system.
- * Throws a `DecreeError` if no deletion could ever free `minFreeBytes`.
- */
-export async function measureSpace(directory: string, backupBytes: number, minFreeBytes?: number): Promise<Space> {
-  const { bavail, blocks, bsize } = await statfs(directory)
-  // Some network file systems report no size.
-  if (blocks === 0) return UNLIMITED_SPACE
-  if ((minFreeBytes ?? 0) >= blocks * bsize)
-    throw invalid(`--min-free must be less than the ${sizeText(blocks * bsize)} of the disk of ${directory}`)
-  const reservedBytes = minFreeBytes ?? Math.min(FREE_BYTES_DEFAULT, (blocks * bsize) / 2)
-  const marginBytes = Math.min(MARGIN_BYTES, (blocks * bsize) / 32)
-  const spareBytes = bavail * bsize - reservedBytes
-  const errorBelow = (bytes: number, what: string) =>
-    spareBytes < bytes
-      ? invalid(`${what}, because ${sizeText(reservedBytes)} must stay free on the disk of ${directory} (--min-free)`)
-      : undefined
-  return {
-    missingBytes: Math.max(0, GROWTH * backupBytes + 2 * marginBytes - spareBytes),
-    changesBytesMax: backupBytes + marginBytes / 2,
-    recordingError: errorBelow(marginBytes, 'changes are not being recorded'),
-    backupError: errorBelow(0, 'the backup cannot be written'),
+  /** Whether space is missing, or backups were recently deleted for lack of it. */
+  get isLow(): boolean {
+    return this.#missingBytes > 0 || performance.now() < this.#lowUntilMs
+  }
+
+  /** Call this at the start, and after each backup. */
+  async backupsChanged(): Promise<void> {
+    const backups = (await listFiles(this.#directory)).filter(({ number }) => number === 0)
+    this.#backupBytes = await bytesOf(backups.slice(-1))
+    this.#roundDueMs = 0
+    this.isReplacementDue = false
+  }
+
+  /** Throws a `DecreeError` if no deletion could ever free enough. */
+  async measure(): Promise<void> {
+    const { bavail, blocks, bsize } = await statfs(this.#directory)
+    // Some network file systems report no size.
+    if (blocks === 0) return
+    const [diskBytes, disk] = [blocks * bsize, `the disk of ${this.#directory}`]
+    const reservedBytes = this.#minFreeBytes ?? Math.min(FREE_BYTES_DEFAULT, diskBytes / 2)
+    if (reservedBytes >= diskBytes) throw invalid(`--min-free must be less than the ${sizeText(diskBytes)} of ${disk}`)
+    const spareBytes = bavail * bsize - reservedBytes
+    const errorOf = (what: string) =>
+      invalid(`${what}, because ${sizeText(reservedBytes)} must stay free on ${disk} (--min-free)`)
+    this.#marginBytes = Math.min(MARGIN_BYTES, diskBytes / 32)
+    this.#missingBytes = Math.max(0, GROWTH * this.#backupBytes + 2 * this.#marginBytes - spareBytes)
+    this.recordingError = spareBytes < this.#marginBytes ? errorOf('changes are not being recorded') : undefined
+    this.backupError = spareBytes < 0 ? errorOf('the backup cannot be written') : undefined
+    this.isReplacementDue &&= this.#missingBytes > 0
+  }
+
+  /** Whether to call `makeRoom`. */
+  get isRoundDue(): boolean {
+    return this.#missingBytes > 0 && performance.now() >= this.#roundDueMs
+  }
+
+  /** Deletes old backups. Returns a warning that names them, if there were any. */
+  async makeRoom(retention: Retention, archive: Archive | undefined): Promise<string | undefined> {
+    this.#roundDueMs = performance.now() + ROUND_DELAY_MS
+    const { deleted, directory } = await retention.makeRoom(this.#missingBytes)
+    const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
+    this.isReplacementDue = deleted.length === 0 && changesBytes > this.#backupBytes + this.#marginBytes / 2
+    const last = deleted.at(-1)
+    if (last === undefined) return undefined
+    this.#lowUntilMs = performance.now() + LOW_MS
+    const uncopied = deleted.some((path) => archive?.has(path) === false) ? ', without a copy in the archive' : ''
+    const which = `${countText(deleted.length, 'old backup')}, up to ${basename(last)}`
+    return `the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`
   }
 }

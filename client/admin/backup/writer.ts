@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
-import { countText, systemReason } from '../words.ts'
+import { systemReason } from '../words.ts'
 import { Archive } from './archive.ts'
 import { type Backup, backUp } from './backup.ts'
 import { finishChangeFile, type Origin } from './change-file.ts'
@@ -16,9 +16,9 @@ import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
 import { countKeysAndClose } from './recovery.ts'
-import { bytesOf, Retention } from './retention.ts'
+import { Retention } from './retention.ts'
 import { backupName, OPEN, removePartial } from './series.ts'
-import { measureSpace, UNLIMITED_SPACE } from './space.ts'
+import { SpaceBudget } from './space.ts'
 import { syncDirectoryAsync, undefinedIfMissing } from './whole-file.ts'
 
 const STEP_MS = 200
@@ -28,10 +28,6 @@ const RESUME_DELAY_MS = 2_000
 const FILE_MS = 60_000
 /** Each step checks that this many of the needed files still exist. */
 const CHECKED_FILES_MAX = 10
-/** The time between two rounds of deleting backups for lack of space. */
-const ROOM_DELAY_MS = 10_000
-/** After such a round, the metrics report low space for two intervals, but at most this long. */
-const SPACE_LOW_MS_MAX = 7_200_000
 /** Limits the backups after failures and gaps, so that they do not make `--keep` delete the older ones. */
 const RETRY_DELAY_MS = 60_000
 /** An older gap before a backup stays open, because everything since would probably be recorded as one batch. */
@@ -49,7 +45,7 @@ export interface WriterOptions {
   readonly continuous?: boolean | undefined
   /** A program and its arguments that copy a finished file elsewhere. See `Archive`. */
   readonly archiveCommand?: readonly string[] | undefined
-  /** The space that must stay free on the directory's file system. See `measureSpace`. */
+  /** The space that must stay free on the directory's file system. See `SpaceBudget`. */
   readonly minFreeBytes?: number | undefined
   /** Only tests override `FILE_MS`. */
   readonly fileMs?: number
@@ -88,6 +84,7 @@ export class BackupWriter {
   readonly #options: WriterOptions
   readonly #retention: Retention
   readonly #archive: Archive | undefined
+  readonly #space: SpaceBudget
   readonly #halt = new AbortController()
   readonly #lastErrors = new Map<string, string>()
   #state: State
@@ -104,12 +101,6 @@ export class BackupWriter {
   #recordedMs = 0
   /** Whether the directory may have open files besides the one that is being written. */
   #hasFilesToFinish = true
-  #space = UNLIMITED_SPACE
-  #backupBytes = 0
-  #roomDueMs = 0
-  #spaceLowUntilMs = 0
-  /** Whether a new backup would free space, by replacing one that has many changes. */
-  #isReplacementDue = false
   #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
@@ -118,6 +109,7 @@ export class BackupWriter {
     this.#directory = directory
     this.#options = options
     this.#retention = new Retention(directory, options.keep)
+    this.#space = new SpaceBudget(directory, options.minFreeBytes)
     this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand)
     this.#state = options.continuous ? { name: 'resuming', atMs: 0 } : { name: 'off' }
   }
@@ -132,8 +124,7 @@ export class BackupWriter {
     const work = async () => {
       await lease.hold(signal)
       await this.#archive?.load()
-      const backups = (await listFiles(this.#directory)).filter(({ number }) => number === 0)
-      this.#backupBytes = await bytesOf(backups.slice(-1))
+      await this.#space.backupsChanged()
       await this.#measureSpace()
       const every = async (ms: number, act: () => Promise<void>) => {
         for (;;) {
@@ -185,7 +176,7 @@ export class BackupWriter {
         if (!this.#hasFilesToFinish && this.#archive?.isComplete !== false) return
         continue
       }
-      const isGapDue = (name === 'awaitingBackup' || this.#isReplacementDue) && nowMs >= this.#gapDueMs
+      const isGapDue = (name === 'awaitingBackup' || this.#space.isReplacementDue) && nowMs >= this.#gapDueMs
       if (this.#job === undefined && (nowMs >= this.#dueMs || isGapDue)) {
         if (nowMs < this.#dueMs) this.#gapDueMs = nowMs + RETRY_DELAY_MS
         this.#dueMs = nowMs + Math.min(everyMs, RETRY_DELAY_MS)
@@ -250,23 +241,15 @@ export class BackupWriter {
   }
 
   async #measureSpace(): Promise<void> {
-    this.#space = await measureSpace(this.#directory, this.#backupBytes, this.#options.minFreeBytes)
+    await this.#space.measure()
     if (this.#space.backupError) this.#abortBackup.abort(this.#space.backupError)
   }
 
   async #makeRoom(): Promise<void> {
-    const { missingBytes, changesBytesMax } = this.#space
-    if (missingBytes === 0 || performance.now() < this.#roomDueMs) return
-    this.#roomDueMs = performance.now() + ROOM_DELAY_MS
+    if (!this.#space.isRoundDue) return
     await this.#attempt('room', async () => {
-      const { deleted, directory } = await this.#retention.makeRoom(missingBytes)
-      const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
-      this.#isReplacementDue = deleted.length === 0 && this.#job === undefined && changesBytes > changesBytesMax
-      if (deleted.length === 0) return
-      this.#spaceLowUntilMs = performance.now() + Math.min(2 * this.#options.everyMs, SPACE_LOW_MS_MAX)
-      const uncopied = deleted.some((path) => this.#archive?.has(path) === false) ? ' before they were copied' : ''
-      const which = `${countText(deleted.length, 'old backup')}, up to ${basename(deleted.at(-1) ?? '')}`
-      this.#options.warn(`the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`)
+      const warning = await this.#space.makeRoom(this.#retention, this.#archive)
+      if (warning !== undefined) this.#options.warn(warning)
     })
   }
 
@@ -327,7 +310,6 @@ export class BackupWriter {
   }
 
   async #backUp(beganMs: number): Promise<void> {
-    this.#isReplacementDue = false
     if (this.#space.backupError) throw this.#space.backupError
     // After a clock correction, the name may be taken.
     const taken = new Set((await listFiles(this.#directory)).map(({ namedMs }) => namedMs))
@@ -355,8 +337,7 @@ export class BackupWriter {
     })
     this.#latestMs = namedMs
     this.#recordedMs ||= namedMs
-    this.#backupBytes = await finishedBytesOf(file)
-    this.#roomDueMs = 0
+    await this.#space.backupsChanged()
     const warning = await this.#retention.add(namedMs, made)
     await this.#prune(namedMs)
     await this.#writeMetrics()
@@ -397,9 +378,7 @@ export class BackupWriter {
     if (this.#latestMs === null && this.#lastErrors.size === 0) return
     const { everyMs, continuous } = this.#options
     const recordedMs = continuous ? this.#recordedMs : undefined
-    // The space is sufficient again soon after each deletion, so a scrape would rarely see it missing.
-    const isSpaceLow = this.#space.missingBytes > 0 || performance.now() < this.#spaceLowUntilMs
-    const more = { archivedMs: this.#archive?.copiedMs, isSpaceLow }
+    const more = { archivedMs: this.#archive?.copiedMs, isSpaceLow: this.#space.isLow }
     const write = () => writeMetricsFile(this.#directory, this.#latestMs ?? 0, everyMs, recordedMs, more)
     await this.#transition(() => this.#attempt('metrics', write))
   }
