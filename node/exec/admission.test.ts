@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { KEEP_ALIVE } from '../../proto/wire/upkeep.ts'
 import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 
 const typesOf = (sent: readonly Sent[]) =>
@@ -128,4 +129,28 @@ test('a session that floods the queue leaves space for other sessions', () => {
   cluster.lead().decree()
   expect(typesOf([one])).toEqual([['committed']])
   expect(cluster.view.get('k')?.value).toBe('xyxxxx')
+})
+
+describe('a renewal is admitted', () => {
+  const parameters = new Map([['lease', 'etcd/lease/0123456789abcdef']])
+
+  test('even if other requests would miss the same deadline', () => {
+    const cluster = new LoneCluster().lead()
+    sendMany(cluster, 'first', 100)
+    decreeAfter(cluster, 200)
+    sendMany(cluster, 'second', 100)
+    const deadlineMs = cluster.nowMs + 300
+    const sent = [
+      cluster.run('ls', 1, 'append k y', { deadlineMs }),
+      cluster.run('lt', 1, KEEP_ALIVE, { deadlineMs, parameters }),
+    ]
+    expect(typesOf(sent)).toEqual([['overloaded'], []])
+  })
+
+  test('even if the queue is full', () => {
+    const cluster = new LoneCluster({ queueMax: 10 })
+    cluster.executor.candidate()
+    expect(typesOf(sendMany(cluster, 'many', 11)).flat()).toEqual(['overloaded'])
+    expect(typesOf([cluster.run('lt', 1, KEEP_ALIVE, { parameters })])).toEqual([[]])
+  })
 })

@@ -27,7 +27,7 @@ export class Backlog {
   /** Adds a new request. Returns false if too many are waiting. */
   add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
     const [queue, bytes] = [this.#queueFor(why, nowMs), requestBytes(request)]
-    if (!this.room.enter(request.session, bytes)) return false
+    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) return false
     queue.push({ request, respond, program, bytes, parsed: null })
     return true
   }

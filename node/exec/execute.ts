@@ -23,6 +23,7 @@ import {
   type Claim,
   type Failure,
   failed,
+  headroomOf,
   ID_REUSED,
   type NamedCall,
   type ProgramCall,
@@ -492,8 +493,8 @@ function record(
  * Clients acknowledge results in order, so one lost response can cause a session to fill up. The client recovers by
  * sending an `outcome` request. Those requests get twice the limit, so that they still work in a full session.
  */
-function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
-  return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
+function unackedResultsMax(request: Request, { sessionResultsMax }: ExecutorOptions): number {
+  return sessionResultsMax * (request.kind.type === 'outcome' ? 2 : headroomOf(request))
 }
 
 /**

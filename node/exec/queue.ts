@@ -1,6 +1,7 @@
 import type { ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
-import { Fifo } from '../shared/fifo.ts'
-import type { Request, Respond } from './requests.ts'
+import { FifoLane, type Lane, PriorityLane, RoundRobin } from './lanes.ts'
+import { isRenewal, type Request, type Respond } from './requests.ts'
+import { requestBytes } from './run.ts'
 import type { WaitingRoom } from './waiting-room.ts'
 
 /** A request that is ready to execute. Its program, if any, is compiled. */
@@ -34,21 +35,19 @@ export interface WaitingWork extends Work {
 }
 
 /**
- * The queue of requests waiting to be executed. Sessions are served round-robin, one request at a time. A session with
- * thousands of queued requests therefore delays another session by only one request. Each session's requests run in
- * arrival order.
+ * The queue of requests waiting to be executed. Access tokens are served round-robin, one request at a time, and so are
+ * the sessions of each token. A client with thousands of queued requests or connections therefore delays a client with
+ * another token by only one request.
+ *
+ * Renewals overtake the other requests of their token, but never take another token's turn. Otherwise, each session's
+ * requests run in arrival order.
  */
 export class WorkQueue {
   readonly #room: WaitingRoom
-  /** Waiting requests by session. */
-  readonly #lanes = new Map<string, Fifo<WaitingWork>>()
-  /**
-   * The sessions in round-robin order. The session that was just served stays at the front until the next
-   * `removeFirst`, even if it has no requests left.
-   */
-  readonly #ring = new Fifo<string>()
-  #isFirstServed = false
-  #length = 0
+  readonly #tokens = new RoundRobin<WaitingWork, PriorityLane<WaitingWork>>(
+    tokenOf,
+    () => new PriorityLane(hasPriority, bySession),
+  )
   /** The next time at which deadlines are checked. */
   #nextDeadlineCheckMs = Number.POSITIVE_INFINITY
 
@@ -58,16 +57,17 @@ export class WorkQueue {
   }
 
   get length(): number {
-    return this.#length
+    return this.#tokens.length
   }
 
-  /** Returns the number of queued requests that would run before a new request from `session`. */
-  ahead(session: string): number {
-    if (this.#length === 0) return 0
-    const lane = this.#lanes.get(session)
-    const others = this.#ring.length - (lane === undefined ? 0 : 1)
-    const own = lane?.length ?? 0
-    return Math.min(this.#length, own + (own + 1) * others)
+  /** Returns an upper bound on the number of queued requests that would run before `request`. */
+  ahead(request: Request): number {
+    return this.#tokens.ahead(request)
+  }
+
+  /** Whether a new request should be admitted even if the node is overloaded. */
+  isExempt(request: Request): boolean {
+    return hasPriority(request) && (this.#tokens.laneOf(request)?.urgent.length ?? 0) < EXEMPT_MAX
   }
 
   /**
@@ -75,44 +75,22 @@ export class WorkQueue {
    * request leaves the queue.
    */
   push(item: WaitingWork): void {
-    const { session, deadlineMs } = item.request
-    let lane = this.#lanes.get(session)
-    if (lane === undefined) {
-      lane = new Fifo()
-      this.#lanes.set(session, lane)
-      this.#ring.push(session)
-    }
-    lane.push(item)
-    this.#length += 1
-    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, deadlineMs)
+    this.#tokens.push(item)
+    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
   }
 
   removeFirst(): WaitingWork | undefined {
-    this.#rotate()
-    const session = this.#ring.first
-    const item = session === undefined ? undefined : this.#lanes.get(session)?.removeFirst()
-    if (item === undefined) return undefined
-    this.#isFirstServed = true
-    this.#length -= 1
-    this.#room.leave(item.request.session, item.bytes)
-    if (this.#length === 0) this.#clear()
+    const item = this.#tokens.removeFirst()
+    if (item !== undefined) this.#room.leave(item.request.session, item.bytes)
+    if (this.length === 0) this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
     return item
   }
 
   /** Undoes `removeFirst` by putting the request back at the front of the queue. */
   putBack(item: WaitingWork): void {
-    const { session, deadlineMs } = item.request
-    let lane = this.#lanes.get(session)
-    if (lane === undefined) {
-      lane = new Fifo()
-      this.#lanes.set(session, lane)
-      this.#ring.putBack(session)
-    }
-    lane.putBack(item)
-    this.#isFirstServed = false
-    this.#length += 1
-    this.#room.reenter(session, item.bytes)
-    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, deadlineMs)
+    this.#tokens.putBack(item)
+    this.#room.reenter(item.request.session, item.bytes)
+    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
   }
 
   /**
@@ -121,47 +99,53 @@ export class WorkQueue {
    */
   takeExpired(nowMs: number): readonly WaitingWork[] {
     if (nowMs <= this.#nextDeadlineCheckMs) return []
-    const againMs = nowMs + this.#length / EXAMINED_PER_MS
-    const expired: WaitingWork[] = []
-    for (const item of this.takeAll()) {
-      if (item.request.deadlineMs < nowMs) {
-        expired.push(item)
-        continue
-      }
-      this.#room.reenter(item.request.session, item.bytes)
-      this.push(item)
-    }
-    this.#nextDeadlineCheckMs = Math.max(this.#nextDeadlineCheckMs, againMs)
+    const againMs = nowMs + this.length / EXAMINED_PER_MS
+    let earliestMs = Number.POSITIVE_INFINITY
+    const expired = this.#takeIf(({ request: { deadlineMs } }) => {
+      if (deadlineMs >= nowMs) earliestMs = Math.min(earliestMs, deadlineMs)
+      return deadlineMs < nowMs
+    })
+    this.#nextDeadlineCheckMs = Math.max(earliestMs, againMs)
     return expired
   }
 
-  /** Removes and returns all requests, grouped by session, with the sessions in round-robin order. */
+  /** Removes and returns all requests, grouped by token and session, in round-robin order. */
   takeAll(): readonly WaitingWork[] {
-    this.#rotate()
-    const all = this.#ring.takeAll().flatMap((session) => this.#lanes.get(session)?.takeAll() ?? [])
-    for (const { request, bytes } of all) this.#room.leave(request.session, bytes)
-    this.#length = 0
-    this.#clear()
-    return all
-  }
-
-  /** Moves the session that just had its turn to the back, or removes it if it has no more requests. */
-  #rotate(): void {
-    if (!this.#isFirstServed) return
-    this.#isFirstServed = false
-    const session = this.#ring.removeFirst()
-    if (session === undefined) return
-    if (this.#lanes.get(session)?.length) this.#ring.push(session)
-    else this.#lanes.delete(session)
-  }
-
-  #clear(): void {
-    this.#ring.takeAll()
-    this.#lanes.clear()
-    this.#isFirstServed = false
     this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
+    return this.#takeIf(() => true)
+  }
+
+  #takeIf(isTaken: (item: WaitingWork) => boolean): readonly WaitingWork[] {
+    const taken = this.#tokens.takeIf(isTaken)
+    for (const { request, bytes } of taken) this.#room.leave(request.session, bytes)
+    return taken
   }
 }
+
+function tokenOf({ caller }: Request): string {
+  return caller?.hash ?? ''
+}
+
+function bySession(): Lane<WaitingWork> {
+  return new RoundRobin(
+    ({ session }) => session,
+    () => new FifoLane<WaitingWork>(),
+  )
+}
+
+/** Whether the request is a small renewal, or opens a session, which a client may need before it can renew. */
+function hasPriority(request: Request): boolean {
+  return request.kind.type === 'open' || (isRenewal(request) && requestBytes(request) <= RENEWAL_BYTES_MAX)
+}
+
+/** A larger renewal, which publishes a large value for an election, is ordinary work. */
+const RENEWAL_BYTES_MAX = 16 * 1024
+
+/**
+ * Once this many renewals of one token are waiting, further ones face the usual admission checks. A flood of renewals
+ * therefore cannot fill the `WaitingRoom`.
+ */
+const EXEMPT_MAX = 1_000
 
 /**
  * Limits the CPU time spent on deadline checks, by capping the average number of requests examined per ms. For example,

@@ -53,23 +53,24 @@ const DEADLINE_FRACTION_MAX = 0.5
  * request has no effect.
  *
  * An idle leader admits every request. A busy leader admits a request only if it is expected to start within
- * `waitMsMax` and finish within half the time left until its deadline.
+ * `waitMsMax` and finish within half the time left until its deadline. Renewals are usually exempt.
  */
 export function checkExpectedWait(
   leaderState: LeaderState,
   queue: WorkQueue,
-  { session, deadlineMs }: Request,
+  request: Request,
   waitMsMax: number,
   nowMs: number,
 ): Failure | null {
   const executed = leaderState.pending
-  const waiting = queue.ahead(session)
   if (executed + queue.length === 0) {
     leaderState.pace.begin(nowMs)
     return null
   }
+  if (queue.isExempt(request)) return null
+  const waiting = queue.ahead(request)
   const waitMs = leaderState.pace.expectedMs(waiting)
   const responseMs = leaderState.pace.expectedMs(executed + waiting)
-  if (waitMs <= waitMsMax && responseMs <= Math.max(0, deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
+  if (waitMs <= waitMsMax && responseMs <= Math.max(0, request.deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
   return overloadedFailure(`the queued requests will take about ${Math.ceil(responseMs)} ms`, responseMs)
 }

@@ -1,6 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { REQUEST_ID_SUBJECT } from '../../proto/wire/error-codes.ts'
+import { upkeepOf } from '../../proto/wire/upkeep.ts'
 import type { Caller, Rights, Token } from '../access/index.ts'
 import { failed, type Result, withSubject } from '../codec/result.ts'
 import { sessionName } from '../codec/session-name.ts'
@@ -38,6 +39,16 @@ export interface Request {
     | { readonly type: 'rows'; readonly query: RowsQuery }
     | { readonly type: 'open' }
     | { readonly type: 'outcome'; readonly number: number }
+}
+
+/** Whether the request renews a lock, an election or an etcd lease. */
+export function isRenewal({ kind }: Request): boolean {
+  return kind.type === 'program' && upkeepOf(kind.text, (name) => kind.parameters.get(name)) === 'renewal'
+}
+
+/** Returns a factor for a limit on pending requests, which leaves room for renewals when other work has reached it. */
+export function headroomOf(request: Request): number {
+  return isRenewal(request) ? 1.125 : 1
 }
 
 export interface ProgramCall {

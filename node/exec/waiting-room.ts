@@ -26,12 +26,13 @@ export class WaitingRoom {
 
   /**
    * Reserves space for a request, or returns false if there is not enough. A single request may exceed the byte limit
-   * if no other request is waiting.
+   * if no other request is waiting. With `isExempt`, the limits are doubled, so other requests cannot use up the space.
    */
-  enter(session: string, bytes: number): boolean {
+  enter(session: string, bytes: number, isExempt = false): boolean {
     const own = this.#shares.get(session)
-    if (this.#count + (own?.count ?? 0) >= this.#countMax) return false
-    if (this.#count > 0 && this.#bytes + (own?.bytes ?? 0) + bytes > this.#bytesMax) return false
+    const factor = isExempt ? 2 : 1
+    if (this.#count + (own?.count ?? 0) >= this.#countMax * factor) return false
+    if (this.#count > 0 && this.#bytes + (own?.bytes ?? 0) + bytes > this.#bytesMax * factor) return false
     this.reenter(session, bytes)
     return true
   }

@@ -4,7 +4,7 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
-import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
+import { failed, headroomOf, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { submitWithClaim } from '../released/claim.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -107,7 +107,8 @@ export class Forwarder implements RequestForwarder {
   }
 
   #send(passed: RequestToForward, address: string): void {
-    if (this.#count >= LIMITS.forwardedRequestsMax || this.#bytes >= LIMITS.forwardedBytesMax) {
+    const headroom = headroomOf(passed.request)
+    if (this.#count >= LIMITS.forwardedRequestsMax * headroom || this.#bytes >= LIMITS.forwardedBytesMax * headroom) {
       return passed.respond(failed('overloaded', 'too many requests are waiting for the leader; try again'))
     }
     const stream = this.#streamTo(address)

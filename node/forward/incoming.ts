@@ -2,7 +2,7 @@ import { type handleBidiStreamingCall, Metadata, type Server, type ServerDuplexS
 import { type ForwardedRequest, ForwardFrame, ForwardService } from '../../proto/gen/decree/v1/peer.ts'
 import type { ApiHandler } from '../api/handler.ts'
 import { ResponseStream } from '../api/response-stream.ts'
-import { failed, type Request, type Response } from '../exec/requests.ts'
+import { failed, headroomOf, type Request, type Response } from '../exec/requests.ts'
 import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -76,15 +76,15 @@ function serveForwardStream(
   const submit = (wire: ForwardedRequest): void => {
     const { id } = wire
     if (responses.isClosing || handler.stopping) return responses.send(id, REDIRECT)
-    if (responses.inFlight >= LIMITS.forwardedRequestsMax) {
-      const why = `more than ${LIMITS.forwardedRequestsMax} requests are in progress.`
-      return responses.send(id, failed('overloaded', why))
-    }
     let request: Request
     try {
       request = decodeForwarded(wire, handler.nowMs())
     } catch (error) {
       return responses.send(id, failed('protocol_error', reasonOf(error)))
+    }
+    if (responses.inFlight >= LIMITS.forwardedRequestsMax * headroomOf(request)) {
+      const why = `more than ${LIMITS.forwardedRequestsMax} requests are in progress.`
+      return responses.send(id, failed('overloaded', why))
     }
     const { backing } = request
     const isBacked = backing === undefined || isProved(backing.node)

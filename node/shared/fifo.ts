@@ -41,6 +41,13 @@ export class Fifo<T> {
     }
   }
 
+  /** Removes and returns the items for which `isTaken` returns true. */
+  takeIf(isTaken: (item: T) => boolean): readonly T[] {
+    const taken: T[] = []
+    for (const item of this.takeAll()) (isTaken(item) ? taken : this.#items).push(item)
+    return taken
+  }
+
   takeAll(): readonly T[] {
     const all = this.#items.slice(this.#head).filter((item) => item !== undefined)
     this.#items = []

@@ -645,8 +645,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request rejected by a full queue is still executed',
     'node/exec/backlog.ts',
-    '    if (!this.room.enter(request.session, bytes)) return false\n',
-    `    if (!this.room.enter(request.session, bytes)) {
+    '    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) return false\n',
+    `    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) {
       this.#requeue({ request, respond, program, bytes, parsed: null }, queue)
       return false
     }\n`,
@@ -660,9 +660,17 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('programs run during a restore', 'node/exec/execute.ts', '  return rejection !== null\n', '  return false\n'),
   mutant(
     'a session is never scheduled a second time',
-    'node/exec/queue.ts',
-    'if (this.#lanes.get(session)?.length) this.#ring.push(session)',
-    'if (this.#lanes.get(session) === undefined) this.#ring.push(session)',
+    'node/exec/lanes.ts',
+    'if (this.#lanes.get(key)?.length) this.#ring.push(key)',
+    'if (this.#lanes.get(key) === undefined) this.#ring.push(key)',
+  ),
+  mutant(
+    'a renewal that overtakes stays in the queue',
+    'node/exec/lanes.ts',
+    '    return (mayOvertake ? this.urgent : this.#ordinary).removeFirst()',
+    `    const item = (mayOvertake ? this.urgent : this.#ordinary).removeFirst()
+    if (mayOvertake && item !== undefined && item.request.kind.type === 'program') this.urgent.putBack(item)
+    return item`,
   ),
   mutant(
     'a request that waited for the parser is executed twice',

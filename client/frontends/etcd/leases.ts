@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto'
+import { Readable } from 'node:stream'
 import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { LeaseDefinition } from '../../../proto/gen/etcd.ts'
 import { isLease } from '../../../proto/wire/etcd-leases.ts'
+import { KEEP_ALIVE } from '../../../proto/wire/upkeep.ts'
 import { DecreeError } from '../../errors.ts'
 import type { Parameters } from '../../program/program.ts'
 import { listOf } from '../../program/requests.ts'
@@ -19,10 +21,7 @@ const SECONDS_MAX = 9_000_000_000n
 
 const GRANT = fixed(`if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`)
 const REVOKE = fixed('if !exists $lease { abort null; } delete $lease;')
-const KEEP_ALIVE = fixed(`
-seconds = get $lease ?? 0;
-if seconds > 0 { put $lease seconds ttl min(seconds * 1000, ${TTL_MS_MAX}); }
-return seconds;`)
+const RENEW = fixed(KEEP_ALIVE)
 const LIST = fixed(`
 found = [];
 for lease, seconds in scan $leases after $after limit $limit { found = append(found, [lease, (expires (lease)) ?? 0]); }
@@ -40,6 +39,12 @@ const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
+
+/**
+ * The maximum number of concurrent renewals on a stream. A client renews all its leases on one stream, and a busy
+ * cluster commits only a few decrees per second, so renewals must be able to share a decree.
+ */
+const RENEWALS_MAX = 256
 
 const LEASE_ACCESS = { managesLeases: true }
 
@@ -62,10 +67,11 @@ export const leases = {
   },
 
   async leaseKeepAlive(call, requests, send) {
-    for await (const { ID } of requests) {
-      const response = await run(call, KEEP_ALIVE, { lease: leaseKey(ID) }, LEASE_ACCESS)
-      await send({ header: headerOf(response), ID, TTL: intOf(response.value.value) })
+    const renew = async ({ ID }: { readonly ID: bigint }) => {
+      const response = await run(call, RENEW, { lease: leaseKey(ID) }, LEASE_ACCESS)
+      return { header: headerOf(response), ID, TTL: intOf(response.value.value) }
     }
+    for await (const response of Readable.from(requests).map(renew, { concurrency: RENEWALS_MAX })) await send(response)
   },
 
   async leaseTimeToLive(call, { ID, keys }) {
