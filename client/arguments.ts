@@ -49,10 +49,10 @@ export function rejectMisspelledDryRun(options: unknown): void {
 }
 
 /** Throws unless the timeout is a positive number. `Infinity` is allowed, and disables the timeout. */
-export function checkTimeout(timeoutMs: unknown): void {
+export function checkTimeout(timeoutMs: unknown, name = 'timeoutMs'): void {
   if (typeof timeoutMs === 'number' && timeoutMs > 0) return
   const given = typeof timeoutMs === 'string' ? JSON.stringify(timeoutMs) : String(timeoutMs)
-  throw invalid(`timeoutMs is ${given}; it must be a number of milliseconds above 0`)
+  throw invalid(`${name} is ${given}; it must be a number of milliseconds above 0`)
 }
 
 /** Throws unless the option is a boolean or undefined. */

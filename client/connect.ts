@@ -1,5 +1,5 @@
 import { type AccessOptions, credentialsOf, type TokenSource, tokenFrom } from './access.ts'
-import { checkFlag, checkServers, parseAddresses, validateCallOptions } from './arguments.ts'
+import { checkFlag, checkServers, checkTimeout, parseAddresses, validateCallOptions } from './arguments.ts'
 import { addCallerStack, withCallerStack } from './caller-stack.ts'
 import { Database } from './database.ts'
 import { type ConnectArgument, withServers } from './environment.ts'
@@ -8,6 +8,7 @@ import { LIMITS } from './limits.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
 import type { CallOptions } from './session/call.ts'
 import type { Dial } from './session/channel.ts'
+import type { CallTimeoutOption } from './session/connection.ts'
 import { Deadline } from './session/deadline.ts'
 import { dialGrpc } from './session/grpc.ts'
 import { RenewableSession } from './session/renewable-session.ts'
@@ -15,7 +16,7 @@ import { createServerListener, type ServerEvent, type ServerListener } from './s
 import { Session } from './session/session.ts'
 
 /** Options for `connect`, including the server addresses, credentials and timeout. */
-export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
+export interface ConnectOptions extends AccessOptions, NoteWarningsOption, CallTimeoutOption {
   /**
    * One or more server addresses, each as `ip`, `host` or `ip:port` (default port 50051). List several, so that the
    * client can connect even if one is down. The client discovers the remaining nodes automatically. If the servers run
@@ -96,6 +97,7 @@ export async function connectSession(
   const given = withServers<ConnectOptions>([options], ARGUMENT_NAME)
   validateCallOptions(given, ARGUMENT_NAME)
   checkFlag(given.noteWarnings, 'noteWarnings')
+  if (given.callTimeoutMs !== undefined) checkTimeout(given.callTimeoutMs, 'callTimeoutMs')
   const { servers, timeoutMs = LIMITS.timeoutMs, signal } = given
   const addresses = parseAddresses(checkServers(servers))
   if (signal?.aborted) throw new DecreeError('cancelled', 'the call was cancelled', { cause: signal.reason })

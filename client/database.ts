@@ -6,6 +6,7 @@ import {
   rejectMisspelledDryRun,
   validateCallOptions,
 } from './arguments.ts'
+import { withCallerStack } from './caller-stack.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -18,6 +19,7 @@ import { load } from './load/load.ts'
 import type { LoadEntries, LoadOptions, LoadProgress } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
 import { type Lock, lock, tryLock } from './lock/lock.ts'
+import { OpenLocks } from './lock/open-locks.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
 import { type DryRunOption, type DryRunResult, decodeDryRun, requestText } from './program/dry-run.ts'
@@ -54,7 +56,7 @@ import {
 import { traced } from './program/spans.ts'
 import { type ChangeOptions, checkTtlOption, type PutOptions } from './program/ttl.ts'
 import type { CallOptions } from './session/call.ts'
-import type { Connection } from './session/connection.ts'
+import { type CallTimeoutOption, type Connection, withDefaultTimeout, withTimeout } from './session/connection.ts'
 import { parseRequestId } from './session/unknown-outcomes.ts'
 import type { Transaction } from './transaction/attempt.ts'
 import { ConflictQueues, getMany, transact } from './transaction/transact.ts'
@@ -80,9 +82,11 @@ export class Database implements AsyncDisposable {
   readonly #changes: Changes
   readonly #conflicts = new ConflictQueues()
   readonly #inProgress = new InProgress()
+  readonly #locks = new OpenLocks()
   readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
   readonly #noteWarnings: boolean
+  readonly #callTimeoutMs: number | undefined
   /**
    * The database operations that locks use. They bypass tracing, because a lock keeps renewing itself long after the
    * call that acquired it has returned.
@@ -97,8 +101,15 @@ export class Database implements AsyncDisposable {
   readonly #onClosed: () => Promise<void>
 
   /** @internal */
-  constructor(session: Connection, afterwards = async () => {}, { noteWarnings = true }: NoteWarningsOption = {}) {
+  constructor(
+    connection: Connection,
+    afterwards = async () => {},
+    options: NoteWarningsOption & CallTimeoutOption = {},
+  ) {
+    const { noteWarnings = true, callTimeoutMs } = options
+    const session = callTimeoutMs === undefined ? connection : withDefaultTimeout(connection, callTimeoutMs)
     this.#noteWarnings = noteWarnings
+    this.#callTimeoutMs = callTimeoutMs
     this.#session = session
     this.#onClosed = afterwards
     this.#watches = new Watches(session)
@@ -345,7 +356,9 @@ export class Database implements AsyncDisposable {
     validateCallOptions(options, OPTIONS)
     checkFunction(next)
     checkTtlOption(options)
-    return this.#write('change', options, () => this.#changes.change(key, next, options))
+    return this.#write('change', options, () =>
+      this.#changes.change(key, next, withTimeout(options, this.#callTimeoutMs)),
+    )
   }
 
   /**
@@ -416,15 +429,15 @@ export class Database implements AsyncDisposable {
    * - `version_mismatch` if the servers do not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
-    return this.#call('lock', () => lock(this.#lockStore, name, options))
+    return this.#acquire('lock', () => lock(this.#lockStore, name, options))
   }
 
   /**
    * Like `lock`, but returns null instead of waiting if another caller holds the lock or is queued for it. `timeoutMs`
-   * therefore limits only the wait for the cluster's response. The default is 5,000 ms.
+   * therefore limits only the wait for the cluster's response, and has the same default as for other calls.
    */
   tryLock(name: string, options?: LockOptions): Promise<Lock | null> {
-    return this.#call('tryLock', () => tryLock(this.#lockStore, name, options))
+    return this.#acquire('tryLock', () => tryLock(this.#lockStore, name, options, this.#callTimeoutMs))
   }
 
   /**
@@ -437,7 +450,7 @@ export class Database implements AsyncDisposable {
   elect<T>(name: string, value: Storable<T>, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock> {
-    return this.#call('elect', () => elect(this.#lockStore, name, value, options))
+    return this.#acquire('elect', () => elect(this.#lockStore, name, value, options))
   }
 
   /**
@@ -475,15 +488,22 @@ export class Database implements AsyncDisposable {
 
   /**
    * Closes the connection, so that the process can exit. Pending calls and watches fail with `closed`. Closing more
-   * than once is harmless.
+   * than once is harmless. The connection's locks are released, which can take up to three seconds if the cluster does
+   * not respond.
    *
    * To close gracefully, pass `timeoutMs`. Calls in progress then have that long to finish, while new calls fail with
-   * `closed`. Each page of a scan counts as a separate call.
+   * `closed`. Each page of a scan counts as a separate call. Locks stay held in the meantime.
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     validateCallOptions(options, OPTIONS)
+    this.#locks.isClosing = true
     if (options.timeoutMs !== undefined) await this.#inProgress.end(options.timeoutMs)
     this.#watches.close()
+    if (!this.#locks.isEmpty) {
+      // Stop the other calls first, so that none is sent after the lock that protects it has been released.
+      this.#session.beginClosing()
+      await this.#locks.releaseAll()
+    }
     this.#session.close()
     await this.#onClosed()
   }
@@ -498,6 +518,11 @@ export class Database implements AsyncDisposable {
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
     return this.#inProgress.track(() => traced(this.#session, operation, act, text))
+  }
+
+  /** Like `#call`, but a graceful `close` does not wait for the call, because it would release the lock anyway. */
+  #acquire<T extends Lock | null>(operation: string, act: () => Promise<T>): Promise<T> {
+    return withCallerStack(this.#locks.acquire(() => traced(this.#session, operation, act)))
   }
 
   #write<T>(operation: string, options: object | undefined, act: () => Promise<T>): Promise<T> {
@@ -521,7 +546,7 @@ export class Database implements AsyncDisposable {
   }
 
   #transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return transact(createRequester(this.#session), this.#conflicts, work, options)
+    return transact(createRequester(this.#session), this.#conflicts, work, withTimeout(options, this.#callTimeoutMs))
   }
 
   #runOrTry(

@@ -19,6 +19,8 @@ export const LIMITS = {
    * queued is guaranteed to have no effect.
    */
   inFlightMax: 4_096,
+  /** Renewals and releases of locks may exceed `inFlightMax` by this number, even if the server is overloaded. */
+  upkeepInFlightMax: 1_024,
   /** When the server is overloaded, the client lowers its limit on requests in flight, but never below this number. */
   inFlightMin: 16,
   /**
@@ -28,6 +30,11 @@ export const LIMITS = {
   inFlightBytesMax: 16 * MiB,
   /** Default call timeout. */
   timeoutMs: 5_000,
+  /**
+   * How long `close` waits for the connection's locks to be released. A release can wait for a second behind requests
+   * that have already been sent.
+   */
+  closeLocksMs: 3_000,
   /** How often an active client refreshes a renewable access token, so that the token is replaced before it expires. */
   tokenMs: 10_000,
   /** How often the client sends its per-node latency measurements to the leader. See `LatencyReporter`. */

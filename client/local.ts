@@ -10,6 +10,7 @@ import type { Cluster } from './in-process/cluster.ts'
 import { LocalCluster, NODES_MAX, SILENT, START_MS, startSingleNode } from './in-process/local-cluster.ts'
 import { checkComponent, checkComponents } from './in-process/parts.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
+import type { CallTimeoutOption } from './session/connection.ts'
 
 export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts'
 export type { EmbeddedDatabase } from './in-process/channel.ts'
@@ -52,7 +53,10 @@ export interface ClusterOptions {
 }
 
 /** Options for `openLocal`. */
-export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>, NoteWarningsOption {
+export interface LocalOptions
+  extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>,
+    NoteWarningsOption,
+    CallTimeoutOption {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
   /** Custom storage to use instead of a directory. */
@@ -124,9 +128,10 @@ export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDat
   rejectDryRun(options)
   rejectDirectoryWithStorage(options)
   checkComponents({ storage: options.storage })
-  const { directory, storage, noteWarnings } = options
+  const { directory, storage, noteWarnings, callTimeoutMs } = options
   const cluster = await startSingleNode(storage ?? directory ?? null, options)
-  const database = await openOwned({ servers: SINGLE_NODE_ADDRESS, noteWarnings }, cluster.dial, () => cluster.close())
+  const connecting = { servers: SINGLE_NODE_ADDRESS, noteWarnings, callTimeoutMs }
+  const database = await openOwned(connecting, cluster.dial, () => cluster.close())
   return Object.assign(database, { modules: cluster.modules })
 }
 

@@ -6,11 +6,12 @@ import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import { LIMITS } from './limits.ts'
 import { dialEngine, openEngine } from './postgres-engine.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
+import type { CallTimeoutOption } from './session/connection.ts'
 
 export type { EmbeddedDatabase } from './in-process/channel.ts'
 
 /** Options for `connectPostgres`. */
-export interface PostgresOptions extends NoteWarningsOption {
+export interface PostgresOptions extends NoteWarningsOption, CallTimeoutOption {
   /**
    * The PostgreSQL schema for the store's tables. Missing tables are created there. Each schema is a separate store.
    * Default `decree`.
@@ -43,11 +44,13 @@ export async function connectPostgres(url: string, options: PostgresOptions = {}
   validateCallOptions(checkObject(options, GIVEN), GIVEN)
   rejectDryRun(options)
   if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server must be a string')
-  const { schema, noteWarnings, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
+  const { schema, noteWarnings, callTimeoutMs, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
   const engine = await openEngine({ url, schema, connectMs: timeoutMs, warn })
   const modules = modulesInProcess((request) => engine.manageModules(request))
-  const database = await openOwned({ servers: ADDRESS, timeoutMs, noteWarnings }, dialEngine(engine), () =>
-    engine.stop(),
+  const database = await openOwned(
+    { servers: ADDRESS, timeoutMs, noteWarnings, callTimeoutMs },
+    dialEngine(engine),
+    () => engine.stop(),
   )
   return Object.assign(database, { modules })
 }

@@ -310,8 +310,7 @@ describe("a lock's signal", () => {
     const closed = await withClockRunning(cluster.connect())
     const held = await withClockRunning(closed.lock(name, { ttlMs }))
     await withClockRunning(closed.close())
-    await advanceClock(ttlMs / 3 + 5)
-    expect(held.signal.reason).toMatchObject({ code: 'timeout', cause: { code: 'closed' } })
+    expect(held.signal.reason).toMatchObject({ code: 'closed' })
     await withClockRunning(held.release())
   })
 

@@ -20,12 +20,12 @@ export interface Lock extends AsyncDisposable {
   /**
    * Aborted when the lock may have been lost. The lock is renewed in the background, and counts as lost `ttlMs` after
    * the last successful renewal was sent. The abort reason is then a `DecreeError` with the code `timeout`. Calling
-   * `release` also aborts the signal immediately, with the code `closed`.
+   * `release` or closing the connection also aborts the signal, with the code `closed`.
    */
   readonly signal: AbortSignal
   /**
-   * Releases the lock, so that the next waiter acquires it immediately. If the cluster is unreachable, the lock becomes
-   * free only when its TTL runs out. May be called repeatedly.
+   * Releases the lock, so that the next waiter acquires it immediately. If the cluster is unreachable, resolves once
+   * the lock's TTL has run out. Rejects with `closed` if the connection closes before then. May be called repeatedly.
    */
   release(): Promise<void>
 }
@@ -37,8 +37,13 @@ export async function lock(store: LockStore, name: string, options?: LockOptions
 }
 
 /** Takes the lock if its queue is empty. Otherwise returns null. */
-export async function tryLock(store: LockStore, name: string, options?: LockOptions): Promise<Lock | null> {
-  const { timeoutMs = LIMITS.timeoutMs, ...terms } = resolveLockOptions(name, options)
+export async function tryLock(
+  store: LockStore,
+  name: string,
+  options?: LockOptions,
+  defaultTimeoutMs: number = LIMITS.timeoutMs,
+): Promise<Lock | null> {
+  const { timeoutMs = defaultTimeoutMs, ...terms } = resolveLockOptions(name, options)
   const place = await enqueueAndWait(store, name, { ...terms, timeoutMs }, { onlyIfFree: true })
   return place && hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
@@ -59,7 +64,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     clearTimeout(expiry)
     // The application must receive the abort signal before the lock is released. It is safe to call `leave` first,
     // because the release request is sent asynchronously, after `abort` has run.
-    leaving = place.leave(place.leftMs)
+    leaving = place.release()
     end.abort(reason)
     return leaving
   }

@@ -21,7 +21,7 @@ export interface LockOptions {
   readonly ttlMs?: number | undefined
   /**
    * How long to wait for the lock, in milliseconds, before failing with `timeout`. This does not limit how long the
-   * lock is held. By default, `tryLock` times out after 5,000 ms and the other methods wait indefinitely.
+   * lock is held. By default, `tryLock` times out like other calls, and the other methods wait indefinitely.
    */
   readonly timeoutMs?: number | undefined
   /**

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import { DecreeError } from '../errors.ts'
+import { LIMITS } from '../limits.ts'
 import type { Parameters } from '../program/program.ts'
 import type { Ended, Result } from '../program/result.ts'
 import { requireTtlSupport } from '../released/probes.ts'
@@ -40,6 +41,11 @@ type LockRequest = readonly [text: string, parameters: Parameters]
 /** How long we try to delete our queue entry when we give up on a lock. After that, the entry is left to expire. */
 const LEAVE_TIMEOUT_MS = 1_000
 
+/** Returns how long to try after `error` has ended the wait for a lock. A closing connection allows more time. */
+function leaveTimeoutMs(error: unknown): number {
+  return DecreeError.from(error).code === 'closed' ? LIMITS.closeLocksMs : LEAVE_TIMEOUT_MS
+}
+
 export type LockPlace = NonNullable<Awaited<ReturnType<typeof enqueue>>>
 
 /** Options for joining a lock's queue. */
@@ -77,7 +83,7 @@ export function enqueueAndWait(
       try {
         if (place === null || (await waitUntilFirst(store, place, signal))) return place
       } catch (error) {
-        await place?.leave()
+        await place?.leave(leaveTimeoutMs(error))
         throw error
       }
     }
@@ -235,8 +241,22 @@ async function enqueue(
      * Deletes the queue entry, so that the next waiter advances immediately. If the cluster is unreachable, the entry
      * expires instead.
      */
-    leave(timeoutMs = LEAVE_TIMEOUT_MS): Promise<void> {
-      return ignoreTransientErrors(store.run(...departure, { timeoutMs: Math.max(timeoutMs, LEAVE_TIMEOUT_MS) }))
+    leave(timeoutMs: number): Promise<void> {
+      return ignoreTransientErrors(store.run(...departure, { timeoutMs }))
+    },
+
+    /** Like `leave`, but does not resolve until the entry has been deleted or its TTL has run out. */
+    async release(): Promise<void> {
+      try {
+        await store.run(...departure, { timeoutMs: Math.max(place.leftMs, LEAVE_TIMEOUT_MS) })
+      } catch (error) {
+        const { code, retryable } = DecreeError.from(error)
+        if (!retryable && code !== 'closed') throw error
+        if (place.leftMs === 0) return
+        if (code === 'closed') throw unreleased(name, place.leftMs, error)
+        await new Promise((resolve) => setTimeout(resolve, LIMITS.retryLastMs))
+        return place.release()
+      }
     },
   }
 
@@ -251,6 +271,12 @@ async function enqueue(
   // because that call also announces the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
+}
+
+function unreleased(name: string, leftMs: number, cause: unknown): DecreeError {
+  const why = `the connection closed before the lock ${JSON.stringify(name)} was released`
+  const { outcome, requestId } = DecreeError.from(cause)
+  return new DecreeError('closed', `${why}; it expires in about ${Math.ceil(leftMs)} ms`, { outcome, requestId, cause })
 }
 
 /** Extends a `not_allowed` error to name the rights that a lock requires. Returns other errors unchanged. */
@@ -269,7 +295,7 @@ function explainRights(error: unknown, prefix: string): unknown {
 async function leaveIfEnqueued(store: LockStore, error: unknown): Promise<void> {
   const { requestId } = DecreeError.from(error)
   if (requestId === undefined) return
-  const options = { timeoutMs: LEAVE_TIMEOUT_MS }
+  const options = { timeoutMs: leaveTimeoutMs(error) }
   const leave = async (): Promise<void> => {
     const ended = await store.outcome(requestId, options)
     if (ended.status !== 'committed' || !ended.complete || ended.value === null) return

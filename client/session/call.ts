@@ -1,9 +1,11 @@
 import type { Aborted, Committed, Failed, Program, Request, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { upkeepOf } from '../../proto/wire/upkeep.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isCompileError, isProgramError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
 import { legacySubject } from '../released/errors.ts'
+import { asString } from '../wire/parts.ts'
 import type { Stream } from './stream.ts'
 
 export type RequestKind = NonNullable<Request['kind']>
@@ -26,7 +28,7 @@ export type Conclusion =
 
 /** Per-call options. */
 export interface CallOptions {
-  /** Milliseconds until the call fails with `timeout`. Default 5,000. */
+  /** Milliseconds until the call fails with `timeout`. Default: the connection's `callTimeoutMs`, or 5,000. */
   readonly timeoutMs?: number | undefined
   /** Cancels the call, which then fails with `cancelled`. */
   readonly signal?: AbortSignal | undefined
@@ -50,6 +52,8 @@ export class SessionCall implements CallStart {
   readonly kind: RequestKind
   readonly bytes: number
   readonly mayWrite: boolean
+  /** Whether the call overtakes other calls in the `Window`. */
+  readonly isUpkeep: boolean
   readonly resolve: (response: Conclusion) => void
   readonly reject: (error: DecreeError) => void
   /** When the call times out. Like all timestamps in this class, it uses the `performance.now()` clock. */
@@ -90,6 +94,7 @@ export class SessionCall implements CallStart {
     this.kind = start.kind
     this.bytes = start.bytes
     this.mayWrite = start.mayWrite
+    this.isUpkeep = isUpkeep(start)
     this.resolve = start.resolve
     this.reject = start.reject
     this.allowedMs = allowedMs
@@ -128,6 +133,14 @@ export class SessionCall implements CallStart {
     this.#rejectedBy.add(stream)
     return servers.every((server) => this.#rejectedBy?.has(server))
   }
+}
+
+/** Whether the request is small, and renews or releases a lock, an election or a lease. */
+export function isUpkeep({ kind, bytes }: CallStart): boolean {
+  const program = kind.$case === 'program' ? kind.value : kind.$case === 'idempotent' ? kind.value.program : undefined
+  if (program === undefined || bytes > LIMITS.largeBytes) return false
+  const parameter = (wanted: string) => asString(program.parameters.find(({ name }) => name === wanted)?.value)
+  return upkeepOf(program.text, parameter) !== undefined
 }
 
 /**

@@ -65,6 +65,10 @@ export class RenewableSession implements Connection {
     if (!isNew) throw rejection
   }
 
+  beginClosing(): void {
+    for (const session of [this.#session, ...this.#retired]) session.beginClosing()
+  }
+
   close(): void {
     this.#closing.abort()
     for (const session of [this.#session, ...this.#retired]) session.close()

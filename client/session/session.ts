@@ -15,6 +15,7 @@ import {
   failureOf,
   GREETING,
   isRetryableRejection,
+  isUpkeep,
   type Operation,
   outcomeOf,
   type ProgramResult,
@@ -72,6 +73,8 @@ export class Session implements StreamOwner {
   readonly #timeMs: () => number
   /** If true, the session closes as soon as its last pending call finishes. */
   #isRetired = false
+  /** See `beginClosing`. */
+  #isClosing = false
   isClosed = false
 
   constructor(
@@ -144,6 +147,14 @@ export class Session implements StreamOwner {
     if (this.#calls.size === 0) this.close()
   }
 
+  /** Fails pending and future calls with `closed`, except those that are needed to release locks. */
+  beginClosing(): void {
+    this.#isClosing = true
+    // Fail the queued calls first, because they would take the places of the calls in flight.
+    for (const call of [...this.#calls].reverse())
+      if (!isNeededForLocks(call)) this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
+  }
+
   /** Fails every pending call with `closed` and closes every stream. Idempotent. */
   close(): void {
     if (this.isClosed) return
@@ -155,6 +166,8 @@ export class Session implements StreamOwner {
   }
 
   acked(session: number): number {
+    // Keep the results of the calls that `beginClosing` has failed, so that their outcomes can be looked up.
+    if (this.#isClosing) return 0
     // An outcome query can name another client's session. Never acknowledge results in such a session, because that
     // client may still need them.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
@@ -228,7 +241,8 @@ export class Session implements StreamOwner {
   /** Starts a call, or throws if that is not possible. Callers turn the exception into a rejected promise. */
   #begin(start: CallStart, { timeoutMs = LIMITS.timeoutMs, signal }: CallOptions): void {
     checkTimeout(timeoutMs)
-    if (this.isClosed) throw new DecreeError('closed', 'the connection is closed')
+    if (this.isClosed || (this.#isClosing && !isNeededForLocks(start)))
+      throw new DecreeError('closed', 'the connection is closed')
     checkStart(start.bytes, signal)
     if (start.mayWrite) this.#cluster.abandonIfOld(this.#timeMs(), this.#calls)
     const cancel = () => this.#fail(call, failureOf(call, 'cancelled', 'the call was cancelled', signal?.reason))
@@ -493,4 +507,9 @@ export class Session implements StreamOwner {
     this.#backoff.remove(call)
     call.release?.()
   }
+}
+
+/** Whether a closing session still makes the call. An outcome query finds the queue entry of a lock call that failed. */
+function isNeededForLocks(call: CallStart): boolean {
+  return call.kind.$case === 'open' || call.kind.$case === 'outcome' || isUpkeep(call)
 }

@@ -2,10 +2,14 @@ import { LIMITS } from '../limits.ts'
 import type { SessionCall } from './call.ts'
 import { Flow, isTooLate } from './flow.ts'
 
-/** Limits the calls in flight. Further calls wait here in a queue. */
+/**
+ * Limits the calls in flight. Further calls wait here in a queue. Renewals and releases of locks have a separate queue
+ * and a higher limit, so that they never wait for other calls.
+ */
 export class Window {
   readonly #isResponding: () => boolean
   readonly #queue = new Set<SessionCall>()
+  readonly #upkeep = new Set<SessionCall>()
   readonly #flow = new Flow()
   /** Calls dropped from the queue because their response was unlikely to arrive in time. */
   #late: SessionCall[] = []
@@ -24,7 +28,7 @@ export class Window {
   }
 
   get isEmpty(): boolean {
-    return this.#queue.size === 0
+    return this.#queue.size + this.#upkeep.size === 0
   }
 
   /** Records that the call received a response. */
@@ -40,13 +44,14 @@ export class Window {
   /** Queues a call. If the call was in flight, this frees its place in the window. */
   enqueue(call: SessionCall): void {
     this.#leave(call)
+    if (call.isUpkeep) return void this.#upkeep.add(call)
     this.#queue.add(call)
     if (call.deadlineMs >= (this.#latest?.deadlineMs ?? 0)) this.#latest = call
   }
 
   /** Admits a new call immediately if the queue is empty and the window has room. Returns whether it was admitted. */
   tryAdmit(call: SessionCall): boolean {
-    if (this.#queue.size > 0 || !this.#hasRoom(call)) return false
+    if ((call.isUpkeep ? this.#upkeep : this.#queue).size > 0 || !this.#hasRoom(call)) return false
     this.#admit(call)
     return true
   }
@@ -59,7 +64,13 @@ export class Window {
    * calls.
    */
   next(): SessionCall | undefined {
-    if (this.#queue.size === 0) return undefined
+    if (this.isEmpty) return undefined
+    const [urgent] = this.#upkeep
+    if (urgent !== undefined && this.#hasRoom(urgent)) {
+      this.#dequeue(urgent)
+      this.#admit(urgent)
+      return urgent
+    }
     for (const call of this.#queue) {
       if (!this.#hasRoom(call)) return undefined
       let isLate = this.#isLate(call)
@@ -119,18 +130,19 @@ export class Window {
    * flight.
    */
   remove(call: SessionCall): boolean {
-    if (this.#queue.size > 0) this.#dequeue(call)
+    if (!this.isEmpty) this.#dequeue(call)
     return this.#leave(call)
   }
 
   /** Whether the call fits in the window. A call of any size fits in an empty window. */
-  #hasRoom({ bytes }: SessionCall): boolean {
+  #hasRoom({ bytes, isUpkeep }: SessionCall): boolean {
+    if (isUpkeep) return this.#count < LIMITS.inFlightMax + LIMITS.upkeepInFlightMax
     if (this.#count === 0) return true
     return this.#count < this.#flow.limit && this.#bytes + bytes <= LIMITS.inFlightBytesMax
   }
 
   #dequeue(call: SessionCall): void {
-    this.#queue.delete(call)
+    if (!this.#queue.delete(call)) this.#upkeep.delete(call)
     if (call === this.#latest) this.#latest = undefined
   }
 
