@@ -152,6 +152,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       /^160 callers, whose calls time out after 1000 ms: \d+ calls\/s were answered, \d+ % of the peak/m,
     )
     expect(out).toMatch(/^No call failed\.$|^Calls that failed with \w+: \d+\.$/m)
+    expect(out).toMatch(/^Each load process kept a lock/m)
     const isBad = /^Less than 80 %|^Calls failed with an unknown outcome|^The leader changed|has grown/m.test(out)
     expect(status).toBe(isBad ? 1 : 0)
   })

@@ -98,7 +98,7 @@ const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
  * Defaults for `--overload`. The benchmark first measures peak throughput with 256 callers. It then overloads the
  * cluster with far more callers, which takes two load processes.
  */
-const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
+const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 60 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
 /**
@@ -179,7 +179,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     )
     .option(
       '--overload',
-      'run 20 times as many callers as at the peak; fails if throughput drops or a call has an unknown outcome',
+      'run 20 times as many callers as at the peak; fails if throughput drops, a call has an unknown outcome or a lock is lost',
     )
     .option(
       '--load-minutes <minutes>',

@@ -50,6 +50,7 @@ const GOOD: Overload = {
   failures: new Map([['overloaded', 7]]),
   unknownOutcomes: 0,
   leaderChanged: false,
+  lostLocks: 0,
 }
 
 describe('overload verdict', () => {
@@ -59,6 +60,7 @@ describe('overload verdict', () => {
       '5120 callers, whose calls time out after 1000 ms: 8000 calls/s were answered, 80 % of the peak of 10000/s.',
       'Their latency was 250 ms at the median and 601 ms at the 99th percentile.',
       'Calls that failed with overloaded: 7.',
+      expect.stringMatching(/^Each load process kept a lock with a TTL of 2000 ms for \d+ s\.$/),
     ])
     expect(overloadNotes({ ...GOOD, failures: new Map() })).toContain('No call failed.')
   })
@@ -71,6 +73,11 @@ describe('overload verdict', () => {
 
   test('fails if any call has an unknown outcome', () => {
     expect(judgeOverload({ ...GOOD, unknownOutcomes: 1 })).toEqual(['Calls failed with an unknown outcome: 1.'])
+  })
+
+  test('fails if a lock was lost', () => {
+    expect(judgeOverload({ ...GOOD, lostLocks: 1 })).toEqual(['Load processes that lost their lock: 1.'])
+    expect(overloadNotes({ ...GOOD, lostLocks: 1 }).join()).not.toContain('kept a lock')
   })
 
   test('fails if the leader changed', () => {

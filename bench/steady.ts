@@ -35,6 +35,10 @@ const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
 /** The caller count in the overload phase, as a multiple of the caller count used to measure peak throughput. */
 const OVERLOAD_FACTOR = 20
+/** The TTL of the lock that each load process must keep under overload. It is shorter than the library's default. */
+const LOCK_TTL_MS = 2_000
+/** The longest measurement of peak throughput before and after the overload phase. */
+const PEAK_SECONDS_MAX = 10
 /** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
 /**
@@ -108,17 +112,20 @@ export interface Overload {
   /** Number of failed calls that may have taken effect. */
   readonly unknownOutcomes: number
   readonly leaderChanged: boolean
+  /** The number of load processes that lost the lock that they held throughout the overload phase. */
+  readonly lostLocks: number
 }
 
 /** Measures peak throughput, and then overloads the cluster by multiplying the number of callers by twenty. */
 export async function overload(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const side = await startFilledCluster(stage)
   const { system, callers } = side
-  const short = { ...options, seconds: options.seconds / 2 }
+  const short = { ...options, seconds: Math.min(options.seconds / 2, PEAK_SECONDS_MAX) }
   const peakBefore = await findPeak(side, short, say)
   const count = Math.max(...options.callers) * OVERLOAD_FACTOR
   say(`now ${count} callers`)
   const before = await system.progress()
+  await callers.lock(LOCK_TTL_MS)
   await startLoad(side, options, { callers: count })
   const periods: Period[] = []
   const latenciesMs: Float64Array[] = []
@@ -127,6 +134,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
     periods.push(await observe(side, `${periods.length + 1}`, work, say, latenciesMs))
   }
   const after = await system.progress()
+  const lostLocks = await callers.unlock()
   await callers.stop()
   const peakPerSecond = (peakBefore + (await findPeak(side, short, say))) / 2
   await verify(side, say)
@@ -141,6 +149,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
     failures,
     unknownOutcomes,
     leaderChanged: before.term !== after.term,
+    lostLocks,
   }
   return { tables: [periodsTable(periods)], notes: overloadNotes(done), failures: judgeOverload(done) }
 }
@@ -155,6 +164,7 @@ export function judgeOverload(done: Overload): readonly string[] {
   }
   if (unknownOutcomes > 0) wrong.push(`Calls failed with an unknown outcome: ${unknownOutcomes}.`)
   if (leaderChanged) wrong.push('The leader changed.')
+  if (done.lostLocks > 0) wrong.push(`Load processes that lost their lock: ${done.lostLocks}.`)
   const half = Math.floor(periods.length / 2)
   const [was = [], is = []] = [periods.slice(0, half), periods.slice(half)].map(peakMemory)
   return [...wrong, ...describeMemoryGrowth(was, is, overloadGrowth, ' between the first and the second half')]
@@ -168,6 +178,9 @@ export function overloadNotes(done: Overload): readonly string[] {
   ]
   for (const [code, count] of failures) notes.push(`Calls that failed with ${code}: ${count}.`)
   if (failures.size === 0) notes.push('No call failed.')
+  const seconds = periods.reduce((total, period) => total + period.seconds, 0).toFixed(0)
+  if (done.lostLocks === 0)
+    notes.push(`Each load process kept a lock with a TTL of ${LOCK_TTL_MS} ms for ${seconds} s.`)
   return notes
 }
 

@@ -100,6 +100,17 @@ export class Callers {
     })
   }
 
+  /** Makes each process acquire a separate lock, over the connection that its callers use. */
+  async lock(ttlMs: number): Promise<void> {
+    await Promise.all(this.#workers.map((worker) => worker.call('lock', ttlMs)))
+  }
+
+  /** Releases the locks, and returns how many of them had been lost. */
+  async unlock(): Promise<number> {
+    const kept = await Promise.all(this.#workers.map((worker) => worker.call('unlock')))
+    return kept.filter((wasKept) => !wasKept).length
+  }
+
   /** Starts `count` watches, all in the first child process. */
   async watch(count: number): Promise<void> {
     await this.#workers[0]?.call('watch', count)

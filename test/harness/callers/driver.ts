@@ -1,4 +1,5 @@
 import type { AccessOptions } from '../../../client/access.ts'
+import type { Lock } from '../../../client/index.ts'
 import type { Document } from './documents.ts'
 import type { Keys } from './keys.ts'
 import type { CounterWorkload } from './workloads.ts'
@@ -46,6 +47,8 @@ export interface Driver {
    * Undefined if watches are not measured for this system.
    */
   readonly watch?: (count: number, received: WatchListener) => Promise<void>
+  /** Acquires a lock over a connection that the callers use. Only Decree's driver has this method. */
+  readonly lock?: (name: string, ttlMs: number) => Promise<Lock>
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Lock } from '../../../client/index.ts'
 import { clockMs } from '../../support/clock.ts'
 import { ownCpuTimeUs } from '../cpu-time.ts'
 import { closedLoop } from './closed-loop.ts'
@@ -82,6 +83,7 @@ export class Load {
   readonly #driver: Driver
   readonly #keys: Keys
   readonly #processIndex: ProcessIndex
+  #lock: Lock | undefined
   #lastNumber = 0
   #lastTransaction = 0
   #isRunning = false
@@ -127,6 +129,18 @@ export class Load {
       return true
     })
     return Math.min(next, to)
+  }
+
+  /** Acquires a lock for this process. */
+  async lock(ttlMs: number): Promise<void> {
+    this.#lock = await this.#driver.lock?.(`process ${this.#processIndex.index}`, ttlMs)
+  }
+
+  /** Releases the lock, and returns whether it was held until now. */
+  async unlock(): Promise<boolean> {
+    const wasKept = this.#lock?.signal.aborted === false
+    await this.#lock?.release()
+    return wasKept
   }
 
   /** Starts this process's share of the callers. If a caller throws an error, `look` and `stop` rethrow it. */

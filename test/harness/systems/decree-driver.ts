@@ -121,6 +121,8 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
       return numbers
     },
 
+    lock: (name, ttlMs) => next().lock(name, { ttlMs }),
+
     async watch(count, received) {
       const { revision: after } = committed(await next().run(''))
       const begin = (index: number) =>
