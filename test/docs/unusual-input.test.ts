@@ -1,9 +1,11 @@
 import { createRequire } from 'node:module'
 import { promisify } from 'node:util'
+import { RateLimiterMemory } from 'rate-limiter-flexible'
 import ts from 'typescript'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import type { Database } from '../../client/index.ts'
-import { openLocal } from '../../client/local.ts'
+import { openLocal, startCluster } from '../../client/local.ts'
+import { waitFor } from '../support/wait.ts'
 import { readPage } from './blocks.ts'
 
 // These tests run the manual's examples on unusual input, because readers copy the examples into real applications.
@@ -49,6 +51,24 @@ it.each(SECONDS)('the rate limiter blocks for %d seconds', async (blockDuration)
   const limiter = new (adapter<Limiter>('DecreeLimiter'))(db, options)
   await limiter.consume('ann')
   await expect(limiter.consume('ann')).rejects.toMatchObject({ remainingPoints: 0 })
+})
+
+it('the rate limiter falls back without waiting during an outage, and returns to the cluster afterwards', async () => {
+  type Limiter = new (db: Database, options: object) => { consume(key: string): Promise<{ consumedPoints: number }> }
+  await using cluster = await startCluster({ nodes: 1, rotateMs: 0 })
+  const own = await cluster.connect()
+  const limit = { points: 1_000_000, duration: 600 }
+  const limiter = new (adapter<Limiter>('DecreeLimiter'))(own, {
+    ...limit,
+    insuranceLimiter: new RateLimiterMemory(limit),
+  })
+  await limiter.consume('ann')
+  await cluster.nodes[0]?.kill()
+  const run = vi.spyOn(own, 'run')
+  for (let count = 1; count <= 1_000; count += 1) expect((await limiter.consume('ann')).consumedPoints).toBe(count)
+  expect(run).toHaveBeenCalledTimes(1)
+  await cluster.nodes[0]?.restart()
+  await waitFor("the cluster's counter", async () => (await limiter.consume('ann')).consumedPoints < 1_000)
 })
 
 it.each([0, ...SECONDS])('the unstorage driver stores an item for %d seconds', async (ttl) => {
