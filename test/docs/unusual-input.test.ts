@@ -4,6 +4,7 @@ import { RateLimiterMemory } from 'rate-limiter-flexible'
 import ts from 'typescript'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import type { Database } from '../../client/index.ts'
+import * as decree from '../../client/index.ts'
 import { openLocal, startCluster } from '../../client/local.ts'
 import { waitFor } from '../support/wait.ts'
 import { readPage } from './blocks.ts'
@@ -31,7 +32,9 @@ function adapter<T>(name: string): T {
   const source = definitions.replace('import.meta.url', JSON.stringify(import.meta.url))
   const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022, esModuleInterop: true }
   const code = `${ts.transpile(source, compilerOptions)}\nreturn ${name}`
-  return new Function('require', 'exports', code)(createRequire(import.meta.url), {})
+  // The example must see the same `DecreeError` class as the tests' connections, which do not use the built package.
+  const load = (id: string) => (id === 'decree' ? decree : createRequire(import.meta.url)(id))
+  return new Function('require', 'exports', code)(load, {})
 }
 
 it.each([
