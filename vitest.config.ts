@@ -38,7 +38,7 @@ const LONG = [
   'test/{chaos/chaos,explore/explore,walk/walk}.test.ts',
   'test/harness/{callers/load,network/*}.test.ts',
   // These saturate the machine, so tests that run at the same time would miss their deadlines.
-  'test/cluster/{crowd,overload}.test.ts',
+  'test/cluster/{busy-locks,crowd,overload}.test.ts',
   // These wait for the timers of server processes, or for slow networks.
   'test/cluster/{comparison,doctor,full,lines,locks,names,operate}.test.ts',
   'test/etcd/{patroni,sessions}.test.ts',

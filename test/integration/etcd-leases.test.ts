@@ -4,15 +4,18 @@ import { serveEtcd } from '../../client/frontends/etcd/server.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
+import { statusOf } from '../support/status.ts'
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 
 let address: string
+let nodeAddress: string
 let db: Database
 let stop: () => Promise<void>
 
 beforeAll(async () => {
   const node = await startFreshNode()
+  nodeAddress = node.address
   address = await freeAddress()
   const options = { address, servers: [node.address], tls: null, origins: [], connectionsMax: 100, version: '1' }
   const close = await serveEtcd(options, SILENT, node.accept)
@@ -53,6 +56,22 @@ it("a lease can have etcd's maximum TTL", async () => {
   expect(await leaseRequest('keepalive', { ID: 1 })).toMatchObject({ result: { TTL: '9000000000' } })
   expect(await leaseRequest('timetolive', { ID: 1 })).toMatchObject({ TTL: expect.stringMatching(/^89999999\d\d$/) })
   await leaseRequest('revoke', { ID: 1 })
+})
+
+it('the renewals on one stream share decrees, and are answered in order', async () => {
+  const ids = Array.from({ length: 600 }, (_, n) => n + 1)
+  const keys = ids.map((id) => leaseKey(BigInt(id)))
+  await db.run('for key in $keys { put (key) 600 ttl 600000; }', { keys })
+  const slots = async () => (await statusOf(nodeAddress)).applied
+  const before = await slots()
+  const body = ids.map((ID) => JSON.stringify({ ID })).join('\n')
+  const init = { method: 'POST', headers: { connection: 'close' }, body }
+  const lines = (await (await fetch(`http://${address}/v3/lease/keepalive`, init)).text()).trim().split('\n')
+  expect(lines.map((line) => JSON.parse(line))).toMatchObject(
+    ids.map((id) => ({ result: { ID: `${id}`, TTL: '600' } })),
+  )
+  expect((await slots()) - before).toBeLessThan(ids.length / 2)
+  await db.run('for key in $keys { delete (key); }', { keys })
 })
 
 it('leases are listed in expiry order, even if listing them takes several scans', async () => {
