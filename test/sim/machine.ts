@@ -29,6 +29,7 @@ import { formatMessage } from './format-message.ts'
 import { forwardRequest, isForwardable } from './forwarding.ts'
 import { MachineClock } from './machine-clock.ts'
 import { MachineDamage } from './machine-damage.ts'
+import { observeOrder } from './overtaking.ts'
 import { checkPendingSessions } from './pending-sessions.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
@@ -416,8 +417,10 @@ export class Machine {
       const check = this.#world.truth.decrees.expectResponse(this.name, request)
       let hasResponse = false
       const slot = slotInFlight(engine)
+      const noteOrder = observeOrder(this.#world, engine, request)
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
         if (generation !== this.#generation) return
+        noteOrder(response)
         this.#waiting -= 1
         if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifAlive(generation, run)

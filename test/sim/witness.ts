@@ -58,6 +58,8 @@ export const WITNESSES = [
   'settled request rejected',
   'overloaded request executed later',
   'overloaded request abandoned',
+  'renewal overtook a request of its session',
+  'request overtook one with another token',
   'write rejected because storage is full',
   'backup restored',
   'late undo of a restore ignored',
