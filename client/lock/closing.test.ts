@@ -64,7 +64,7 @@ describe('closing a connection', () => {
   test('runs no call after the release, and keeps the outcomes of the calls in flight', async () => {
     const { place } = await db.lock('job', LONG)
     const write = 'if exists $place { put "early" true; } else { put "late" true; }'
-    const calls = Array.from({ length: 5_000 }, () => failure(db.run(write, { place })))
+    const calls = Array.from({ length: 5_000 }, () => failure(db.run(write, { place }, { timeoutMs: 60_000 })))
     await db.close()
     const errors = await Promise.all(calls)
     expect(new Set(errors.map(({ code }) => code))).toEqual(new Set(['closed']))

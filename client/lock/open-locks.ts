@@ -1,4 +1,4 @@
-import { later } from '../../proto/util/timers.ts'
+import { later, nextTurn } from '../../proto/util/timers.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Lock } from './lock.ts'
@@ -30,9 +30,11 @@ export class OpenLocks {
   }
 
   /** Releases the held locks, and waits a limited time for all queue entries to be deleted. Never rejects. */
-  releaseAll(): Promise<void> {
+  async releaseAll(): Promise<void> {
     for (const lock of this.#held) this.#track(lock.release())
-    return new Promise((resolve) => {
+    // Thousands of calls may just have failed. The time that their handlers take must not count towards the limit.
+    await nextTurn()
+    await new Promise<void>((resolve) => {
       const cancel = later(resolve, LIMITS.closeLocksMs)
       void Promise.allSettled(this.#pending).then(cancel).then(resolve)
     })
