@@ -74,10 +74,21 @@ export function submitTo(handler: ApiHandler, request: Request, respond: Respond
   // Prefer the executor, because the history makes reads wait while this node is catching up.
   if (kind.type !== 'rows' || !(needsHistory(kind.query) || (kind.query.local && handler.history !== undefined)))
     return submitOrForward(handler, request, respond, passOn)
-  const confirm = (confirmed: Respond): void =>
+  const askRevision = (confirmed: Respond): void =>
     submitOrForward(handler, { ...request, kind: EMPTY_PROGRAM }, confirmed, passOn)
   // A response without rows tells the client that this node has no history.
-  if (handler.history === undefined) return confirm(respond)
+  if (handler.history === undefined) return askRevision(respond)
+  const confirm = (confirmed: Respond): void => {
+    if (kind.query.revision > 0) return askRevision(confirmed)
+    // The leader first deletes any overdue keys in the ranges. Versions 0.3.0 and 0.4.0 read an empty page instead,
+    // and earlier versions reject the request.
+    const query = { ...kind.query, needsHistory: true, limit: 0, count: false }
+    const responded: Respond = (response, encoded) =>
+      response.type === 'failed' && response.code === 'protocol_error'
+        ? askRevision(confirmed)
+        : confirmed(response, encoded)
+    submitOrForward(handler, { ...request, kind: { type: 'rows', query } }, responded, passOn)
+  }
   serveRows(handler.history, handler.gatekeeper ?? null, request, kind.query, { confirm, respond })
 }
 

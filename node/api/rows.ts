@@ -4,10 +4,14 @@ import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { type Gatekeeper, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { type Failure, failed, type Request, type Respond } from '../exec/requests.ts'
-import { futureRevision, type History, type Page, pageResult, validateQuery } from '../history/index.ts'
-
-/** The executor reads a page in one step, so it accepts only this many ranges. */
-const EXECUTOR_RANGES_MAX = 64
+import {
+  EXECUTOR_RANGES_MAX,
+  futureRevision,
+  type History,
+  type Page,
+  pageResult,
+  validateQuery,
+} from '../history/index.ts'
 
 /** Whether the query needs a past state, or a state that lasts for several turns of the event loop. */
 export function needsHistory({ needsHistory, revision, count, ranges }: RowsQuery): boolean {
@@ -17,8 +21,8 @@ export function needsHistory({ needsHistory, revision, count, ranges }: RowsQuer
 /**
  * Answers a range query from this node's local data.
  *
- * The local data may be stale. So we first call `confirm`, which runs an empty program on the leader to learn the
- * current revision. We read the range once this node has caught up to that revision.
+ * The local data may be stale. So we first call `confirm`, which asks the leader for the current revision. We read the
+ * range once this node has caught up to that revision.
  */
 export function serveRows(
   history: History,

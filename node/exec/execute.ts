@@ -14,6 +14,7 @@ import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
 import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
+import { BatchFull, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
@@ -77,6 +78,7 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
     // These exceptions unwind a running program.
     if (error instanceof NotParsed) return { type: 'parse', program: error }
     if (error instanceof OwnerBeingDeleted) return { type: 'blocked', by: 'owner' }
+    if (error instanceof BatchFull) return { type: 'full' }
     if (error instanceof Interrupted) return { type: 'later' }
     if (!(error instanceof DamagedRowError)) throw error
     if (!error.isLost) return { type: 'blocked', by: 'damage' }
@@ -268,7 +270,9 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const result =
-    call.type === 'rows' ? readRows(layers, call.query, guard) : runReadOnly(leaderState, work, call, guard, context)
+    call.type === 'rows'
+      ? readRows(layers, call.query, guard, context)
+      : runReadOnly(leaderState, work, call, guard, context)
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
@@ -403,8 +407,9 @@ function runCall(
   const { costMax } = options
   const { warnsOfLimits = call.type === 'call', isDryRun } = call
   let usage: Usage | undefined
+  const nowMs = timeMs(layers.building.timeMs)
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
-    nowMs: timeMs(layers.building.timeMs),
+    nowMs,
     uuid,
     caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
@@ -426,12 +431,12 @@ function runCall(
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax
   if (context.onDiscarded !== undefined) given.onDiscarded = context.onDiscarded
-  if (guard !== undefined) {
-    given.guard = guard
-    layers.metadata.resetBudget(options.metadataBytesMax)
-  }
-  const view = guard === undefined ? layers : layers.guardedBy(guard)
-  const ran = run(program, blockingOnOwners(layers.markedOwners, view), call.parameters, given)
+  if (guard !== undefined) given.guard = guard
+  const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
+    usage = undefined
+    const view = guard === undefined ? layers : layers.guardedBy(guard)
+    return run(program, overdue.skippedIn(blockingOnOwners(layers.markedOwners, view)), call.parameters, given)
+  })
   return usage === undefined || ran.result.type === 'failed' ? ran : { ...ran, result: { ...ran.result, usage } }
 }
 

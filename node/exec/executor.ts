@@ -104,6 +104,7 @@ export class Executor {
         leaderState?.pace.responded(1, leaderState.pending + this.#backlog.ready.length, this.#nowMs)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
+      mayExpire: () => !this.#isRenewing,
       uuid: () => host.uuid(),
       memberBelow: host.memberBelow,
       isLocalAdmin: (caller) => host.isLocalAdmin?.(caller) === true,
@@ -412,14 +413,17 @@ export class Executor {
     const timeMs = this.#timeMs(leaderState.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = leaderState.restore !== null && isRestoreInProgress(leaderState.restore)
-    // Clients cannot renew expiring keys during an outage, so we pause expiry for a grace period after the cluster
-    // recovers. Deletions that have already started (`markedOwners`) are not paused.
-    const isRenewing = this.#host.servedMs() < this.#options.renewalMs
-    const dueMs = isRenewing ? (leaderState.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
+    // Deletions that have already started (`markedOwners`) are not paused.
+    const dueMs = this.#isRenewing ? (leaderState.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
     unlessDamaged(
       () => leaderState.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
       () => undefined,
     )
+  }
+
+  /** Clients cannot renew their keys during an outage, so expiry is paused for a while after the cluster recovers. */
+  get #isRenewing(): boolean {
+    return this.#host.servedMs() < this.#options.renewalMs
   }
 
   #retryAfterDamage(): void {

@@ -97,6 +97,11 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number
   /**
+   * Whether overdue keys may be deleted now, which is not the case just after an outage. Omitted by an engine whose
+   * view never contains expired keys.
+   */
+  readonly mayExpire?: () => boolean
+  /**
    * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
    * space are rejected.
    */

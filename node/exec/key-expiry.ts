@@ -85,7 +85,7 @@ function deleteExpired(
   options: ExecutorOptions,
   budget: TimeBudget,
 ): void {
-  const { expiredMax, ownedMax, batchBytesMax } = options
+  const { expiredMax, ownedMax } = options
   const { building, view } = layers
   // Scale the deletion limit with the size of the batch, so that expiry keeps up with writes.
   let left = Math.max(expiredMax, 2 * building.count)
@@ -101,24 +101,63 @@ function deleteExpired(
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
     if (toDelete === null) continue
-    // An expired key, such as a lease, may own more keys than one decree can delete. In that case, keep the expired key
-    // for now, so that a later decree finds it again and finishes the job.
-    if (toDelete.size <= ownedMax) toDelete.add(key)
-    let allBytes = 0
-    for (const each of toDelete) allBytes += entryBytes(each, null)
-    const mayPart = toDelete.size > 1 && (!toDelete.has(key) || allBytes > batchBytesMax / 2)
-    if (mayPart && !layers.markedOwners.has(key) && !markOwner(key, layers, revision, batchBytesMax)) return
-    for (const gone of toDelete) {
-      const bytes = entryBytes(gone, null)
-      if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
-      layers.put(gone, { revision, version: 0, value: null })
-      building.bytes += bytes
-      allBytes -= bytes
-      building.revision = revision
-      left -= 1
-    }
+    const count = deleteWithOwned(key, toDelete, layers, revision, options)
+    if (count === null) return
+    left -= count
     if (left <= 0 || budget.charge()) return
   }
+}
+
+/**
+ * Deletes expired keys ahead of their turn, in a new transaction of the current batch. Stops after about `expiredMax`
+ * keys. Returns false if the batch is full.
+ */
+export function deleteKeys(keys: Iterable<string>, layers: Layers, options: ExecutorOptions): boolean {
+  const { building } = layers
+  const revision = building.revision + 1
+  let left = options.expiredMax
+  layers.metadata.resetBudget(options.metadataBytesMax)
+  try {
+    for (const key of keys) {
+      const count = deleteWithOwned(key, ownedBy(key, layers, options.ownedMax), layers, revision, options)
+      if (count === null) return false
+      left -= count
+      if (left <= 0) break
+    }
+    return true
+  } finally {
+    if (building.revision === revision) building.count += 1
+  }
+}
+
+/**
+ * Deletes `key` and its owned keys, which `toDelete` must contain. Returns the number of deleted keys, or null if the
+ * batch is full.
+ */
+function deleteWithOwned(
+  key: string,
+  toDelete: Set<string>,
+  layers: Layers,
+  revision: number,
+  { ownedMax, batchBytesMax }: ExecutorOptions,
+): number | null {
+  const { building } = layers
+  // An expired key, such as a lease, may own more keys than one decree can delete. In that case, keep the expired key
+  // for now, so that a later decree finds it again and finishes the job.
+  if (toDelete.size <= ownedMax) toDelete.add(key)
+  let allBytes = 0
+  for (const each of toDelete) allBytes += entryBytes(each, null)
+  const mayPart = toDelete.size > 1 && (!toDelete.has(key) || allBytes > batchBytesMax / 2)
+  if (mayPart && !layers.markedOwners.has(key) && !markOwner(key, layers, revision, batchBytesMax)) return null
+  for (const gone of toDelete) {
+    const bytes = entryBytes(gone, null)
+    if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return null
+    layers.put(gone, { revision, version: 0, value: null })
+    building.bytes += bytes
+    allBytes -= bytes
+    building.revision = revision
+  }
+  return toDelete.size
 }
 
 /**
@@ -139,7 +178,8 @@ function markOwner(owner: string, layers: Layers, revision: number, batchBytesMa
   return true
 }
 
-function hasExpiring(view: ReadView, timeMs: number): boolean {
+/** Whether the store contains a key that expires at or before `timeMs`. */
+export function hasExpiring(view: ReadView, timeMs: number): boolean {
   for (const _ of view.expiring(timeMs)) return true
   return false
 }

@@ -69,6 +69,8 @@ export class Layer implements Patch {
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
   isWhole = true
+  /** A lower bound on the expiry times of the entries. */
+  earliestExpiryMs = Number.POSITIVE_INFINITY
   /** The responses to send to clients once the batch is chosen. */
   responses: HeldResponse[] = []
   /** Approximate memory used by `responses`. */
@@ -100,6 +102,7 @@ export class Layer implements Patch {
     else this.isWhole = false
     this.#entries.set(key, entry)
     if (isInternalKey(key)) this.changesRules = true
+    if (entry.expiresMs !== undefined) this.earliestExpiryMs = Math.min(this.earliestExpiryMs, entry.expiresMs)
     if (entry.owner === undefined) return
     const owned = this.#owned.get(entry.owner)
     if (owned === undefined) this.#owned.set(entry.owner, new Set([key]))

@@ -2,17 +2,23 @@ import { expect, test } from 'vitest'
 import { Response } from '../../proto/gen/decree/v1/store.ts'
 import { encodeFullResult } from '../codec/result.ts'
 import { DamagedRowError } from '../store/index.ts'
+import type { ExecutionContext } from './host.ts'
 import type { Layers } from './layers.ts'
+import { DEFAULT_EXECUTOR_OPTIONS } from './options.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
 import { readRows } from './rows.ts'
 
 const ENTRY = { revision: 1, version: 0, value: 'value' }
 const QUERY = { revision: 0, reverse: false, keysOnly: false, count: false, local: false }
+const CONTEXT = { options: DEFAULT_EXECUTOR_OPTIONS, timeMs: () => 0 } as unknown as ExecutionContext
 
 /** Reads from a state in which the first row is sound and the second has the fault. */
 function read(fault: string, limit: number) {
   const layers = {
     revision: 1,
+    building: { timeMs: 0 },
+    metadata: { resetBudget: () => {} },
+    head: () => ENTRY,
     markedOwners: new Set(['lease']),
     *scan(_: string, from: string) {
       if (from <= 'a') yield ['a', ENTRY]
@@ -20,7 +26,7 @@ function read(fault: string, limit: number) {
       else throw new DamagedRowError('memory', 'entries', Buffer.from('b'), fault === 'lost')
     },
   } as unknown as Layers
-  const result = readRows(layers, { ...QUERY, ranges: [{ prefix: '', from: '', to: '' }], limit }, undefined)
+  const result = readRows(layers, { ...QUERY, ranges: [{ prefix: '', from: '', to: '' }], limit }, undefined, CONTEXT)
   return Response.decode(encodeFullResult(result)).kind?.value
 }
 

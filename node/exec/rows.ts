@@ -1,8 +1,13 @@
 import type { Guard, ScanRange } from '../../lang/index.ts'
+import { maxKey } from '../../lang/keys.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
-import { PageReader, pageResult, validateQuery } from '../history/index.ts'
+import { EXECUTOR_RANGES_MAX, type Page, PageReader, pageResult, validateQuery } from '../history/index.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import { DamagedRowError } from '../store/index.ts'
+import type { ExecutionContext } from './host.ts'
 import type { Layers } from './layers.ts'
+import { Interrupted } from './metadata-cache.ts'
+import { mayHaveOverdue, withoutOverdue } from './overdue-keys.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
 import type { Result } from './requests.ts'
 import { lostRowFailure } from './run.ts'
@@ -10,26 +15,77 @@ import { lostRowFailure } from './run.ts'
 /** Without a history, the state cannot be kept between turns, so a page is read in one step. */
 const ENTRIES_MAX = 2_000
 
-/** Reads one page from the leader's latest state. Throws the same errors as `run`. */
-export function readRows(layers: Layers, query: RowsQuery, guard: Guard | undefined): Result {
+/** How far `deleteOverdue` has come with a query. */
+interface Progress {
+  /** The progress is void in a later term, because the deletions may have been lost. */
+  readonly layers: Layers
+  readonly timeMs: number
+  /** The index of the first range that may be unfinished, and the next key. */
+  readonly index: number
+  readonly from: string
+}
+
+const progress = new WeakMap<RowsQuery, Progress>()
+
+/**
+ * Reads one page from the leader's latest state. A query with `needsHistory` only prepares a read from a node's
+ * history, and its result has no rows. Throws the same errors as `run`.
+ */
+export function readRows(
+  layers: Layers,
+  query: RowsQuery,
+  guard: Guard | undefined,
+  context: ExecutionContext,
+): Result {
   const rejection = validateQuery(query, guard)
   if (rejection !== null) return rejection
-  const page = new PageReader(
-    {
-      revision: layers.revision,
-      markedOwners: () => layers.markedOwners,
-      scan: (range: ScanRange) => layers.scan(...range),
-    },
-    { ...query, limit: Math.min(query.limit, ENTRIES_MAX) },
-  )
+  const timeMs = context.timeMs(layers.building.timeMs)
   try {
-    if (page.read(Number.POSITIVE_INFINITY) === 'half deleted') throw new OwnerBeingDeleted()
+    if (!query.needsHistory) return pageResult(readPage(layers, query, timeMs, context), layers.revision, guard)
+    deleteOverdue(layers, query, timeMs, context)
+    return { type: 'committed', revision: layers.revision, reads: new Map(), value: null, complete: true }
   } catch (error) {
-    if (!(error instanceof DamagedRowError)) throw error
-    // A damaged row after the end of the page concerns only the next page.
-    if (page.isFull) page.more = true
-    else if (error.isLost) return lostRowFailure(error, guard === undefined)
-    else throw error
+    if (error instanceof DamagedRowError && error.isLost) return lostRowFailure(error, guard === undefined)
+    throw error
   }
-  return pageResult(page, layers.revision, guard)
+}
+
+function readPage(layers: Layers, query: RowsQuery, timeMs: number, context: ExecutionContext): Page {
+  return withoutOverdue(layers, timeMs, context, (overdue) => {
+    const page = new PageReader(
+      {
+        revision: layers.revision,
+        markedOwners: () => layers.markedOwners,
+        scan: (range: ScanRange) => overdue.skip(layers.scan(...range)),
+      },
+      { ...query, limit: Math.min(query.limit, ENTRIES_MAX) },
+    )
+    try {
+      if (page.read(Number.POSITIVE_INFINITY) === 'half deleted') throw new OwnerBeingDeleted()
+    } catch (error) {
+      // A damaged row after the end of the page concerns only the next page.
+      if (!(error instanceof DamagedRowError && page.isFull)) throw error
+      page.more = true
+    }
+    return page
+  })
+}
+
+/**
+ * Deletes the keys in the query's ranges that were overdue at the first attempt. The query's limit is ignored, because
+ * its later pages show the same revision. Reads one page per attempt, and throws `Interrupted` if more remain.
+ */
+function deleteOverdue(layers: Layers, query: RowsQuery, nowMs: number, context: ExecutionContext): void {
+  const saved = progress.get(query)
+  const { timeMs, index, from } = saved?.layers === layers ? saved : { timeMs: nowMs, index: 0, from: '' }
+  if (query.ranges.length === 0 || !mayHaveOverdue(layers, timeMs, context)) return
+  const end = index + EXECUTOR_RANGES_MAX
+  const ranges = query.ranges.slice(index, end).map((range) => ({ ...range, from: maxKey(range.from, from) }))
+  const step = { ...query, ranges, limit: ENTRIES_MAX, keysOnly: true, reverse: false, count: false }
+  const { entries, more } = readPage(layers, step, timeMs, context)
+  if (!more && end >= query.ranges.length) return
+  const [last] = entries.at(-1) ?? []
+  const next = last === undefined ? from : successorKey(last)
+  progress.set(query, { layers, timeMs, index: more ? index : end, from: next })
+  throw new Interrupted()
 }

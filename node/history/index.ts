@@ -1,5 +1,5 @@
 export { advance, type Cursor } from './cursor.ts'
 export { futureRevision, History, type HistoryHost, type RowsRead } from './history.ts'
 export { type Page, PageReader } from './page-reader.ts'
-export { pageResult, queryBytes, validateQuery } from './query.ts'
+export { EXECUTOR_RANGES_MAX, pageResult, queryBytes, validateQuery } from './query.ts'
 export { type Change, DEFAULT_HISTORY_BOUNDS, type HistoryBounds, HistoryWindow } from './window.ts'

@@ -10,6 +10,9 @@ import { reasonOf } from '../shared/reason.ts'
 import { writeEntry } from '../store/index.ts'
 import type { Page } from './page-reader.ts'
 
+/** The executor reads a page in one step, so it accepts only this many ranges. */
+export const EXECUTOR_RANGES_MAX = 64
+
 const READ_BYTES = 3_000
 const RANGE_BYTES = 200
 
