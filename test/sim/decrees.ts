@@ -6,6 +6,7 @@ import { decodeResult } from '../../node/exec/results.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
 import { ModuleTruth } from './module-truth.ts'
@@ -36,6 +37,7 @@ type Event = Extract<
   | 'lost session expired'
   | 'owned key deleted with its owner'
   | 'expired key kept after an outage'
+  | 'overdue key deleted ahead of the backlog'
   | 'owner expired in several decrees'
   | 'delete of an owner finished by later decrees'
 >
@@ -87,6 +89,16 @@ export class Decrees {
     this.#bounds = bounds
     this.#witness = witness
     this.uptime = new TrueUptime(bounds.renewalMs)
+  }
+
+  /** The timestamp of the latest chosen decree. */
+  get timeMs(): number {
+    return this.#timeMs
+  }
+
+  /** Whether a lease key is still stored, although no request may see it any more. */
+  get hasExpiryBacklog(): boolean {
+    return Math.min(...this.#expiries.values()) + VISIBLE_MS_MAX < this.#timeMs
   }
 
   /** Adds the decree chosen for `slot`. The decrees of all lower slots must have been added. */
@@ -215,6 +227,7 @@ export class Decrees {
 
   /** Checks that no lease key is deleted early. Programs never delete these keys, so every deletion is an expiry. */
   #checkExpired(slot: number, { timeMs, entries }: Patch): void {
+    let latestDueMs = 0
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('lease ')) continue
       const dueMs = this.#expiries.get(key) ?? Number.POSITIVE_INFINITY
@@ -224,7 +237,10 @@ export class Decrees {
       this.uptime.check(slot)
       this.#expiries.delete(key)
       this.#witness('expired key deleted')
+      latestDueMs = Math.max(latestDueMs, dueMs)
     }
+    if (latestDueMs > 0 && this.hasExpiryBacklog && Math.min(...this.#expiries.values()) < latestDueMs)
+      this.#witness('overdue key deleted ahead of the backlog')
     if (!this.uptime.isInGracePeriod) return
     if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#witness('expired key kept after an outage')
   }

@@ -7,6 +7,7 @@ import type { Response } from '../../node/exec/index.ts'
 import type { Page } from '../../node/history/index.ts'
 import { type RowsQuery, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { Random } from '../support/random.ts'
+import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
 import { textOf } from './watch-truth.ts'
@@ -24,9 +25,12 @@ export class HistoryReader {
   readonly #random: Random
   /** The machines that have answered a read. The set is cleared when fault injection ends. */
   readonly #responded = new Set<Machine>()
+  /** Whether expiry is never paused, so that no read of the current state may show a key that expired long ago. */
+  readonly #checksExpiry: boolean
   #isOver = false
 
-  constructor(world: World, random: Random) {
+  constructor(world: World, random: Random, checksExpiry: boolean) {
+    this.#checksExpiry = checksExpiry
     this.#world = world
     this.#random = random
   }
@@ -47,6 +51,7 @@ export class HistoryReader {
     }
     this.#read(query)
     if (query.revision === 0) this.#readOnLeader({ ...query, count: false })
+    if (this.#checksExpiry && query.revision === 0) this.#readExpiring()
     this.#world.schedule.after(random.between(10, 150), () => this.begin())
   }
 
@@ -81,6 +86,28 @@ export class HistoryReader {
     })
   }
 
+  /** Reads a few expiring keys, or prepares such a read from a history, as `submitTo` does. */
+  #readExpiring(): void {
+    const random = this.#random
+    const prefix = `${random.pick(['lease ', 'of lease '])}${1 + random.below(9)}`
+    const needsHistory = random.chance(0.5)
+    const ranges = [{ prefix, from: '', to: '' }]
+    const limit = needsHistory ? 0 : 1_000
+    const options = { revision: 0, reverse: false, keysOnly: false, count: false, local: false }
+    this.#readOnLeader({ ...options, ranges, limit, needsHistory })
+  }
+
+  /** Fails if a key that is shown at `revision`, or its owner, had expired long before `askedMs`. */
+  #checkExpiry({ name }: Machine, isShown: (key: string) => boolean, revision: number, askedMs: number): void {
+    const { watches } = this.#world.truth
+    const state = watches.stateAfter('', watches.countUpTo(revision))
+    for (const key of [...state.keys()].filter(isShown)) {
+      const expiresMs = Number(state.get(key.replace(/^of /, ''))?.split(' ')[2])
+      if (expiresMs > 0 && askedMs - expiresMs > VISIBLE_MS_MAX)
+        throw new Failure('history', `${name} showed ${key} at revision ${revision}, long after it had expired`)
+    }
+  }
+
   /** Reads through the executor, as an ordinary scan does. Followers redirect or forward the request. */
   #readOnLeader(query: RowsQuery): void {
     const { machines, truth, schedule, caller, witness } = this.#world
@@ -93,8 +120,14 @@ export class HistoryReader {
       caller,
       kind: { type: 'rows', query },
     } as const
+    const { timeMs: askedMs, hasExpiryBacklog } = truth.decrees
     const check = (response: Response): void => {
       if (response.type !== 'committed') return
+      if (query.needsHistory) {
+        if (truth.watches.step(truth.watches.countUpTo(response.revision))?.isWhole === false) return
+        if (hasExpiryBacklog) witness.record('history read prepared during an expiry backlog')
+        return this.#checkExpiry(machine, (key) => isInRanges(query, key), response.revision, askedMs)
+      }
       const { kind } = WireResponse.decode(encodeFullResult(response))
       const rows = kind?.$case === 'committed' ? kind.value.rows : undefined
       if (rows === undefined) throw new Failure('history', `${machine.name} answered a range read without rows`)
@@ -105,6 +138,8 @@ export class HistoryReader {
           [key, { ...rest, value: value ? trustedValue(value) : null, owner: owner || key }] as const,
       )
       this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 }, true)
+      const shown = new Set(entries.map(([key]) => key))
+      if (this.#checksExpiry) this.#checkExpiry(machine, (key) => shown.has(key), rows.revision, askedMs)
       if (entries.length > 0) witness.record('range read by the executor')
     }
     machine.submit(

@@ -729,6 +729,36 @@ export const MUTANTS: readonly Mutant[] = [
     'if (false && ',
   ),
   mutant(
+    'requests see keys that wait behind an expiry backlog',
+    'node/exec/overdue-keys.ts',
+    'this.#isOverdue(entry) : this.#isOwnerOverdue(owner)',
+    'false : this.#isOwnerOverdue(owner)',
+  ),
+  mutant(
+    'requests see the keys of an owner that waits behind an expiry backlog',
+    'node/exec/overdue-keys.ts',
+    'entry !== LOST && this.#isOverdue(entry)',
+    'false',
+  ),
+  mutant(
+    'the history shows keys that wait behind an expiry backlog',
+    'node/exec/rows.ts',
+    '    deleteOverdue(layers, query, timeMs, context)\n',
+    '',
+  ),
+  mutant(
+    'a request hides overdue keys instead of deleting them',
+    'node/exec/overdue-keys.ts',
+    'if (overdue.found === null) return result',
+    'overdue.found = null\n      return result',
+  ),
+  mutant(
+    'a request deletes overdue keys right after an outage',
+    'node/exec/overdue-keys.ts',
+    "=== 'expiring' && this.#context.mayExpire?.() === true",
+    "=== 'expiring'",
+  ),
+  mutant(
     'keys expire right after an outage',
     'node/exec/executor.ts',
     'this.#host.servedMs() < this.#options.renewalMs',

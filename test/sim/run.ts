@@ -120,7 +120,7 @@ class Run {
         previous,
       })
     })
-    this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'))
+    this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'), bounds.renewalMs === 0)
     const patient = {
       thinkMs: 0,
       patienceMs: 500,

@@ -2,6 +2,7 @@ import type { ExecutorOptions } from '../../node/exec/index.ts'
 import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
+import { expiryBacklogWorkload } from '../workload/expiry-backlog.ts'
 import type { Workload } from '../workload/index.ts'
 import { membersWorkload } from '../workload/members.ts'
 import { CHUNKS_LOST } from './catching-up.ts'
@@ -74,11 +75,35 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.21) return withStagedFault(swarm, ELECTED_BELOW_FLOOR, { absentTicks: 5 })
   if (drawn < 0.24) return withStagedFault(swarm, WATCH_AT_FLOOR)
   if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
+  if (drawn >= 0.53 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
   return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+}
+
+/**
+ * A scenario in which keys expire faster than the leader deletes them. Expiry is never paused, so the bound on how long
+ * an expired key is visible must hold under every fault.
+ */
+function withExpiryBacklog(swarm: Swarm, random: Random): Swarm {
+  const limits = { renewalMs: 0, expiredMax: 1, batchBytesMax: random.pick([20_000, 3.75 * 1024 * 1024]) }
+  const base = random.chance(0.5) ? swarm : withoutFaults(swarm)
+  return {
+    ...base,
+    stormMs: Math.max(base.stormMs, 6_000),
+    clients: 2,
+    clientOptions: { ...base.clientOptions, thinkMs: 100 },
+    readShare: 0,
+    workload: expiryBacklogWorkload,
+    hasHistory: true,
+    bounds: { ...swarm.bounds, ...limits },
+    machine: (drawn) => {
+      const { executor, ...options } = swarm.machine(drawn)
+      return { ...options, executor: { ...executor, ...limits } }
+    },
+  }
 }
 
 /** A scenario in which members repeatedly need snapshots of many chunks. */

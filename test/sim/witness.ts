@@ -98,6 +98,8 @@ export const WITNESSES = [
   'owner expired in several decrees',
   'delete of an owner finished by later decrees',
   'expired key kept after an outage',
+  'overdue key deleted ahead of the backlog',
+  'history read prepared during an expiry backlog',
   'program rejected for lack of permission',
   'dry run listed a write',
   'rights of a token updated',
