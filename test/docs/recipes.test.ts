@@ -298,31 +298,44 @@ describe('the queue', () => {
     expect(await valueFrom('pop', { queue: 'busy' })).toBe(null)
   })
 
-  it('leases each item to one worker, and requeues it in its old position if the lease expires', async () => {
+  it('leases each item to one worker, and hands it out again if the lease expires', async () => {
     const queue = 'lent'
     for (let n = 0; n < 5; n += 1) await valueFrom('push', { queue, item: n }, n)
     // Take a job with a deadline that has already passed, so that the job can be taken again immediately.
-    expect(await mapFrom('take', { queue, ms: -1 })).toMatchObject({ item: 0 })
-    const taken = await concurrently(8, (n) => valueFrom('take', { queue, ms: LONG_MS }, n))
+    expect(await mapFrom('take', { queue, ms: -1, attempts: 5 })).toMatchObject({ item: 0 })
+    const taken = await concurrently(8, (n) => valueFrom('take', { queue, ms: LONG_MS, attempts: 5 }, n))
     const jobs = taken.filter((job) => job !== null) as { id: string; item: number }[]
     expect(jobs.map(({ item }) => item).sort()).toEqual([0, 1, 2, 3, 4])
     const finished = await Promise.all(jobs.map(({ id }) => valueFrom('finish', { id })))
     expect(finished).toEqual([true, true, true, true, true])
     expect(await valueFrom('finish', { id: jobs[0]?.id ?? '' })).toBe(false)
-    expect(await valueFrom('take', { queue, ms: LONG_MS })).toBe(null)
+    expect(await valueFrom('take', { queue, ms: LONG_MS, attempts: 5 })).toBe(null)
   })
 
   it('does not let a worker whose lease expired extend or finish an item that another worker has taken', async () => {
     const queue = 'late'
     await valueFrom('push', { queue, item: 'work' })
-    const [late, next] = [await mapFrom('take', { queue, ms: -1 }), await mapFrom('take', { queue, ms: LONG_MS })]
+    const [late, next] = [
+      await mapFrom('take', { queue, ms: -1, attempts: 5 }),
+      await mapFrom('take', { queue, ms: LONG_MS, attempts: 5 }),
+    ]
     const [lateId, id] = [String(late.id), String(next.id)]
     expect(next.item).toBe('work')
     expect(await valueFrom('extend', { id: lateId, ms: LONG_MS })).toBe(false)
     expect(await valueFrom('finish', { id: lateId })).toBe(false)
     expect(await valueFrom('extend', { id, ms: -1 })).toBe(true)
-    expect(await mapFrom('take', { queue, ms: LONG_MS })).toMatchObject({ item: 'work' })
+    expect(await mapFrom('take', { queue, ms: LONG_MS, attempts: 5 })).toMatchObject({ item: 'work' })
     expect(await valueFrom('finish', { id })).toBe(false)
+  })
+
+  it('reports an item as failed once its last lease has expired', async () => {
+    const queue = 'failing'
+    await valueFrom('push', { queue, item: 'work' })
+    const { id } = await mapFrom('take', { queue, ms: LONG_MS, attempts: 1 })
+    expect(await valueFrom('failed-job', { queue })).toBe(null)
+    expect(await valueFrom('extend', { id: String(id), ms: -1 })).toBe(true)
+    expect(await valueFrom('take', { queue, ms: LONG_MS, attempts: 1 })).toBe(null)
+    expect(await valueFrom('failed-job', { queue })).toEqual({ id, item: 'work' })
   })
 })
 
@@ -464,7 +477,7 @@ describe('per-caller state', () => {
   ])('expires in %s', async (recipe, given, ms) => {
     await put('expiring', null)
     await run(recipe, given)
-    const key = recipe === 'order' ? 'request/expiring' : 'expiring'
+    const key = { order: 'request/expiring', 'sliding-window': 'expiring/count' }[recipe] ?? 'expiring'
     const left = (await callers[0]?.run('return (expires $key) - now();', { key }))?.value
     expect(left).toBeGreaterThan(0)
     expect(left).toBeLessThanOrEqual(ms)
