@@ -87,8 +87,15 @@ export class Collection<T> {
   async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
     // Resolve `'now'` to a fixed revision. If invalid entries are skipped, it can take several scans to reach the
     // limit, and every scan must see the same state.
-    const at = options.at === 'now' ? await this.#db.revision(options) : options.at
+    const at = options.at === 'now' ? await this.#currentRevision(options) : options.at
     yield* this.#codec.scan((prefix, range) => this.#checkedDb().scan(prefix, range), { ...options, at })
+  }
+
+  /** Returns a current revision at which the collection contains no overdue keys. */
+  async #currentRevision({ timeoutMs, signal }: ScanOptions): Promise<bigint> {
+    // A scan at `'now'` makes the leader delete the overdue keys in its whole range.
+    await this.#checkedDb().scan(this.prefix, { at: 'now', limit: 1, keysOnly: true, timeoutMs, signal }).next()
+    return this.#db.revision({ timeoutMs, signal })
   }
 
   /** Returns the number of keys. Values are not read, so the count includes entries that do not match the schema. */

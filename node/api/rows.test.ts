@@ -83,3 +83,14 @@ test('a read of the current state does not wait for the history', async () => {
   submitTo({ history, submit } as unknown as ApiHandler, request, vi.fn())
   expect(submit.mock.calls[0]?.[0]).toBe(request)
 })
+
+test('a count asks for the revision with an empty program if the leader is too old for queries', async () => {
+  const { history } = await TestNode.open()
+  const submit = vi.fn((_: Request, respond: Respond) => respond(failed('protocol_error', 'unknown type')))
+  const query = { ...QUERY, count: true, ranges: [] }
+  submitTo({ history, submit } as unknown as ApiHandler, { ...REQUEST, kind: { type: 'rows', query } }, vi.fn())
+  expect(submit.mock.calls.map(([{ kind }]) => kind)).toMatchObject([
+    { type: 'rows', query: { needsHistory: true, limit: 0, count: false } },
+    { type: 'program', text: '' },
+  ])
+})

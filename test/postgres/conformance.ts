@@ -15,6 +15,7 @@ import { REVISIONS_PER_TRANSACTION } from '../../node/postgres/statements.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
+import { expireBehindBacklog } from '../support/expiry-backlog.ts'
 import { waitFor } from '../support/wait.ts'
 
 const PATIENT = { timeoutMs: 30_000 }
@@ -164,6 +165,13 @@ export function describeConformance(
       } finally {
         await connection.close()
       }
+    })
+
+    it('never see an expired key that waits behind a backlog', async () => {
+      await expireBehindBacklog(both[0], 20, 'put "code" 1 ttl ms; put "codes/1" 1 ttl ms; put "cache/last" 1;')
+      expect(await both[1].get('code', PATIENT)).toBe(null)
+      expect(await both[1].count('codes/', PATIENT)).toBe(0)
+      expect((await both[1].run('return scan "cache/" limit 1;', {}, PATIENT)).value).toEqual([['cache/last', 1]])
     })
 
     it('both have their writes included in a backup', async () => {

@@ -7,6 +7,7 @@ import { hashState, openRedisStore } from '../../node/store/index.ts'
 import type { Replica } from '../check/event.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
 import { fatalErrorOf } from '../support/commands.ts'
+import { expireBehindBacklog } from '../support/expiry-backlog.ts'
 import { Load } from '../support/load.ts'
 import { Random } from '../support/random.ts'
 import { type RedisCluster, startRedisCluster } from '../support/redis-cluster.ts'
@@ -144,3 +145,10 @@ async function waitForRejoin(address: string): Promise<void> {
     return members.length === 3 && members.some((member) => member.id === id)
   })
 }
+
+it('no read sees an expired key that waits behind a backlog', () =>
+  withRedisCluster(async ({ nodes }) => {
+    await using db = await connect({ servers: nodes.addresses })
+    await expireBehindBacklog(db, 30, 'put "code" 1 ttl ms; put "lease" 1 ttl ms; put "seat/1" 1 ttl "lease";')
+    expect(await Promise.all([db.get('code'), db.count('seat/')])).toEqual([null, 0])
+  }))

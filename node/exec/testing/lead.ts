@@ -15,6 +15,8 @@ export interface TestLeader {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
+  /** See `ExecutorHost.servedMs`. */
+  servedMs: number
   /** Simulates a member on an old release, which supports only the feature levels below this number. */
   outdatedBelow: number
   /** The parser's pending jobs. */
@@ -52,7 +54,7 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
   const host: ExecutorHost = {
     clockMs: () => leader.wallClockMs,
     memberBelow: (level) => (level >= leader.outdatedBelow ? { address: '127.0.0.1:2', isOutdated: true } : null),
-    servedMs: () => Number.POSITIVE_INFINITY,
+    servedMs: () => leader.servedMs,
     workClock: () => ++workMs,
     uuid: () => `uuid ${++uuids}`,
     logRedacted: (failure) => void leader.redacted.push(failure),
@@ -63,6 +65,7 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
     executor,
     view: store.view,
     wallClockMs: 1_700_000_000_000,
+    servedMs: Number.POSITIVE_INFINITY,
     outdatedBelow: Number.POSITIVE_INFINITY,
     jobs,
     redacted: [],
