@@ -13,10 +13,12 @@ export class Backlog {
   readonly room: WaitingRoom
   /** Requests that need only a leader with time and space for them. */
   readonly ready: WorkQueue
-  /** Requests that wait until an owner and its keys have been deleted, or until a row has been repaired. */
+  /** Requests that wait until an owner or overdue keys have been deleted, or until a row has been repaired. */
   readonly #blocked: WorkQueue
   /** When to retry the requests that wait for a repair. Infinity if there are none. */
   #retryAtMs = Number.POSITIVE_INFINITY
+  /** Whether a blocked request waits for the next batch. */
+  #awaitsBatch = false
 
   constructor({ queueMax, queueBytesMax }: ExecutorOptions) {
     this.room = new WaitingRoom(queueMax, queueBytesMax)
@@ -53,6 +55,12 @@ export class Backlog {
     this.unblock()
   }
 
+  /** Call this when a new batch begins. */
+  retryInNewBatch(): void {
+    if (this.#awaitsBatch) this.unblock()
+    this.#awaitsBatch = false
+  }
+
   takeExpired(nowMs: number): readonly WaitingWork[] {
     return [...this.#blocked.takeExpired(nowMs), ...this.ready.takeExpired(nowMs)]
   }
@@ -65,6 +73,7 @@ export class Backlog {
   #queueFor(why: Postponement, nowMs: number): WorkQueue {
     if (why.type !== 'blocked') return this.ready
     if (why.by === 'damage') this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + DAMAGE_RETRY_MS)
+    if (why.by === 'overdue') this.#awaitsBatch = true
     return this.#blocked
   }
 

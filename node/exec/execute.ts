@@ -14,7 +14,7 @@ import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
 import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
-import { BatchFull, withoutOverdue } from './overdue-keys.ts'
+import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
@@ -55,8 +55,8 @@ export type Postponement =
   | { readonly type: 'full' }
   /** The request needs more time than is left in this turn of the event loop. */
   | { readonly type: 'later' }
-  /** The request needs a key whose owner is being deleted, or a row that awaits repair. */
-  | { readonly type: 'blocked'; readonly by: 'owner' | 'damage' }
+  /** The request needs a key whose owner is being deleted, a row that awaits repair, or more deletions of overdue keys. */
+  | { readonly type: 'blocked'; readonly by: 'owner' | 'damage' | 'overdue' }
 
 /** The result of `execute`. Unless it is `done`, the request has had no effect, and the caller must retry it. */
 export type Attempt =
@@ -79,6 +79,7 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
     if (error instanceof NotParsed) return { type: 'parse', program: error }
     if (error instanceof OwnerBeingDeleted) return { type: 'blocked', by: 'owner' }
     if (error instanceof BatchFull) return { type: 'full' }
+    if (error instanceof MoreOverdue) return { type: 'blocked', by: 'overdue' }
     if (error instanceof Interrupted) return { type: 'later' }
     if (!(error instanceof DamagedRowError)) throw error
     if (!error.isLost) return { type: 'blocked', by: 'damage' }

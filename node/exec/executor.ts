@@ -321,6 +321,7 @@ export class Executor {
     this.#expiry.drop(leaderState.layers, this.#options, leaderState.restore)
     if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#backlog.unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
+    this.#backlog.retryInNewBatch()
     return leaderState.seal(isLearnedByAll)
   }
 

@@ -106,6 +106,14 @@ describe('a program', () => {
     },
   )
 
+  test('that scans a backlog leaves room in each batch for other requests', async () => {
+    await withOverdue('for n in range(100) { put key("k", n) 1 ttl 1000; }', { expiredMax: 10 })
+    const scan = submit('return len(scan "k");')
+    expect(await run('put "other" 1;')).toMatchObject({ type: 'committed' })
+    expect(storedKeys()).toHaveLength(91)
+    expect(await responseIn(scan)).toMatchObject({ value: 0n })
+  })
+
   test('waits until an overdue owner with many keys has been deleted', async () => {
     await withOverdue('put "lease" 1 ttl 1000; for n in range(10) { put key(n) 1 ttl "lease"; }', { ownedMax: 3 })
     const responses = submit('return exists key(9);')

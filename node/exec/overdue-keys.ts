@@ -20,6 +20,12 @@ const OVERDUE_MS = 100
 /** Thrown when the deletion of overdue keys does not fit into the current batch. The request has had no effect. */
 export class BatchFull extends Interrupted {}
 
+/**
+ * Thrown when a request has caused deletions, and may need more. The request waits for the next batch. Otherwise a single
+ * scan would fill every batch, and slow down all other requests.
+ */
+export class MoreOverdue extends Interrupted {}
+
 type Context = Pick<ExecutionContext, 'options' | 'mayExpire'>
 
 /** Returns false only if no key is overdue at `timeMs`. */
@@ -32,7 +38,7 @@ export function mayHaveOverdue({ view, fromTop }: Layers, timeMs: number, contex
 /**
  * Returns the result of `read` for a state in which it encounters no key that is overdue at `timeMs`. `read` must have
  * no effect, and must access all entries through `overdue`. If it encounters overdue keys, they are deleted and `read`
- * runs again. Throws `Interrupted` if there are too many keys for one step.
+ * runs again. Throws `MoreOverdue` if there are too many keys for one step.
  */
 export function withoutOverdue<T>(
   layers: Layers,
@@ -51,7 +57,7 @@ export function withoutOverdue<T>(
       overdue.delete()
     }
   }
-  throw new Interrupted()
+  throw new MoreOverdue()
 }
 
 /**
@@ -108,7 +114,7 @@ export class OverdueKeys {
     this.#count += 1
     this.#bytes += valueBytes(entry.value)
     const { expiredMax, metadataBytesMax } = this.#context.options
-    if (this.#count > expiredMax || this.#bytes > metadataBytesMax) throw new Interrupted()
+    if (this.#count > expiredMax || this.#bytes > metadataBytesMax) throw new MoreOverdue()
     return true
   }
 

@@ -7,7 +7,7 @@ import { DamagedRowError } from '../store/index.ts'
 import type { ExecutionContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import { Interrupted } from './metadata-cache.ts'
-import { mayHaveOverdue, withoutOverdue } from './overdue-keys.ts'
+import { MoreOverdue, mayHaveOverdue, withoutOverdue } from './overdue-keys.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
 import type { Result } from './requests.ts'
 import { lostRowFailure } from './run.ts'
@@ -82,10 +82,11 @@ function deleteOverdue(layers: Layers, query: RowsQuery, nowMs: number, context:
   const end = index + EXECUTOR_RANGES_MAX
   const ranges = query.ranges.slice(index, end).map((range) => ({ ...range, from: maxKey(range.from, from) }))
   const step = { ...query, ranges, limit: ENTRIES_MAX, keysOnly: true, reverse: false, count: false }
+  const { revision } = layers
   const { entries, more } = readPage(layers, step, timeMs, context)
   if (!more && end >= query.ranges.length) return
   const [last] = entries.at(-1) ?? []
   const next = last === undefined ? from : successorKey(last)
   progress.set(query, { layers, timeMs, index: more ? index : end, from: next })
-  throw new Interrupted()
+  throw layers.revision === revision ? new Interrupted() : new MoreOverdue()
 }
