@@ -14,6 +14,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { TestAuthority } from '../support/certificates.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { expireBehindBacklog } from '../support/expiry-backlog.ts'
 import { fetch } from '../support/openapi.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
@@ -155,4 +156,18 @@ test("an etcd header's revision is never below those of the returned keys", asyn
   const read = { request_range: { key: Buffer.from('k') } }
   const reads = [client.get('k').exec(), client.getAll().exec(), client.kv.txn({ success: [read] })]
   expect((await Promise.all(reads)).map((response) => response.header.revision)).toEqual(Array(3).fill(header.revision))
+})
+
+test('an etcd range of several pages does not include expired keys', async () => {
+  const [address = '', etcd = ''] = await freeAddresses(2)
+  server.query('CREATE DATABASE expiring')
+  await using gateways = ProcessCluster.gateways([address], server.url('expiring'), ['--etcd', etcd])
+  await waitFor('the server', () => gateways.output(address).includes('listening'))
+  await using db = await connect(address)
+  await db.run('for n in range(2100) { put key("a", n) "permanent"; }')
+  await expireBehindBacklog(db, 5, 'put "code" "expiring" ttl ms;')
+  const body = JSON.stringify({ key: btoa('a'), range_end: btoa('d'), count_only: true })
+  const init = { method: 'POST', headers: { connection: 'close' }, body }
+  const response = await waitFor('the etcd port', () => globalThis.fetch(`http://${etcd}/v3/kv/range`, init))
+  expect(await response.json()).toMatchObject({ count: '2100' })
 })

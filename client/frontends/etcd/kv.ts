@@ -7,6 +7,8 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../proto/gen/etcd.ts'
+import { scanPages } from '../../history/entries.ts'
+import type { Request } from '../../program/requests.ts'
 import { readsOf, unexpectedResponse } from '../../program/requests.ts'
 import { snapshotEntries } from '../../watch/snapshot-entries.ts'
 import { type EtcdCall, headerAt, headerNow, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
@@ -139,9 +141,14 @@ async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promi
 /** Reads a prefix from a watch's snapshot. Without a history, several pages would not show a single revision. */
 function readSnapshot(call: EtcdCall, prefix: string): ReturnType<typeof snapshotEntries> {
   const { timeoutMs, signal } = call
-  return withSession(call, ({ session }) =>
-    snapshotEntries(session, (program) => session.execute(program, false, { timeoutMs, signal }), prefix),
-  )
+  return withSession(call, async ({ session }) => {
+    const request: Request = (operation) => session.execute(operation, false, { timeoutMs, signal })
+    const snapshot = await snapshotEntries(session, request, prefix)
+    if (snapshot.entries.every(({ expiresMs }) => expiresMs === 0)) return snapshot
+    // A snapshot contains the expired keys that have not been deleted yet. Scanning the prefix deletes them.
+    for await (const _ of scanPages(request, prefix, { keysOnly: true }));
+    return snapshotEntries(session, request, prefix)
+  })
 }
 
 /** Reads a range from a server that keeps no history. Fails unless the requested revision is the current one. */
