@@ -432,11 +432,14 @@ function runCall(
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax
   if (context.onDiscarded !== undefined) given.onDiscarded = context.onDiscarded
-  if (guard !== undefined) given.guard = guard
+  if (guard !== undefined) {
+    given.guard = guard
+    layers.metadata.resetBudget(options.metadataBytesMax)
+  }
   const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
     usage = undefined
-    const view = guard === undefined ? layers : layers.guardedBy(guard)
-    return run(program, overdue.skippedIn(blockingOnOwners(layers.markedOwners, view)), call.parameters, given)
+    const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
+    return run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
   })
   return usage === undefined || ran.result.type === 'failed' ? ran : { ...ran, result: { ...ran.result, usage } }
 }

@@ -14,6 +14,7 @@ import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './hos
 import type { HeldResponse } from './layers.ts'
 import { LeaderState } from './leader-state.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
+import { ruleOutOverdue } from './overdue-keys.ts'
 import { withScopedSession } from './own-session.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
@@ -417,7 +418,10 @@ export class Executor {
     // Deletions that have already started (`markedOwners`) are not paused.
     const dueMs = this.#isRenewing ? (leaderState.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
     unlessDamaged(
-      () => leaderState.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
+      () => {
+        leaderState.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
+        ruleOutOverdue(leaderState.layers, timeMs)
+      },
       () => undefined,
     )
   }

@@ -178,8 +178,7 @@ function markOwner(owner: string, layers: Layers, revision: number, batchBytesMa
   return true
 }
 
-/** Whether the store contains a key that expires at or before `timeMs`. */
-export function hasExpiring(view: ReadView, timeMs: number): boolean {
+function hasExpiring(view: ReadView, timeMs: number): boolean {
   for (const _ of view.expiring(timeMs)) return true
   return false
 }

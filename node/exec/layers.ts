@@ -201,6 +201,7 @@ export class Layers implements ProgramView {
    * clears it.
    */
   #hasReadUnchosen = false
+  #unexpiredMs = Number.NEGATIVE_INFINITY
 
   /**
    * Creates the layer stack for a new leader. If the leader must re-propose an earlier decree for `slot`, `reproposed`
@@ -224,6 +225,24 @@ export class Layers implements ProgramView {
   #trackMark(key: string, entry: PatchEntry): void {
     if (lifecycleOf(entry) === 'beingDeleted') this.#markedOwners.add(key)
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
+  }
+
+  /** No key expires at or before this time. */
+  get unexpiredMs(): number {
+    return this.#unexpiredMs
+  }
+
+  /** Raises `unexpiredMs` to `timeMs`, unless a key may expire by then. */
+  checkUnexpired(timeMs: number): void {
+    if (timeMs <= this.#unexpiredMs || this.fromTop.some((layer) => layer.earliestExpiryMs <= timeMs)) return
+    // The callback also sees damaged keys, which can be repaired at any moment.
+    let isIndexed = false
+    const note = (): boolean => {
+      isIndexed = true
+      return false
+    }
+    const [first] = this.view.expiring(timeMs, note)
+    if (first === undefined && !isIndexed) this.#unexpiredMs = timeMs
   }
 
   /** The layer that has been proposed in our current ballot but not yet chosen, or null if there is none. */
@@ -356,6 +375,7 @@ export class Layers implements ProgramView {
     this.#building.put(key, entry)
     this.metadata.invalidate(key)
     this.#trackMark(key, entry)
+    if (entry.expiresMs !== undefined) this.#unexpiredMs = Math.min(this.#unexpiredMs, entry.expiresMs - 1)
     if (entry.value !== null) this.#gaps.fill(key)
   }
 

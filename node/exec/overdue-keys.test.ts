@@ -70,6 +70,17 @@ describe('a program', () => {
     expect(await run('return exists "code";')).toMatchObject({ value: true })
   })
 
+  test.each([true, false])('misses no key that expires after a periodic check (merged: %s)', async (isMerged) => {
+    leader = await createTestLeader()
+    submit('put "code" 1 ttl 1000;')
+    if (isMerged) await leader.decree()
+    for (const ms of [900, 200]) {
+      leader.wallClockMs += ms
+      leader.executor.expire(0)
+    }
+    expect(await run('return exists "code";')).toMatchObject({ value: false })
+  })
+
   test('sees overdue keys until the pause after an outage is over', async () => {
     await withOverdue(KEYS)
     leader.servedMs = 9_999

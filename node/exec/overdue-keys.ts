@@ -7,7 +7,7 @@ import { LOST, orLost, type ProgramView, type ViewEntry, valueBytes } from '../.
 import { lifecycleOf } from '../../lang/keys.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import type { ExecutionContext } from './host.ts'
-import { deleteKeys, hasExpiring } from './key-expiry.ts'
+import { deleteKeys } from './key-expiry.ts'
 import type { Layers } from './layers.ts'
 import { Interrupted } from './metadata-cache.ts'
 
@@ -28,24 +28,32 @@ export class MoreOverdue extends Interrupted {}
 
 type Context = Pick<ExecutionContext, 'options' | 'mayExpire'>
 
+/**
+ * Lets requests skip the search for overdue keys for a while, if no key is about to become overdue. The search would
+ * slow down scans by a tenth. The leader calls this about every 10 ms.
+ */
+export function ruleOutOverdue(layers: Layers, timeMs: number): void {
+  layers.checkUnexpired(timeMs - OVERDUE_MS / 2)
+}
+
 /** Returns false only if no key is overdue at `timeMs`. */
-export function mayHaveOverdue({ view, fromTop }: Layers, timeMs: number, context: Context): boolean {
-  const dueMs = timeMs - OVERDUE_MS
-  const hasExpired = fromTop.some(({ earliestExpiryMs }) => earliestExpiryMs <= dueMs) || hasExpiring(view, dueMs)
-  return hasExpired && context.mayExpire?.() === true
+export function mayHaveOverdue(layers: Layers, timeMs: number, context: Context): boolean {
+  layers.checkUnexpired(timeMs - OVERDUE_MS)
+  return layers.unexpiredMs < timeMs - OVERDUE_MS && context.mayExpire?.() === true
 }
 
 /**
  * Returns the result of `read` for a state in which it encounters no key that is overdue at `timeMs`. `read` must have
- * no effect, and must access all entries through `overdue`. If it encounters overdue keys, they are deleted and `read`
- * runs again. Throws `MoreOverdue` if there are too many keys for one step.
+ * no effect, and must access all entries through `overdue`, which is null if no key is overdue. If `read` encounters
+ * overdue keys, they are deleted and it runs again. Throws `MoreOverdue` if there are too many keys for one step.
  */
 export function withoutOverdue<T>(
   layers: Layers,
   timeMs: number,
   context: Context,
-  read: (overdue: OverdueKeys) => T,
+  read: (overdue: OverdueKeys | null) => T,
 ): T {
+  if (context.mayExpire === undefined || layers.unexpiredMs >= timeMs - OVERDUE_MS) return read(null)
   // The second run is immediate. A request that went back to the queue could find new overdue keys every time.
   for (let runs = 0; runs < 2; runs += 1) {
     const overdue = new OverdueKeys(layers, timeMs - OVERDUE_MS, context)

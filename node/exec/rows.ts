@@ -56,7 +56,10 @@ function readPage(layers: Layers, query: RowsQuery, timeMs: number, context: Exe
       {
         revision: layers.revision,
         markedOwners: () => layers.markedOwners,
-        scan: (range: ScanRange) => overdue.skip(layers.scan(...range)),
+        scan: (range: ScanRange) => {
+          const entries = layers.scan(...range)
+          return overdue?.skip(entries) ?? entries
+        },
       },
       { ...query, limit: Math.min(query.limit, ENTRIES_MAX) },
     )
