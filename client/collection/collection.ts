@@ -94,7 +94,7 @@ export class Collection<T> {
   /** Returns a current revision at which the collection contains no overdue keys. */
   async #currentRevision({ timeoutMs, signal }: ScanOptions): Promise<bigint> {
     // A scan at `'now'` makes the leader delete the overdue keys in its whole range.
-    await this.#checkedDb().scan(this.prefix, { at: 'now', limit: 1, keysOnly: true, timeoutMs, signal }).next()
+    for await (const _ of this.#checkedDb().scan(this.prefix, { at: 'now', limit: 1, timeoutMs, signal })) break
     return this.#db.revision({ timeoutMs, signal })
   }
 

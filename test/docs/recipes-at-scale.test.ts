@@ -21,9 +21,9 @@ beforeEach(async () => {
 afterEach(() => cluster.close())
 
 async function run<T>(recipe: string, given: Readonly<Record<string, Input>>): Promise<T> {
-  const { status, value } = await db.run<T>(RECIPES.get(recipe) ?? recipe, given, { timeoutMs: 50_000 })
+  const { status, value } = await db.run(RECIPES.get(recipe) ?? recipe, given, { timeoutMs: 50_000 })
   expect(status).toBe('committed')
-  return value
+  return value as T
 }
 
 /** Makes `count` calls, 500 at a time. */
