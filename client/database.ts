@@ -488,7 +488,7 @@ export class Database implements AsyncDisposable {
 
   /**
    * Closes the connection, so that the process can exit. Pending calls and watches fail with `closed`. Closing more
-   * than once is harmless. The connection's locks are released, which can take up to three seconds if the cluster does
+   * than once is harmless. The connection's locks are released, which can take a few seconds if the cluster does
    * not respond.
    *
    * To close gracefully, pass `timeoutMs`. Calls in progress then have that long to finish, while new calls fail with
@@ -500,8 +500,9 @@ export class Database implements AsyncDisposable {
     if (options.timeoutMs !== undefined) await this.#inProgress.end(options.timeoutMs)
     this.#watches.close()
     if (!this.#locks.isEmpty) {
-      // Stop the other calls first, so that none is sent after the lock that protects it has been released.
-      this.#session.beginClosing()
+      // Stop the other calls first, so that none runs after the lock that protects it has been released. If that is
+      // uncertain, the releases fail and the locks expire.
+      if (!(await this.#session.beginClosing())) this.#session.close()
       await this.#locks.releaseAll()
     }
     this.#session.close()

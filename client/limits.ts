@@ -31,7 +31,7 @@ export const LIMITS = {
   /** Default call timeout. */
   timeoutMs: 5_000,
   /**
-   * How long `close` waits for the connection's locks to be released. A release can wait for a second behind requests
+   * How long `close` waits for pending writes to be cancelled, and then for the locks to be released. Either can wait for a second behind requests
    * that have already been sent.
    */
   closeLocksMs: 3_000,

@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Parser } from '../../node/parser/index.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import type { Database } from '../database.ts'
 import { type Cluster, startCluster } from '../local.ts'
@@ -70,6 +71,21 @@ describe('closing a connection', () => {
     expect(new Set(errors.map(({ code }) => code))).toEqual(new Set(['closed']))
     expect(await other.outcome(errors[0]?.requestId ?? '')).toMatchObject({ status: 'committed' })
     expect([...(await other.getMany(['early', 'late', place])).keys()]).toEqual(['early'])
+  })
+
+  test('cancels a write that waits on the leader, so that it cannot follow the release', async () => {
+    await db.lock('job', LONG)
+    const parse = vi.spyOn(Parser.prototype, 'parse').mockImplementation(() => {})
+    onTestFinished(() => parse.mockRestore())
+    const write = failure(db.run(`put "late" 1; ${'x = 1; '.repeat(2_000)}`, {}, { timeoutMs: 60_000 }))
+    const [job] = await waitFor('the parser', () => parse.mock.calls[0])
+    await db.close()
+    expect(await other.count('lock/')).toBe(0)
+    const [[, parsed], parser] = [parse.mock.calls[0]!, parse.mock.contexts[0] as Parser]
+    parse.mockRestore()
+    await new Promise<void>((resolve) => parser.parse(job, (outcome) => resolve(parsed(outcome))))
+    expect(await other.outcome((await write).requestId ?? '')).toMatchObject({ status: 'not_executed' })
+    expect(await other.get('late')).toBeNull()
   })
 
   test('during an outage makes release fail, because the lock is still taken', async () => {

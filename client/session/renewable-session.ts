@@ -35,6 +35,7 @@ export class RenewableSession implements Connection {
   #renewal: Promise<boolean> | undefined
   /** When the token was last requested, on the `performance.now()` clock. */
   #tokenRequestedAtMs = performance.now()
+  #isClosing = false
   readonly #closing = new AbortController()
 
   constructor(session: Session, renew: Renew) {
@@ -65,8 +66,10 @@ export class RenewableSession implements Connection {
     if (!isNew) throw rejection
   }
 
-  beginClosing(): void {
-    for (const session of [this.#session, ...this.#retired]) session.beginClosing()
+  async beginClosing(): Promise<boolean> {
+    this.#isClosing = true
+    const sessions = [this.#session, ...this.#retired]
+    return (await Promise.all(sessions.map((session) => session.beginClosing()))).every(Boolean)
   }
 
   close(): void {
@@ -120,6 +123,7 @@ export class RenewableSession implements Connection {
     )
     if (next === undefined) return false
     if (this.#closing.signal.aborted) next.close()
+    else if (this.#isClosing) void next.beginClosing()
     this.#session = next
     this.#retired = [former, ...this.#retired.filter(({ isClosed }) => !isClosed)]
     former.retire()

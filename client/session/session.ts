@@ -73,8 +73,8 @@ export class Session implements StreamOwner {
   readonly #timeMs: () => number
   /** If true, the session closes as soon as its last pending call finishes. */
   #isRetired = false
-  /** See `beginClosing`. */
-  #isClosing = false
+  /** The result of `beginClosing`, once that has been called. */
+  #closing: Promise<boolean> | undefined
   isClosed = false
 
   constructor(
@@ -147,12 +147,25 @@ export class Session implements StreamOwner {
     if (this.#calls.size === 0) this.close()
   }
 
-  /** Fails pending and future calls with `closed`, except those that are needed to release locks. */
-  beginClosing(): void {
-    this.#isClosing = true
+  /**
+   * Fails pending and future calls with `closed`, except those that are needed to release locks. Resolves with whether
+   * the cluster has confirmed that none of the failed writes can still run.
+   */
+  beginClosing(): Promise<boolean> {
+    if (this.#closing !== undefined) return this.#closing
+    this.#closing = Promise.resolve(false)
+    const inDoubt: RequestName[] = []
     // Fail the queued calls first, because they would take the places of the calls in flight.
-    for (const call of [...this.#calls].reverse())
-      if (!isNeededForLocks(call)) this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
+    for (const call of [...this.#calls].reverse()) {
+      if (isNeededForLocks(call)) continue
+      const { session, number } = call
+      if (outcomeOf(call) === 'unknown' && session !== undefined) inDoubt.push({ session, number })
+      this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
+    }
+    // A write can wait on the leader while a release passes it. An outcome query cancels such a write.
+    const queries = inDoubt.reverse().map((request) => this.outcome(request, { timeoutMs: LIMITS.closeLocksMs }))
+    this.#closing = Promise.allSettled(queries).then((all) => all.every(({ status }) => status === 'fulfilled'))
+    return this.#closing
   }
 
   /** Fails every pending call with `closed` and closes every stream. Idempotent. */
@@ -167,7 +180,7 @@ export class Session implements StreamOwner {
 
   acked(session: number): number {
     // Keep the results of the calls that `beginClosing` has failed, so that their outcomes can be looked up.
-    if (this.#isClosing) return 0
+    if (this.#closing !== undefined) return 0
     // An outcome query can name another client's session. Never acknowledge results in such a session, because that
     // client may still need them.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
@@ -241,7 +254,7 @@ export class Session implements StreamOwner {
   /** Starts a call, or throws if that is not possible. Callers turn the exception into a rejected promise. */
   #begin(start: CallStart, { timeoutMs = LIMITS.timeoutMs, signal }: CallOptions): void {
     checkTimeout(timeoutMs)
-    if (this.isClosed || (this.#isClosing && !isNeededForLocks(start)))
+    if (this.isClosed || (this.#closing !== undefined && !isNeededForLocks(start)))
       throw new DecreeError('closed', 'the connection is closed')
     checkStart(start.bytes, signal)
     if (start.mayWrite) this.#cluster.abandonIfOld(this.#timeMs(), this.#calls)
