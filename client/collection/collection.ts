@@ -92,9 +92,10 @@ export class Collection<T> {
   }
 
   /** Returns a current revision at which the collection contains no overdue keys. */
-  async #currentRevision({ timeoutMs, signal }: ScanOptions): Promise<bigint> {
+  async #currentRevision({ from, to, timeoutMs, signal }: ScanOptions): Promise<bigint> {
     // A scan at `'now'` makes the leader delete the overdue keys in its whole range.
-    for await (const _ of this.#checkedDb().scan(this.prefix, { at: 'now', limit: 1, timeoutMs, signal })) break
+    for await (const _ of this.#checkedDb().scan(this.prefix, { at: 'now', limit: 1, from, to, timeoutMs, signal }))
+      break
     return this.#db.revision({ timeoutMs, signal })
   }
 

@@ -55,7 +55,7 @@ type Mode =
  * response does not depend on any state.
  *
  * The executor has a time budget for each turn of the event loop. When the budget is spent, requests wait in a queue
- * that serves sessions round-robin. A request that would wait too long is rejected on arrival.
+ * that serves tokens and sessions in turn. A request that would wait too long is rejected on arrival.
  *
  * Before its execution, a request waits in the `Backlog`, or in `Preparation` for the parser. Afterwards, its response
  * waits in the `LeaderState`.

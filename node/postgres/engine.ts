@@ -319,7 +319,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #accept(work: Work): void {
     const { request, respond } = work
     const lane = isRead(work) ? this.#reads : this.#writes
-    if (!this.#room.enter(request.session, requestBytes(request))) return this.#rejectOverloaded(respond)
+    if (!this.#room.enter(request.session, requestBytes(request), lane.isExempt(request)))
+      return this.#rejectOverloaded(respond)
     lane.push(work)
   }
 

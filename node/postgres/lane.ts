@@ -229,6 +229,7 @@ export function openLane(
 
   return {
     begun: (): number => begun,
+    isExempt: (request: Work['request']): boolean => queue.isExempt(request),
     /** Queues a request. The caller must already have reserved space for it in `host.room`. */
     push: (added: Work): void => {
       queue.push(queued(added))

@@ -21,9 +21,11 @@ it('no kind of read sees an expired key that waits behind a backlog', async () =
     return [kvs, count]
   }
   // Each read has its own key, so that no read benefits from the deletion that another one has caused.
-  const plain = JSON.stringify(['get', 'scan/1', 'count/1', 'snapshot/1', 'typed/1', 'tx'])
+  const plain = JSON.stringify(['get', 'scan/1', 'count/1', 'snapshot/1', 'typed/1', 'tx', 'large/z'])
   const leased = JSON.stringify(['owned', 'etcd-key', 'etcd-range/1', 'etcd-count/1', 'renewed'])
   const leases = JSON.stringify([1n, 2n, 3n, 4n, 5n].map(leaseKey))
+  await db.load(Array.from({ length: 1_500 }, (_, n) => [`large/${n}`, 'v']))
+  const large = { request_range: { key: btoa('large/'), range_end: btoa('large0') } }
   await expireBehindBacklog(
     db,
     60,
@@ -41,6 +43,7 @@ it('no kind of read sees an expired key that waits behind a backlog', async () =
     etcdKey: range({ key: btoa('etcd-key') }),
     etcdRange: range({ key: btoa('etcd-range/'), range_end: btoa('etcd-range0') }),
     etcdCount: range({ key: btoa('etcd-count/'), range_end: btoa('etcd-count0'), count_only: true }),
+    etcdLargeTxn: etcd('kv/txn', { success: [large] }).then((txn) => /"count":"(\d+)"/.exec(JSON.stringify(txn))?.[1]),
     renewal: etcd('lease/keepalive', { ID: 5 }).then(({ result }) => (result as { TTL?: string }).TTL ?? '0'),
   }
   const results = await Promise.all(Object.entries(reads).map(async ([name, read]) => [name, await read]))
@@ -55,6 +58,7 @@ it('no kind of read sees an expired key that waits behind a backlog', async () =
     etcdKey: [[], '0'],
     etcdRange: [[], '0'],
     etcdCount: [[], '0'],
+    etcdLargeTxn: '1500',
     renewal: '0',
   })
   expect(await db.count('cache/', { timeoutMs: 30_000 })).toBe(0)

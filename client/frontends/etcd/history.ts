@@ -70,9 +70,12 @@ export class History {
     return (await this.#query([], {})).revision
   }
 
-  async isAvailable(): Promise<boolean> {
+  /** Returns whether the server keeps a history. If so, makes the leader delete the overdue keys in `ranges`. */
+  async prepare(ranges: readonly (readonly Span[])[]): Promise<boolean> {
     try {
-      await this.currentRevision()
+      for (const spans of ranges)
+        for (let from = 0; from === 0 || from < spans.length; from += QUERY_SPANS_MAX)
+          await this.#query(spans.slice(from, from + QUERY_SPANS_MAX), {})
       return true
     } catch (error) {
       if (lacksHistory(error)) return false

@@ -8,6 +8,7 @@ import { type EtcdCall, run } from './call.ts'
 import { foundEntry, intOf, revisionCovering, textIn } from './entries.ts'
 import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, resultLost, tooLarge } from './errors.ts'
 import type { History } from './history.ts'
+import { spansOf } from './ranges.ts'
 import { withEntries } from './txn-history.ts'
 import { encodeStep, type Plan, planOf, type ReturnMode, type Step } from './txn-plan.ts'
 import { ABORTS, PROGRAMS } from './txn-programs.ts'
@@ -35,7 +36,9 @@ export async function transact(
 
   let outcome = await attempt('few')
   if (outcome === undefined && plan.steps.some(returnsEntries)) {
-    const bare = (await history.isAvailable()) ? await attempt('none') : undefined
+    // The program will not visit these keys, and the history shows them as they were.
+    const ranges = plan.steps.filter(returnsEntries).map(({ keys }) => spansOf(keys))
+    const bare = (await history.prepare(ranges)) ? await attempt('none') : undefined
     if (bare !== undefined) outcome = await withEntries(history, bare)
     else outcome = (await attempt('all')) ?? (await attempt('all', true))
   }
