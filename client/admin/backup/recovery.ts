@@ -67,6 +67,7 @@ async function recoverLatest(path: string, selection: Selection): Promise<Backup
   const count = (opening: Promise<BackupFile>) =>
     opening.then(countKeysAndClose, (error: unknown) => {
       if (!(error instanceof DecreeError)) throw error
+      return undefined
     })
   let best = { cluster: clusters[0], keys: 0, revision: 0 }
   let warning: string | undefined
