@@ -90,6 +90,8 @@ const ORDER_PREFIX = '\0order '
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
+/** A batch that has deleted this many expired keys fetches no further pages. A sweep alone deletes fewer. */
+const SCANNED_EXPIRED_MAX = 1_200
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
@@ -259,6 +261,12 @@ class Batch {
       if (unready.length === 0) break
       const wanted = this.#view.takeWanted()
       if (this.#commitsEarly) throw new NeedsMoreData(wanted.with(initialFetchSet(works, tasks, this.#options.stored)))
+      // A scan through a large backlog of expired keys continues in the next batch, so that other requests can commit.
+      if (deleted.size >= SCANNED_EXPIRED_MAX) wanted.scans.clear()
+      if (wanted.keys.size + wanted.sessions.size + wanted.scans.size === 0) {
+        left.push(...unready)
+        break
+      }
       waiting = unready
       await this.#fetch(wanted)
     }

@@ -168,7 +168,7 @@ export function describeConformance(
     })
 
     it('never see an expired key that waits behind a backlog', async () => {
-      await expireBehindBacklog(both[0], 20, 'put "code" 1 ttl ms; put "codes/1" 1 ttl ms; put "cache/last" 1;')
+      await expireBehindBacklog(both[0], 3, 'put "code" 1 ttl ms; put "codes/1" 1 ttl ms; put "cache/last" 1;')
       expect(await both[1].get('code', PATIENT)).toBe(null)
       expect(await both[1].count('codes/', PATIENT)).toBe(0)
       expect((await both[1].run('return scan "cache/" limit 1;', {}, PATIENT)).value).toEqual([['cache/last', 1]])

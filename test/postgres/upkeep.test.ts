@@ -45,6 +45,18 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     await waitFor('the sweep', () => count(live) === 0)
   })
 
+  test('a scan deletes a large backlog of expired keys in several transactions', async () => {
+    const options = optionsFor('scanned')
+    const { db } = await openStore(options)
+    await db.put('key/last', 1)
+    // These keys expired too long ago for the running sweeper to find them.
+    server.query(`INSERT INTO ${options.schema}.entries
+      SELECT ('key/' || n)::bytea, '\\x1001', 0, 1, n FROM generate_series(1, 20000) AS n`)
+    expect((await db.run('return scan "key/" limit 1;', {}, { timeoutMs: 50_000 })).value).toEqual([['key/last', 1]])
+    const sizes = `SELECT count(*) FROM ${options.schema}.entries GROUP BY expires`
+    expect(Number(server.query(`SELECT max(count) FROM (${sizes}) AS sizes`))).toBeLessThan(6_000)
+  })
+
   test('a new process removes several pages of expired keys, old tombstones and idle sessions', async () => {
     const options = optionsFor('backlog')
     await (await (await Connector.at(options)).open()).close()
