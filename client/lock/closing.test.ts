@@ -77,7 +77,8 @@ describe('closing a connection', () => {
     await db.lock('job', LONG)
     const parse = vi.spyOn(Parser.prototype, 'parse').mockImplementation(() => {})
     onTestFinished(() => parse.mockRestore())
-    const write = failure(db.run(`put "late" 1; ${'x = 1; '.repeat(2_000)}`, {}, { timeoutMs: 60_000 }))
+    // A deeply nested program goes to the parser's thread.
+    const write = failure(db.run(`put "late" ${'('.repeat(25)}1${')'.repeat(25)};`, {}, { timeoutMs: 60_000 }))
     const [job] = await waitFor('the parser', () => parse.mock.calls[0])
     await db.close()
     expect(await other.count('lock/')).toBe(0)

@@ -15,7 +15,7 @@ import { Interrupted } from './metadata-cache.ts'
  * A key is overdue this many ms after its expiry time. Without a backlog, `KeyExpiry` has deleted the key by then, so
  * requests rarely have to run twice.
  */
-const OVERDUE_MS = 100
+export const OVERDUE_MS = 100
 
 /** Thrown when the deletion of overdue keys does not fit into the current batch. The request has had no effect. */
 export class BatchFull extends Interrupted {}

@@ -1,6 +1,7 @@
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
+import { OVERDUE_MS } from '../../node/exec/overdue-keys.ts'
 import { withScopedSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
@@ -111,6 +112,7 @@ export class Decrees {
     if (revision < this.#revision) fail(`slot ${slot} ends at revision ${revision}, after ${this.#revision}`)
     this.clock.check(slot, timeMs, this.#timeMs)
     this.#checkClock(slot, patch)
+    const previousMs = this.#timeMs
     this.#timeMs = timeMs
     const restored = this.restore?.add(slot, patch) ?? new Set()
     for (const [key, entry] of patch.entries) {
@@ -119,7 +121,7 @@ export class Decrees {
     }
     this.#access.add(slot, patch)
     this.modules.add(slot, patch)
-    this.#checkExpired(slot, patch)
+    this.#checkExpired(slot, patch, previousMs)
     this.#checkOwned(slot, patch)
     this.#checkOwnerDeletion(slot, patch)
     this.#addSessions(slot, patch)
@@ -226,11 +228,15 @@ export class Decrees {
   }
 
   /** Checks that no lease key is deleted early. Programs never delete these keys, so every deletion is an expiry. */
-  #checkExpired(slot: number, { timeMs, entries }: Patch): void {
+  #checkExpired(slot: number, { timeMs, entries, replaced = [], isWhole }: Patch, previousMs: number): void {
     let latestDueMs = 0
+    // A key can become overdue, and be deleted, in the decree that writes it. Only a whole patch shows that write.
+    for (const [key, { expiresMs }] of replaced)
+      if (key.startsWith('lease ') && expiresMs !== undefined) this.#expiries.set(key, expiresMs)
+    const unseenDueMs = isWhole ? Number.POSITIVE_INFINITY : previousMs + OVERDUE_MS
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('lease ')) continue
-      const dueMs = this.#expiries.get(key) ?? Number.POSITIVE_INFINITY
+      const dueMs = this.#expiries.get(key) ?? unseenDueMs
       if (value !== null && expiresMs !== undefined) this.#expiries.set(key, expiresMs)
       if (value !== null) continue
       if (dueMs > timeMs) fail(`slot ${slot} deletes ${key} ${dueMs - timeMs} ms too early`)
