@@ -6,7 +6,7 @@ import { brotliDecompressSync } from 'node:zlib'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released versions from which upgrades are supported. */
-export const RELEASED = ['0.1.0', '0.2.0-dev', '78228cdf', '0.2.0', '0.3.0'] as const
+export const RELEASED = ['0.1.0', '0.2.0-dev', '78228cdf', '0.2.0', '0.3.0', '0.4.0'] as const
 
 type Release = (typeof RELEASED)[number]
 
@@ -15,6 +15,7 @@ const ETCD_THREADS: Partial<Record<Release, string>> = {
   '78228cdf': 'client/etcd/thread.js',
   '0.2.0': 'client/frontends/etcd/thread.js',
   '0.3.0': 'client/frontends/etcd/thread.js',
+  '0.4.0': 'client/frontends/etcd/thread.js',
 }
 
 /** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
