@@ -20,6 +20,7 @@ export class EtcdStore implements Store {
   readonly nodes: EtcdNodes
   #connections: readonly GrpcConnection[] = []
   #calls = 0
+  #restarted = ''
 
   constructor(addresses: readonly string[]) {
     this.nodes = new EtcdNodes(addresses)
@@ -80,6 +81,18 @@ export class EtcdStore implements Store {
       await nodes.kill(address)
       rmSync(nodes.dataDirectory(address), { recursive: true })
       await this.#changeMembers('remove', /Member +(\w+) added/.exec(added)?.[1] ?? '')
+    }
+  }
+
+  async stopFollower(): Promise<() => Promise<unknown>> {
+    const { nodes } = this
+    const leader = await nodes.leader()
+    const follower = nodes.addresses.find((address) => address !== leader && address !== this.#restarted) ?? ''
+    this.#restarted = follower
+    await nodes.kill(follower, 'SIGTERM')
+    return () => {
+      nodes.start(follower)
+      return waitFor('the member to respond', () => statusOf(follower), WAIT_MS_MAX)
     }
   }
 

@@ -9,6 +9,10 @@ import { DecreeStore } from './decree.ts'
 import { CALLERS, STEADY_RATE, secondsOf, type Trial } from './trial.ts'
 
 const ROUND_TRIP_MS = 50
+/** A returning node has been down for this long, at this many writes per second. */
+const [ABSENT_SECONDS, ABSENT_RATE] = [10, 500]
+/** The factor by which background work may raise the p99 of Decree's clients. */
+const SLOWDOWN_MAX = 2
 
 /** Runs `work`, and describes how it went. */
 type Observe = (work: () => Promise<unknown>) => Promise<string>
@@ -17,6 +21,9 @@ export const timed: Observe = async (work) => `${(await secondsOf(work)).toFixed
 
 /** The phases, in the order in which they run. */
 export const PHASES = {
+  return: async (trial) => {
+    for (const what of ['a node returns', 'another node returns directly afterwards']) await restart(trial, what)
+  },
   join: (trial) => addNode(trial, 'join', timed),
   'far-join': async (trial) => {
     // An etcd member receives its log over connections that it opens itself, which would bypass the proxy.
@@ -43,7 +50,20 @@ async function write(trial: Trial, what: string, seconds: number, rate?: number)
 /** Measures the undisturbed latency, for comparison with the row that follows. */
 async function underLoad(trial: Trial): Promise<Observe> {
   await write(trial, 'load alone', trial.options.quietSeconds, STEADY_RATE)
-  return (work) => trial.writeDuring(work, STEADY_RATE)
+  const p99MsMax = trial.store instanceof DecreeStore ? SLOWDOWN_MAX * trial.p99Ms : undefined
+  return (work) => trial.writeDuring(work, STEADY_RATE, p99MsMax)
+}
+
+function restart(trial: Trial, what: string): Promise<void> {
+  return trial.measure(what, async () => {
+    let times = ''
+    const latencies = await trial.writeDuring(async () => {
+      const start = await trial.store.stopFollower()
+      await pause(ABSENT_SECONDS * 1_000)
+      times = `start-up ${await timed(start)}, catching up ${await timed(() => trial.store.catchUp())}`
+    }, ABSENT_RATE)
+    return `${times}; in all ${latencies}`
+  })
 }
 
 async function addNode(trial: Trial, what: string, observe: Observe, roundTripMs = 0): Promise<void> {

@@ -31,6 +31,8 @@ export class Trial {
   /** Creates another cluster of the same system, without starting it. */
   readonly create: () => Promise<Store>
   store: Store
+  /** The p99 of the latest `writeDuring`. */
+  p99Ms = 0
   readonly #random = new Random(1)
 
   constructor(name: string, options: TrialOptions, store: Store, create: () => Promise<Store>) {
@@ -62,9 +64,9 @@ export class Trial {
 
   /**
    * Overwrites random keys until `work` completes, and describes the latencies. With a `rate`, latency is measured from
-   * each call's scheduled start. A failed call makes the benchmark exit with 1.
+   * each call's scheduled start. The benchmark exits with 1 if a call fails, or if the p99 exceeds `p99MsMax`.
    */
-  async writeDuring(work: () => Promise<unknown>, rate?: number): Promise<string> {
+  async writeDuring(work: () => Promise<unknown>, rate?: number, p99MsMax = Number.POSITIVE_INFINITY): Promise<string> {
     const pacer = rate === undefined ? null : new Pacer(rate)
     const latenciesMs: number[] = []
     const failures: unknown[] = []
@@ -91,6 +93,11 @@ export class Trial {
     const sorted = Float64Array.from(latenciesMs).sort()
     for (const [name, share] of Object.entries({ p50: 0.5, p99: 0.99, 'p99.9': 0.999, max: 1 }))
       parts.push(`${name} ${percentile(sorted, share).toFixed(1)} ms`)
+    this.p99Ms = percentile(sorted, 0.99)
+    if (this.p99Ms > p99MsMax) {
+      parts.push(`**p99 exceeds ${p99MsMax.toFixed(1)} ms**`)
+      process.exitCode = 1
+    }
     if (failures.length > 0) {
       parts.push(`${failures.length} calls failed (${failures[0]})`)
       process.exitCode = 1

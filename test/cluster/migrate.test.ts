@@ -42,10 +42,7 @@ it(
       const copies = [start(), start()]
       const random = new Random(1)
       let [visits, isDone] = [0, false]
-      let catchingUp: Promise<unknown> = Promise.resolve()
       const visit = async () => {
-        // Pause together with the migration, because a node catches up much faster in an idle cluster.
-        await catchingUp
         await db.run('v = get $k; v.visits += 1; put $k v;', { k: keyOf(random.below(KEYS)) }, PATIENT)
         visits += 1
         return !isDone
@@ -59,8 +56,7 @@ it(
           await killAndWait(copies.shift() ?? null)
           expect(await migrated()).toBeLessThan(KEYS)
           // A restarted node counts as failed until it has caught up, and the cluster tolerates only one failure.
-          catchingUp = waitFor('all nodes to catch up', () => areCaughtUp(cluster.addresses), TIMEOUT_MS)
-          await catchingUp
+          await waitFor('all nodes to catch up', () => areCaughtUp(cluster.addresses), TIMEOUT_MS)
           const leader = await leaderOf(cluster.addresses)
           copies[0]?.kill('SIGCONT')
           await cluster.kill(leader)
