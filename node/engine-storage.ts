@@ -40,7 +40,7 @@ export function storageOf(
   sizes = CHUNK_SIZES,
 ): Pick<
   EngineHost,
-  'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'shorten' | 'storedChunk' | 'measure'
+  'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'shorten' | 'storedChunk' | 'files' | 'measure'
 > {
   const failReading = (why: string, error: unknown): void => {
     if (!owner.isStopping()) owner.fail(why, error)
@@ -82,6 +82,18 @@ export function storageOf(
         // The peer asks another member if it receives no response.
         if (!isDamage(error) && !(error instanceof TooManySnapshotsError)) failReading('the disk failed', error)
       })
+    },
+    files: {
+      partBytes: 2 * sizes.bytes,
+      offer: () => store.offerFile(),
+      paced,
+      mayReceive: () => store.mayReceiveFile,
+      receive: (bytes) => store.receiveFile(bytes),
+      discard: () => store.discardFile(),
+      install: async (file) => {
+        await store.installFile(file)
+        failReading('the disk failed', store.failure)
+      },
     },
     measure: (isSettled, done) => {
       store.measure(isSettled).then(done, (error: unknown) => failReading('the disk failed', error))

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Config, MessageBody } from '../core/index.ts'
 import { NO_BALLOT } from '../core/types.ts'
+import { storageOf } from '../engine-storage.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import { encodePatch, openMemoryStore } from '../store/index.ts'
 import { DEFERRED_TICKS_MAX } from './durable-writes.ts'
@@ -18,7 +19,8 @@ const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefin
  * cluster has been formed.
  */
 async function open(holdsStorage = () => true) {
-  const { restored, merged, view } = await openMemoryStore()
+  const store = await openMemoryStore()
+  const { restored, merged, view } = store
   const sent: PeerMessage[] = []
   const failures: unknown[] = []
   const clock = { nowMs: 0, stepMs: 0 }
@@ -53,6 +55,7 @@ async function open(holdsStorage = () => true) {
       serve: () => undefined,
       shorten: () => null,
       storedChunk: () => undefined,
+      files: storageOf(store, { isStopping: () => false, fail: () => undefined }).files,
       measure: () => undefined,
       soon: () => undefined,
       later: () => undefined,

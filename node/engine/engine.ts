@@ -221,6 +221,11 @@ export class Engine {
     return this.#options.merged.damage.isPresent || this.#life.type === 'forked'
   }
 
+  /** While this node copies a data file, an estimate of the number of keys that it has copied. Otherwise 0. */
+  get copiedKeys(): number {
+    return this.#replica?.fileReceiver.keys ?? 0
+  }
+
   /** The watches that clients have opened on this node. */
   get watches(): Watches {
     return this.#watching.watches
@@ -550,6 +555,7 @@ export class Engine {
       time: this.time,
       log: this.#log,
       ticks: () => this.#ticks,
+      freeBytes: () => this.capacity.usage.freeBytes,
       guarded: (act) => this.#guarded(act),
       post: (to, message) => this.#post(to, message),
       leave: (next) => this.#leave(next),

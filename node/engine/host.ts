@@ -4,13 +4,27 @@ import type { CoreOptions, NodeId, Notice, Write } from '../core/index.ts'
 import type { ExecutorOptions, Programs } from '../exec/index.ts'
 import type { HistoryBounds } from '../history/index.ts'
 import type { PeerMessage } from '../peer/index.ts'
-import type { ChunkRead, IdentityWrite, MergedRows, ReadView, Restored, Usage } from '../store/index.ts'
+import type { ChunkRead, IdentityWrite, MergedRows, ReadView, Restored, Store, Usage } from '../store/index.ts'
 import type { WatchOptions } from '../watch/index.ts'
 import type { Log } from './event-log.ts'
 import type { RetentionOptions } from './retention.ts'
 
 /** A peer's request for a snapshot chunk. The host must read the chunk's rows from the store. */
 export type ChunkRequestNotice = Extract<Notice, { type: 'serve' }>
+
+/** The store's part in copying a data file to a new node. See `DurableStore.offerFile` and the methods after it. */
+export interface FileHost {
+  /** The size of the parts in which a file is requested. */
+  readonly partBytes: number
+  offer: Store['offerFile']
+  /** Runs a step of background work, and then rests if clients are active. */
+  paced(step: () => Promise<void>): Promise<void>
+  mayReceive(): boolean
+  receive: Store['receiveFile']
+  discard: Store['discardFile']
+  /** If the file is sound, the host stops the engine, and starts another one on the new data. */
+  install: Store['installFile']
+}
 
 /** What an engine needs from its environment. */
 export interface EngineHost {
@@ -47,6 +61,7 @@ export interface EngineHost {
     request: { readonly cursor: string; readonly slotMin: number },
     done: (chunk: ChunkRead & { readonly upTo: number }) => void,
   ): void
+  readonly files: FileHost
   /**
    * Measures the data's disk usage and passes the result to `done` asynchronously. If `isSettled` is true, a checkpoint
    * is written first, so that deleted rows are not counted. See `Store.measure`.
@@ -94,6 +109,8 @@ export interface EngineOptions {
   readonly localAdmin?: string | undefined
   /** Whether this node asks to join an existing cluster when it starts without data. Default false. */
   readonly joins?: boolean | undefined
+  /** Whether the host can restart the engine, so that a joining node may copy a data file. Default false. */
+  readonly receivesFile?: boolean | undefined
   /**
    * Whether this node may form a new cluster. Default true. Pass false if the node has lost its data, because a new,
    * empty cluster would hide the loss.

@@ -7,6 +7,8 @@ import type { Comparison } from './comparison.ts'
 import type { Continuity } from './continuity.ts'
 import { DEFERRED_TICKS_MAX, type DurableWrites, isDeferrable } from './durable-writes.ts'
 import type { EventLog } from './event-log.ts'
+import { FileReceiver } from './file-receiver.ts'
+import { FileSource } from './file-source.ts'
 import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 import type { KeepAlive } from './keep-alive.ts'
 import type { Proposing } from './proposing.ts'
@@ -31,6 +33,7 @@ export interface EngineParts {
   readonly time: Uptime
   readonly log: EventLog
   ticks(): number
+  freeBytes(): number
   /** Runs `act`, and stops the node if it throws. */
   guarded(act: () => void): void
   post(to: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void
@@ -41,6 +44,8 @@ export interface EngineParts {
 /** Runs the consensus core of a member: passes events to the core, and carries out their effects. */
 export class Replica {
   readonly core: Core
+  readonly fileReceiver: FileReceiver
+  readonly #fileSource: FileSource
   readonly #options: EngineOptions
   readonly #host: EngineHost
   readonly #parts: EngineParts
@@ -65,6 +70,9 @@ export class Replica {
       send: (to, body) => this.send(to, body),
       checkpoint: (done) => host.measure(true, done),
     })
+    const [{ files }, send] = [host, this.send.bind(this)]
+    this.fileReceiver = new FileReceiver(options, this.core.state, files, send)
+    this.#fileSource = new FileSource(options.log, { files, send, uuid: () => host.uuid(), freeBytes: parts.freeBytes })
   }
 
   get config(): Config {
@@ -82,7 +90,7 @@ export class Replica {
 
   /** See `Engine.restTicks`. */
   get restTicks(): number {
-    if (this.#isStepping) return 1
+    if (this.#isStepping || this.fileReceiver.isActive) return 1
     if (this.#flushAtTick === null) return this.core.restTicks(0)
     return Math.min(this.core.restTicks(1), Math.max(1, this.#flushAtTick - this.#parts.ticks()))
   }
@@ -90,6 +98,8 @@ export class Replica {
   /** Ignores all further events, including the completion of writes and reads that are in progress. */
   stop(): void {
     this.#isStopped = true
+    this.fileReceiver.stop()
+    this.#fileSource.stop()
   }
 
   /** Advances the work that follows the core's state. Call this after the core's own tick. */
@@ -99,6 +109,8 @@ export class Replica {
     guarded(() => {
       comparison.tick(this.core.state)
       this.#repair.tick(this.core.state)
+      this.fileReceiver.tick(this.core.state)
+      this.#fileSource.tick(this.core.state.tick)
       watching.tick(this.core)
     })
     executor.isWatched = watching.isWatched
@@ -110,7 +122,11 @@ export class Replica {
       if (isForThisNode) this.#repair.receive(from, body, this.core.state)
     } else if (body.type === 'compareRequest' || body.type === 'compareChunk') {
       if (isForThisNode) this.#parts.comparison.receive(from, body, this.core.state)
-    } else {
+    } else if (body.type === 'fileRequest') {
+      if (isForThisNode) this.#fileSource.receive(from, body, this.core.state)
+    } else if (body.type === 'filePart' || body.type === 'fileDeclined') {
+      if (isForThisNode) this.fileReceiver.receive(from, body)
+    } else if (!this.fileReceiver.isActive || body.type === 'heartbeat' || body.type === 'config') {
       const message = { cluster, from, to, body: body.type === 'syncChunk' ? this.#shorten(body) : body }
       this.step({ type: 'message', message })
     }
@@ -160,6 +176,7 @@ export class Replica {
     this.#flushIfDue()
     for (const message of send) {
       this.#parts.durable.assertCovers(message.body)
+      if (message.body.type === 'syncRequest' && this.fileReceiver.isActive) continue
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
       this.#parts.log.onMessage(message)
       this.#parts.keepAlive.sent(message)

@@ -111,6 +111,23 @@ const bodies: { [Type in MemberBody['type']]: fc.Arbitrary<Extract<MemberBody, {
   repairCopies: fc.record({ type: fc.constant('repairCopies'), version: fc.nat(), after: count, ...rows }),
   compareRequest: fc.record({ type: fc.constant('compareRequest'), id: nonce, cursor, slotMin: count }),
   compareChunk: fc.record({ type: fc.constant('compareChunk'), id: nonce, cursor, ...rows }),
+  fileRequest: fc.record({
+    type: fc.constant('fileRequest'),
+    id: fc.nat(),
+    tag: text,
+    offset: count,
+    length: fc.nat(),
+  }),
+  filePart: fc.record({
+    type: fc.constant('filePart'),
+    id: fc.nat(),
+    tag: text,
+    offset: count,
+    fileBytes: count,
+    keys: count,
+    chunk: bytes,
+  }),
+  fileDeclined: fc.record({ type: fc.constant('fileDeclined'), id: fc.nat() }),
   syncEnd: fc.record({ type: fc.constant('syncEnd'), nonce: count, complete: count }),
   syncChunk: fc.record({ type: fc.constant('syncChunk'), nonce, after: count, cursor, ...rows }),
 }

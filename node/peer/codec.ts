@@ -13,7 +13,13 @@ import {
 } from '../codec/records.ts'
 import type { Accepted, Ballot, Credentials, NodeId } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { decodeSyncChunk, decodeSyncRequest, encodeRowMessage, type MemberBody } from './row-messages.ts'
+import {
+  decodeSyncChunk,
+  decodeSyncRequest,
+  encodeFileMessage,
+  encodeRowMessage,
+  type MemberBody,
+} from './row-messages.ts'
 import type { FormMessage, PeerMessage, PeerReport, PingMessage } from './transport.ts'
 
 type WireBody = NonNullable<WireMessage['body']>
@@ -187,6 +193,10 @@ function encodeBody(body: MemberBody): WireBody {
     case 'compareRequest':
     case 'compareChunk':
       return encodeRowMessage(body)
+    case 'fileRequest':
+    case 'filePart':
+    case 'fileDeclined':
+      return encodeFileMessage(body)
     default:
       return body satisfies never
   }

@@ -55,6 +55,9 @@ const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   repairCopies: 'bulk',
   compareRequest: 'bulk',
   compareChunk: 'bulk',
+  fileRequest: 'bulk',
+  filePart: 'bulk',
+  fileDeclined: 'bulk',
   form: 'bulk',
 }
 

@@ -5,7 +5,7 @@ export { createMemoryNetwork } from './memory-network.ts'
 export type { Link, Network, NetworkEvents, Traffic } from './network.ts'
 export { connectPeers, type NetworkPeers } from './network-peers.ts'
 export { RebuildPoll } from './rebuild-poll.ts'
-export type { ComparisonBody, MemberBody, RepairBody } from './row-messages.ts'
+export type { ComparisonBody, FileBody, MemberBody, RepairBody } from './row-messages.ts'
 export type {
   FormMessage,
   PeerEvents,

@@ -1,4 +1,4 @@
-import type { PeerMessage, SyncChunk, SyncRequest } from '../../proto/gen/decree/v1/peer.ts'
+import type { FilePart, FileRequest, PeerMessage, SyncChunk, SyncRequest } from '../../proto/gen/decree/v1/peer.ts'
 import { asBuffer, asBytes } from '../codec/records.ts'
 import type { MessageBody } from '../core/index.ts'
 
@@ -17,11 +17,19 @@ export type ComparisonBody = { readonly id: number; readonly cursor: string } & 
   | ({ readonly type: 'compareChunk' } & Rows)
 )
 
-/** Everything that members send to each other, except pings. */
-export type MemberBody = MessageBody | RepairBody | ComparisonBody
+/** Transfers a data file to a new node. `id` identifies the node's attempt, and is less than 2 ** 40. */
+export type FileBody = { readonly id: number } & (
+  | ({ readonly type: 'fileRequest' } & FileRequest)
+  | ({ readonly type: 'filePart'; readonly chunk: Uint8Array } & FilePart)
+  | { readonly type: 'fileDeclined' }
+)
 
-// On the wire, repair and comparison use the messages for catching up, which all releases understand. The responses
-// differ only in their nonces. The core's nonces are below both of these ranges.
+/** Everything that members send to each other, except pings. */
+export type MemberBody = MessageBody | RepairBody | ComparisonBody | FileBody
+
+// On the wire, these protocols use the messages for catching up, which all releases understand. The responses differ
+// only in their nonces. The core's nonces are below all of these ranges.
+const FILE_NONCE_MIN = 2 ** 52 - 2 ** 40
 const COMPARISON_NONCE_MIN = 2 ** 52
 const REPAIR_NONCE_MIN = 2 ** 53 - 2 ** 32
 
@@ -34,18 +42,29 @@ export function encodeRowMessage(body: RepairBody | ComparisonBody): NonNullable
   return { $case: 'syncRequest', value: { ...common, ...body, everything: false, whole: true, compares, rows } }
 }
 
-/** Determines which of the three protocols a request belongs to. */
-export function decodeSyncRequest({ compares, rows, ...request }: SyncRequest): MemberBody {
+export function encodeFileMessage(body: FileBody): NonNullable<PeerMessage['body']> {
+  const common = { nonce: FILE_NONCE_MIN + body.id, after: 0, cursor: '' }
+  if (body.type === 'fileRequest')
+    return { $case: 'syncRequest', value: { ...common, everything: false, whole: true, rows: [], file: body } }
+  const part = body.type === 'filePart' ? { chunk: asBuffer(body.chunk), file: body } : { chunk: Buffer.alloc(0) }
+  return { $case: 'syncChunk', value: { ...common, upTo: 0, floor: 0, ...part } }
+}
+
+/** Determines which protocol a request belongs to. */
+export function decodeSyncRequest({ compares, rows, file, ...request }: SyncRequest): MemberBody {
   const { nonce, after, cursor } = request
+  if (file !== undefined) return { type: 'fileRequest', id: nonce - FILE_NONCE_MIN, ...file }
   if (rows.length > 0) return { type: 'repairRequest', version: nonce - REPAIR_NONCE_MIN, after, rows }
   if (compares === undefined) return { type: 'syncRequest', ...request }
   return { type: 'compareRequest', id: nonce - COMPARISON_NONCE_MIN, cursor, slotMin: compares }
 }
 
-/** Determines which of the three protocols a response belongs to. */
-export function decodeSyncChunk({ nonce, after, cursor, upTo, floor, chunk, ...series }: SyncChunk): MemberBody {
+/** Determines which protocol a response belongs to. */
+export function decodeSyncChunk({ nonce, after, cursor, upTo, floor, chunk, file, ...series }: SyncChunk): MemberBody {
   const rows = { upTo, floor, chunk: asBytes(chunk) }
   if (nonce >= REPAIR_NONCE_MIN) return { type: 'repairCopies', version: nonce - REPAIR_NONCE_MIN, after, ...rows }
   if (nonce >= COMPARISON_NONCE_MIN) return { type: 'compareChunk', id: nonce - COMPARISON_NONCE_MIN, cursor, ...rows }
-  return { type: 'syncChunk', nonce, after, cursor, ...rows, ...series }
+  if (nonce < FILE_NONCE_MIN) return { type: 'syncChunk', nonce, after, cursor, ...rows, ...series }
+  const id = nonce - FILE_NONCE_MIN
+  return file === undefined ? { type: 'fileDeclined', id } : { type: 'filePart', id, ...file, chunk: rows.chunk }
 }

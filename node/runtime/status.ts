@@ -61,6 +61,7 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
   return {
     ...view.rowCounts,
     entries:
+      engine.copiedKeys +
       view.rowCounts.entries -
       unlessDamaged(
         () => countHiddenEntries(view),

@@ -12,7 +12,7 @@ import { Node } from '../runtime/node.ts'
 import { postgresUrlOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { VERSION } from '../shared/version.ts'
-import { damageIn, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
+import { damageIn, ReplacedError, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
 import { type AuditLog, openAuditLog } from './audit-log.ts'
 import { ClientServer, type ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
@@ -150,6 +150,7 @@ export class ServerRun {
       address: settings.address,
       addresses: settings.addresses,
       joins: settings.joins,
+      receivesFile: true,
       core: settings.core,
       executor: { audit: this.#audit?.add },
       auditLostMs: () => this.#audit?.lostMs || undefined,
@@ -271,13 +272,17 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  /**
-   * Restarts the node in-process, as the last step in recovering from the deletion of its data files. `timeMs` is when
-   * the deletion was noticed.
-   */
-  async #restart(timeMs: number): Promise<void> {
-    this.#deletedFiles = { timeMs, saved: true, why: '' }
-    this.#log.warn({}, 'the deleted files were rewritten; restarting the node')
+  /** Restarts the node in-process, because its data file has been rewritten after a deletion, or replaced by a copy. */
+  async #restart(cause: RewrittenError): Promise<void> {
+    if (cause instanceof ReplacedError) {
+      this.#log.info({}, 'copied the data file; restarting the node')
+      // The caller of `start` may still be waiting for this promise.
+      await this.#httpReady
+      if (this.#stopping !== null) return
+    } else {
+      this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: true, why: '' }
+      this.#log.warn({}, 'the deleted files were rewritten; restarting the node')
+    }
     const released = this.#release(this.#stopNode)
     this.#stopNode = () => released
     try {
@@ -303,7 +308,7 @@ export class ServerRun {
       this.#onEnd({ type: 'removed', why })
       return
     }
-    if (error instanceof RewrittenError) return void this.#restart(this.#deletedFiles?.timeMs ?? Date.now())
+    if (error instanceof RewrittenError) return void this.#restart(error)
     const damage = damageIn(error)
     const end = { type: 'failed', why: damage ?? (error === undefined ? why : reasonOf(error)), error } as const
     if (damage !== null) {

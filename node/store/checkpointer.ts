@@ -41,6 +41,8 @@ export interface CheckpointerOptions {
   readonly sliceBytes: number
   /** Maximum number of checkpoint slices that may be committed concurrently in a hurry. Default 16. */
   readonly slicesMax: number
+  /** The memory for the keys that lagging members need, for each table. Default 64 MiB. See `ChangedKeys`. */
+  readonly changedKeysBytes: number
 }
 
 export const CHECKPOINTER_DEFAULTS: CheckpointerOptions = {
@@ -50,6 +52,7 @@ export const CHECKPOINTER_DEFAULTS: CheckpointerOptions = {
   sliceRows: 200,
   sliceBytes: 128 * 1024,
   slicesMax: 16,
+  changedKeysBytes: 64 * 2 ** 20,
 }
 
 /** How many milliseconds the checkpointer may spend merging patches before it yields to the event loop. */
@@ -69,14 +72,18 @@ interface QueuedWrite {
   readonly durable: () => void
 }
 
+interface CheckpointRequest {
+  readonly done: () => void
+  readonly isUrgent: boolean
+}
+
 /** A checkpoint that is being written. */
 interface RunningCheckpoint {
   readonly checkpoint: Checkpoint
   /** The log's position when the checkpoint began. */
   readonly position: LogPosition
   readonly slices: Iterator<readonly RowChange[]>
-  /** Callbacks to run when the checkpoint completes. */
-  readonly done: (() => void)[]
+  readonly requests: readonly CheckpointRequest[]
   rowsWritten: number
   underWay: number
   isDue: boolean
@@ -128,8 +135,8 @@ export class Checkpointer {
   #isBeginning = false
   #isMergeScheduled = false
   #hasEnded = false
-  /** Completion callbacks for a checkpoint that has been requested but has not begun yet. */
-  #checkpointRequests: (() => void)[] = []
+  /** The requests for a checkpoint that has not begun yet. */
+  #checkpointRequests: CheckpointRequest[] = []
   #hasLostLog = false
   /** The total size, in bytes, of the records that could not be appended because the log was lost (see `loseLog`). */
   #unloggedBytes = 0
@@ -153,6 +160,7 @@ export class Checkpointer {
     this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
     this.recovered = recovered
     this.overlay = this.recovered.overlay
+    this.overlay.listChangedKeys(this.#options.changedKeysBytes)
     this.#records = this.recovered.records
     this.#storeId = this.overlay.log?.storeId ?? new Uint8Array()
   }
@@ -217,9 +225,9 @@ export class Checkpointer {
     this.#beginIfDue()
   }
 
-  /** Calls `done` when the tables hold all writes made so far. */
-  checkpoint(done: () => void): void {
-    this.#checkpointRequests.push(done)
+  /** Calls `done` when the tables hold all writes made so far. An urgent checkpoint does not give way to clients. */
+  checkpoint(done: () => void, isUrgent = true): void {
+    this.#checkpointRequests.push({ done, isUrgent })
     this.#beginIfDue()
   }
 
@@ -300,7 +308,8 @@ export class Checkpointer {
 
   /** Whether a caller or the next checkpoint is waiting for this one, or new writes could soon be throttled. */
   #mustHurry(pass: RunningCheckpoint): boolean {
-    return pass.done.length > 0 || this.#isDue || this.#load() > 0.05 + 0.6 * progressOf(pass)
+    const isAwaited = pass.requests.some(isUrgent) || this.#checkpointRequests.some(isUrgent)
+    return isAwaited || this.#isDue || this.#load() > 0.05 + 0.6 * progressOf(pass)
   }
 
   /**
@@ -314,7 +323,7 @@ export class Checkpointer {
   }
 
   get #isDue(): boolean {
-    if (this.#checkpointRequests.length > 0 || this.#load() >= 1) return true
+    if (this.#load() >= 1) return true
     if (this.overlay.changes + this.overlay.urgency >= this.#options.checkpointRows) return true
     return this.#records >= this.#options.checkpointRecords + RECORDS_PER_ROW * this.overlay.changes
   }
@@ -328,7 +337,7 @@ export class Checkpointer {
     const pass = this.#runningCheckpoint
     if (pass !== null && this.#mustHurry(pass)) pass.wake?.()
     if (pass !== null || this.#isBeginning) return
-    if (!this.#isDue) return
+    if (this.#checkpointRequests.length === 0 && !this.#isDue) return
     this.#isBeginning = true
     this.flush()
     if (this.#hasLostLog) this.#beginCheckpoint()
@@ -352,12 +361,12 @@ export class Checkpointer {
     }
     this.#bytesBefore = this.#recordBytes
     this.#records = 0
-    const [slices, done] = [this.#slices(checkpoint), this.#checkpointRequests.splice(0)]
+    const [slices, requests] = [this.#slices(checkpoint), this.#checkpointRequests.splice(0)]
     this.#runningCheckpoint = {
       checkpoint,
       position,
       slices,
-      done,
+      requests,
       rowsWritten: 0,
       underWay: 0,
       isDue: false,
@@ -413,7 +422,7 @@ export class Checkpointer {
       this.#bytesWritten = this.#bytesBefore
       if (!this.#hasLostLog) this.#requireLog().truncate(pass.position)
       this.flush()
-      for (const done of pass.done) done()
+      for (const { done } of pass.requests) done()
       this.#beginIfDue()
     })
   }
@@ -444,6 +453,8 @@ export class Checkpointer {
     })
   }
 }
+
+const isUrgent = (request: CheckpointRequest): boolean => request.isUrgent
 
 /** The result is capped at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not. */
 function progressOf({ rowsWritten, checkpoint }: RunningCheckpoint): number {

@@ -5,7 +5,16 @@ import { reasonOf } from '../shared/reason.ts'
 import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
 import { type ChunkRead, readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
-import { closedError, RewrittenError, StoreError, TooManySnapshotsError, unreadable, WriteError } from './errors.ts'
+import {
+  closedError,
+  ReplacedError,
+  RewrittenError,
+  StoreError,
+  TooManySnapshotsError,
+  unreadable,
+  WriteError,
+} from './errors.ts'
+import { adoptionOf, type OfferedFile, type ReceivedFile } from './file-transfer.ts'
 import type { MergedRows } from './merged-rows.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
 import type { OpenStorage, Storage } from './storage.ts'
@@ -25,10 +34,15 @@ export interface DurableStoreOptions extends CheckpointerOptions {
   readonly onDeleted: (failure: unknown) => void
   /** The delay between attempts to recover deleted files (see `onDeleted`), in ms. Default 10 s. */
   readonly saveAgainMs: number
+  /** The store offers its data file only if it holds this many bytes. Default 32 MiB; less is quickly sent as rows. */
+  readonly offeredBytesMin: number
   /** Generates the 16-byte id of a new store. */
   readonly newStoreId: () => Uint8Array
 }
 
+const OFFERED_BYTES_MIN = 32 * 2 ** 20
+/** The store does not offer a file with more than this many free pages for each used one. */
+const OFFERED_REUSABLE_MAX = 3
 const SAVE_RETRY_DELAY_MS = 10_000
 /** Each open snapshot can occupy one of lmdb's 126 readers, and ordinary reads need one too. */
 const SNAPSHOTS_MAX = 100
@@ -109,6 +123,8 @@ export class DurableStore {
   /** Wakes a waiting `close` call once all in-flight writes have finished. */
   #onIdle: (() => void) | null = null
   #closing: Promise<void> | null = null
+  /** The latest file of `receiveFile`, or null if it could not be created. */
+  #received: Promise<ReceivedFile | null> = Promise.resolve(null)
 
   constructor(
     storage: OpenStorage,
@@ -199,8 +215,8 @@ export class DurableStore {
    * Keep reading until the returned cursor is empty. An empty chunk does not mark the end.
    */
   async chunk(after: number, cursor: string, bytesMax: number, isLate?: () => boolean): Promise<ChunkRead> {
-    const { rows, view } = this.checkpointer.overlay
-    return this.#read(readChunk(rows, view, after, positionOf(cursor), bytesMax, isLate))
+    const { overlay } = this.checkpointer
+    return this.#read(readChunk(overlay.rowsAfter(after), overlay.view, after, positionOf(cursor), bytesMax, isLate))
   }
 
   /**
@@ -227,6 +243,69 @@ export class DurableStore {
     }
     // Take the snapshot just as the checkpoint finishes, when the tables contain exactly the checkpointed state.
     return overlay.storedThrough < slotMin ? this.#checkpoint(take) : take()
+  }
+
+  /**
+   * Writes a checkpoint, and returns the resulting data file for a new node. The caller must release it. Returns null if
+   * the new node should copy rows instead.
+   */
+  async offerFile(): Promise<(OfferedFile & { readonly keys: number }) | null> {
+    const { tables, transfer } = this.#storage
+    if (transfer === undefined || this.#closing !== null || this.merged.damage.isPresent) return null
+    const { used, reusable } = tables.bytes()
+    const bytes = used + this.checkpointer.bytesBehind
+    if (bytes < (this.#options.offeredBytesMin ?? OFFERED_BYTES_MIN) || reusable > OFFERED_REUSABLE_MAX * bytes)
+      return null
+    // An earlier checkpoint would not do, because the members may have dropped the tombstones that follow it.
+    return this.#checkpoint(() => ({ ...transfer.offer(), keys: tables.count('entries') }), false)
+  }
+
+  /** Whether the store can take another member's data file. It must have no data and no vote to lose. */
+  get mayReceiveFile(): boolean {
+    return this.#storage.transfer !== undefined && this.checkpointer.overlay.isBlank && this.#terminalError === null
+  }
+
+  /** Creates an empty file for `installFile`, and discards the previous one. */
+  receiveFile(bytes: number): Promise<ReceivedFile> {
+    const file = this.discardFile().then(() => {
+      if (this.#storage.transfer === undefined || !this.mayReceiveFile) throw closedError(this.#place)
+      return this.#storage.transfer.receive(bytes)
+    })
+    this.#received = file.catch(() => null)
+    return file
+  }
+
+  async discardFile(): Promise<void> {
+    await (await this.#received)?.discard()
+  }
+
+  /**
+   * Verifies a received file, and replaces the tables with it. A crash leaves either the old tables or the new ones. If
+   * the file cannot be used, the promise rejects, and the store keeps working. Otherwise the store stops, and `failure`
+   * is a ReplacedError.
+   */
+  async installFile(file: ReceivedFile): Promise<void> {
+    const theirs = await file.open()
+    if (!this.mayReceiveFile) throw closedError(this.#place)
+    const changes = await this.#checkpoint(() => {
+      if (!this.mayReceiveFile) throw closedError(this.#place)
+      const adoption = adoptionOf(theirs, this.#storage.tables)
+      // The new state record refers to the current position in the log, so the log and the tables must stay as they are.
+      this.checkpointer.end()
+      this.checkpointer.loseLog()
+      // This makes `close` wait for the end of the installation.
+      this.#writing.add(() => undefined)
+      return adoption
+    })
+    try {
+      await new Promise<void>((resolve, reject) =>
+        theirs.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
+      )
+      await file.install()
+      this.fail(new ReplacedError(`the data file in ${this.#place} was replaced by that of another member.`))
+    } catch (thrown) {
+      this.fail(thrown)
+    }
   }
 
   /**
@@ -348,7 +427,8 @@ export class DurableStore {
     this.#terminalError ??= closedError(this.#place)
     for (const prevent of this.#retryTimers) prevent()
     const { lost } = this.#storage
-    await (lost === undefined ? this.#drain() : Promise.race([lost, this.#drain()]))
+    const drained = this.#drain().then(() => this.discardFile())
+    await (lost === undefined ? drained : Promise.race([lost, drained]))
     this.checkpointer.end()
     await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.checkpointer.hasUnsavedWrites)
   }
@@ -376,7 +456,7 @@ export class DurableStore {
   /**
    * Writes a checkpoint, and calls `act` as soon as the tables contain everything that was written before this call.
    */
-  #checkpoint<T>(act: () => T): Promise<T> {
+  #checkpoint<T>(act: () => T, isUrgent = true): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#hasFailed) return reject(this.#terminalError)
       this.#writing.add(reject)
@@ -387,7 +467,7 @@ export class DurableStore {
         } catch (thrown) {
           reject(thrown)
         }
-      })
+      }, isUrgent)
     })
   }
 

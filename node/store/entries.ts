@@ -100,6 +100,7 @@ export class Entries extends MergedTable<Entry> {
    * A damaged entry has no known slot. It is replaced only if `isNewest` guarantees that no later write was merged.
    */
   merge(key: string, arriving: Entry, observer?: MergeObserver, isNewest = false): void {
+    this.newestSlot = Math.max(this.newestSlot, arriving.slot)
     const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
     if (held?.slot === UNKNOWN_SLOT) {
       observer?.close()

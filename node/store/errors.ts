@@ -1,5 +1,5 @@
 import { reasonOf } from '../shared/reason.ts'
-import type { Table } from './tables.ts'
+import type { Row, Table } from './tables.ts'
 
 /**
  * Why a store cannot be opened or read:
@@ -44,6 +44,18 @@ export function unlessDamaged<T, U>(read: () => T, instead: (error: DamagedRowEr
   }
 }
 
+/** Skips the damaged rows, and passes their keys to `onDamaged`. */
+export function* readableRows(rows: Iterable<Row>, onDamaged?: (key: Uint8Array) => void): Iterable<Row> {
+  for (const row of rows) {
+    const value = unlessDamaged(
+      () => row.value,
+      () => null,
+    )
+    if (value === null) onDamaged?.(row.key)
+    else yield row
+  }
+}
+
 function describeRow(table: Table, key: Buffer): string {
   switch (table) {
     case 'state':
@@ -75,6 +87,9 @@ export class WriteError extends Error {
  * so the store copied their contents to new files. Reopen the store to resume writing.
  */
 export class RewrittenError extends WriteError {}
+
+/** Thrown after another member's data file has replaced the store's own. Reopen the store to use the new file. */
+export class ReplacedError extends RewrittenError {}
 
 /** Thrown if the limit on open snapshots is reached. The store is unaffected. */
 export class TooManySnapshotsError extends Error {}

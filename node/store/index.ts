@@ -6,6 +6,7 @@ export type { ChunkRead } from './chunk.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,
+  ReplacedError,
   RewrittenError,
   StoreError,
   type StoreErrorCode,
@@ -13,6 +14,7 @@ export {
   unlessDamaged,
   WriteError,
 } from './errors.ts'
+export type { ReceivedFile } from './file-transfer.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { Salvage } from './lmdb/salvage.ts'

@@ -4,6 +4,7 @@ import type { Marks } from '../core/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
+import { ChangedKeys } from './changed-keys.ts'
 import { ABSENT_SLOT, UNKNOWN_SLOT } from './checked/row-states.ts'
 import type { KeyRange } from './cursor.ts'
 import { DamagedRowError, StoreError } from './errors.ts'
@@ -43,6 +44,9 @@ export class MergedTable<T extends { readonly slot: number }> {
   readonly #tombstones: Tombstones
   readonly kind: RowKind<T>
   readonly #overlay: Overlay<T>
+  readonly changedKeys = new ChangedKeys()
+  /** The highest slot of any row that has arrived since the store was opened, even if the row was already stored. */
+  newestSlot = 0
   /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
   /**
@@ -129,6 +133,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Replaces a damaged row or tombstone. `row` is undefined if the key should have neither. */
   repair(key: string, row: T | undefined): void {
     const { dead, unknown } = this.kind
+    this.newestSlot = Math.max(this.newestSlot, row?.slot ?? 0)
     this.set(key, row ?? { ...dead(unknown), slot: ABSENT_SLOT }, this.getIncludingDeleted(key))
   }
 
@@ -157,6 +162,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Drops the tombstones of all slots up to `floor`. The caller must ensure that no member still needs them. */
   collect(floor: number): void {
     this.#floor = floor
+    this.changedKeys.collect(floor)
     for (let first = this.#dead.first; first !== undefined && first.slot <= floor; first = this.#dead.first) {
       this.#dead.removeFirst()
       this.#overlay.forget(first.key, first.slot)
@@ -231,9 +237,27 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** Yields the encoded rows and tombstones whose keys are greater than `after`. An empty `after` selects all keys. */
-  *rows(after: Uint8Array): IterableIterator<Row> {
-    for (const [key, value] of this.encodedRows('', successorKey(textOf(after)))) yield { key: Buffer.from(key), value }
+  /**
+   * Yields the encoded rows and tombstones whose keys are greater than `after`. An empty `after` selects all keys. Rows
+   * that were written up to `slotKnown` may be omitted.
+   */
+  *rows(after: Uint8Array, slotKnown = -1): IterableIterator<Row> {
+    const from = successorKey(textOf(after))
+    const rows = slotKnown >= this.listedAfter ? this.#changedRows(from, slotKnown) : this.encodedRows('', from)
+    for (const [key, value] of rows) yield { key: Buffer.from(key), value }
+  }
+
+  /** The keys of all rows that were written after this slot are in memory. A damaged row has no known slot. */
+  get listedAfter(): number {
+    return this.damaged.size > 0 ? Number.POSITIVE_INFINITY : Math.max(this.changedKeys.since, this.#floor)
+  }
+
+  *#changedRows(from: string, slot: number): Iterable<Keyed<Uint8Array>> {
+    const unlisted = [this.#overlay.living('', from), this.#overlay.dead('', from)]
+    for (const key of this.changedKeys.after(slot, from, unlisted)) {
+      const bytes = this.encodedRow(key)
+      if (bytes !== undefined) yield [key, bytes]
+    }
   }
 
   /**
@@ -355,6 +379,8 @@ export class MergedTable<T extends { readonly slot: number }> {
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
+      // All members have the slots up to the floor, or need a whole snapshot.
+      if (value.slot > this.#floor) this.changedKeys.add(key, value.slot)
       if (isLiving || isStored) yield { table, key: Buffer.from(key), value: isLiving ? this.#encode(value) : null }
       const isNeeded = !isLiving && value.slot > floor
       const tombstone = this.#tombstones.change(key, isNeeded ? encode(value) : null, value.slot)

@@ -49,6 +49,7 @@ export class Sessions extends MergedTable<Session> {
   }
 
   merge(id: string, arriving: Session): void {
+    this.newestSlot = Math.max(this.newestSlot, arriving.slot)
     const held = this.getIncludingDeleted(id)
     // A session's row combines many updates, so only a deletion can replace a damaged row.
     const replacesRow = arriving.dropped && (isOfKind('client', id) || this.lost.has(id))

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
-import { closedError, unlessDamaged } from './errors.ts'
+import { closedError, readableRows } from './errors.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import { readState } from './state.ts'
 import type { StateOverlay } from './state-overlay.ts'
@@ -99,18 +99,7 @@ export function takeSnapshot(
 type OnDamaged = (key: string) => void
 
 function skippingDamaged(source: Rows, onDamaged: OnDamaged): Rows {
-  return {
-    *rows(table, after) {
-      for (const row of source.rows(table, after)) {
-        const value = unlessDamaged(
-          () => row.value,
-          () => null,
-        )
-        if (value === null) onDamaged(textOf(row.key))
-        else yield row
-      }
-    },
-  }
+  return { rows: (table, after) => readableRows(source.rows(table, after), (key) => onDamaged(textOf(key))) }
 }
 
 /**

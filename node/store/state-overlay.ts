@@ -6,6 +6,7 @@ import { assert } from '../core/assert.ts'
 import type { Config, Write } from '../core/index.ts'
 import { assertMarks, assertPromise, assertVote, voteOf } from '../core/invariants.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { newestSlotIn } from './changed-keys.ts'
 import { Damage } from './checked/damage.ts'
 import { type Chunk, decodeChunk } from './chunk.ts'
 import { CollectedRevision } from './collected.ts'
@@ -96,6 +97,7 @@ export class StateOverlay {
     try {
       const overlay = new StateOverlay(tables, snapshot)
       overlay.restored = yield* overlay.#restore(overlay.log === null ? [] : read(overlay.log))
+      overlay.#state.newestSlot ??= yield* newestSlotIn(snapshot)
       return overlay
     } catch (thrown) {
       throw unreadable(`a record in ${tables.place}`, thrown)
@@ -198,6 +200,25 @@ export class StateOverlay {
     return this.#entries.storedThrough
   }
 
+  /** Whether the node has neither voted nor received any data. */
+  get isBlank(): boolean {
+    const { marks, sync } = this.#state
+    return marks.applied === 0 && this.#newestSlot === 0 && sync === null && this.#recentDecrees.accepted === null
+  }
+
+  /** No merged row comes from a later slot. */
+  get #newestSlot(): number {
+    return Math.max(this.#state.newestSlot ?? 0, this.#entries.newestSlot, this.#sessions.newestSlot)
+  }
+
+  /** Starts to list the keys that checkpoints write, using at most `bytesMax` of memory for each table. */
+  listChangedKeys(bytesMax: number): void {
+    // A repair is not logged, so an interrupted checkpoint may have written a row that the replay has not seen.
+    const since = Math.max(this.#newestSlot, this.#state.marks.applied)
+    this.#state.newestSlot = since
+    for (const { changedKeys } of [this.#entries, this.#sessions]) changedKeys.begin(since, bytesMax)
+  }
+
   /** Whether any chosen decree has yet to be merged into the entries and sessions. See `mergePending`. */
   get isUnsettled(): boolean {
     return !this.#pending.isEmpty
@@ -255,6 +276,7 @@ export class StateOverlay {
       features: this.#entries.features,
       collectedRevision,
       damaged: [...this.#damage.rows()],
+      newestSlot: this.#newestSlot,
     }
     return {
       size: entries.size + sessions.size + recentDecrees.size + expiries.size,
@@ -275,11 +297,22 @@ export class StateOverlay {
 
   /** A live view of the entry and session rows, including writes that are not checkpointed yet. */
   get rows(): Rows {
+    return this.rowsAfter(-1)
+  }
+
+  /** The lowest slot for which `rowsAfter` avoids reading all rows of the table. */
+  listedAfter(table: 'entries' | 'sessions'): number {
+    this.mergePending()
+    return (table === 'entries' ? this.#entries : this.#sessions).listedAfter
+  }
+
+  /** Like `rows`, but may omit rows that were written up to `slot`. */
+  rowsAfter(slot: number): Rows {
     return {
       rows: (table, after) => {
         this.mergePending()
-        if (table === 'entries') return this.#entries.rows(after)
-        if (table === 'sessions') return this.#sessions.rows(after)
+        if (table === 'entries') return this.#entries.rows(after, slot)
+        if (table === 'sessions') return this.#sessions.rows(after, slot)
         throw new Error(`the rows of ${table} are not reported`)
       },
     }

@@ -20,6 +20,8 @@ export interface NodeState
   readonly collectedRevision: number
   /** The rows that are known to be damaged, as snapshot cursors. */
   readonly damaged: readonly string[]
+  /** No row comes from a later slot. It can exceed `marks.applied` after a snapshot. Undefined if it is unknown. */
+  readonly newestSlot: number | undefined
 }
 
 const EMPTY_STATE: NodeState = {
@@ -34,6 +36,7 @@ const EMPTY_STATE: NodeState = {
   features: new Set(),
   collectedRevision: 0,
   damaged: [],
+  newestSlot: 0,
 }
 
 /** The key of the node's state record in the table `state`. */
@@ -64,6 +67,7 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     log: log.position,
     collectedRevision: state.collectedRevision,
     damaged: [...state.damaged],
+    newestSlot: state.newestSlot,
     expires: format > FEATURES.expiry.disk && features.has('expiry'),
     secured: format > FEATURES.tokens.disk && features.has('tokens'),
     tracked: format > FEATURES.owners.disk ? features.has('owners') : undefined,
@@ -115,6 +119,7 @@ export function readState(
       }),
       collectedRevision,
       damaged: record.damaged,
+      newestSlot: record.newestSlot,
     },
     accepted,
     log: decodeLog(record),

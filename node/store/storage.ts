@@ -1,3 +1,4 @@
+import type { FileTransfer } from './file-transfer.ts'
 import type { Tables } from './tables.ts'
 import type { LogPlace } from './wal/log.ts'
 
@@ -59,6 +60,8 @@ export interface OpenStorage {
    * data, and this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
+  /** Present if a new node can copy the tables as one file. Custom storage does not need to provide it. */
+  readonly transfer?: FileTransfer
   /**
    * Resolves if the storage abandons its pending operations, as in a simulated crash. Omit this property if operations
    * always finish. To report a write failure, use the `failed` callback of `Storage.open` instead.

@@ -1,5 +1,5 @@
 import { successorKey } from '../shared/sorted-keys.ts'
-import { unlessDamaged } from './errors.ts'
+import { readableRows, unlessDamaged } from './errors.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
@@ -89,7 +89,8 @@ export class Tombstones {
       this.#sweepProgress !== null || floor >= this.#newest || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
     if (this.size === 0 || !isDue) return
     const source = {
-      rows: (_: Table, after: Uint8Array) => readable(this.scan('', successorKey(Buffer.from(after).toString()))),
+      // The slots of damaged tombstones are unknown, so they must be repaired before they can be dropped.
+      rows: (_: Table, after: Uint8Array) => readableRows(this.scan('', successorKey(Buffer.from(after).toString()))),
     }
     const round = this.#sweepProgress ?? { after: NOTHING, newest: 0 }
     let left = EXAMINED_MAX
@@ -117,15 +118,3 @@ export class Tombstones {
 }
 
 const NOTHING = new Uint8Array()
-
-/** Skips damaged tombstones. Their slots are unknown, so they must be repaired before they can be dropped. */
-function* readable(rows: Iterable<Row>): Iterable<Row> {
-  for (const row of rows)
-    if (
-      unlessDamaged(
-        () => row.value,
-        () => null,
-      ) !== null
-    )
-      yield row
-}

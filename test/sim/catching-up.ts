@@ -1,7 +1,8 @@
-// A fault and a check for snapshots that are sent in series of chunks.
+// A fault and checks for the snapshots with which a node catches up.
 import { compareKeys } from '../../lang/values.ts'
 import type { Store } from '../../node/store/index.ts'
-import { type Tables, textOf } from '../../node/store/tables.ts'
+import { slotOf } from '../../node/store/rows.ts'
+import { type Rows, type Tables, textOf } from '../../node/store/tables.ts'
 import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
 import type { World } from './world.ts'
@@ -48,5 +49,30 @@ export class ReadAhead {
     schedule.after(0, () => {
       throw new Failure('liveness', `reading one row of a snapshot visited ${ahead.length} later rows`)
     })
+  }
+}
+
+/**
+ * Checks that a search through the lists of changed keys finds the same rows as a search through all rows. The searches
+ * start after the slot that a peer has `requested`, if any, and after the lowest slot that the lists cover.
+ */
+export function checkChangedKeys(store: Store, requested: number | null, world: Pick<World, 'checkSoon' | 'witness'>) {
+  const { overlay } = store.checkpointer
+  for (const table of ['entries', 'sessions'] as const) {
+    const lowest = overlay.listedAfter(table)
+    if (requested !== null && table === 'entries')
+      world.witness.record(requested >= lowest ? 'snapshot read from the changed keys' : 'snapshot searched all rows')
+    for (const slot of [lowest, requested ?? 0].filter((each) => each >= lowest)) {
+      const search = (source: Rows): string[] =>
+        [...source.rows(table, new Uint8Array())]
+          .filter(({ value }) => slotOf(value) > slot)
+          .map(({ key, value }) => `${textOf(key)} ${Buffer.from(value).toString('hex')}`)
+      world.checkSoon(() => {
+        const [listed, all] = [search(overlay.rowsAfter(slot)), search(overlay.rows)]
+        if (listed.join() === all.join()) return
+        const row = all.find((each) => !listed.includes(each))
+        throw new Failure('invariants', `the changed keys after slot ${slot} lead to other rows, such as ${row}`)
+      })
+    }
   }
 }

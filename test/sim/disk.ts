@@ -1,7 +1,9 @@
+import type { FileTable } from '../../node/store/checked/checksum.ts'
+import type { FileTransfer } from '../../node/store/file-transfer.ts'
 import { MemoryTables } from '../../node/store/memory-tables.ts'
 import { readState } from '../../node/store/state.ts'
 import type { OpenStorage, Storage } from '../../node/store/storage.ts'
-import { TABLES, type Tables } from '../../node/store/tables.ts'
+import { type Row, TABLES, type Tables } from '../../node/store/tables.ts'
 import type { LogPlace } from '../../node/store/wal/log.ts'
 import {
   type SegmentFiles,
@@ -11,6 +13,7 @@ import {
 } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
 import { ReadAhead } from './catching-up.ts'
+import { type FileRows, offeredFile, receivedFile, rowsOfFile } from './file-copy.ts'
 import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
 import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
@@ -57,6 +60,12 @@ export class SimDisk {
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
   #hasReplayed = false
+  /** The number of data files that the current process has offered and not released. */
+  offers = 0
+  /** Whether the current process is receiving a data file. */
+  isReceiving = false
+  /** Called once, when a received file is complete. */
+  onReceived: (() => void) | null = null
 
   constructor(place: string, schedule: Schedule, random: Random, options: SegmentLogOptions, witness: Witness) {
     this.place = place
@@ -118,12 +127,61 @@ export class SimDisk {
         freeBytes: this.behavior.isFull ? 0 : DISK_BYTES,
         diskBytes: DISK_BYTES,
       }),
+      transfer: this.#transfer(user, write, isHeld),
       isHeld,
       isSlow: () => this.behavior.commitMs > 1,
       isDeleted: () => isHeld() && this.#isDeleted,
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),
       close: async () => undefined,
     }
+  }
+
+  #transfer(user: DiskUser, write: ScheduleWrite, isHeld: () => boolean): FileTransfer {
+    return {
+      offer: () => {
+        this.offers += 1
+        const rows = this.#rowFile?.export() ?? rowsOfFile((table) => this.#plainRows(table))
+        return offeredFile(rows, write, () => {
+          if (isHeld()) this.offers -= 1
+        })
+      },
+      receive: async (bytes) => {
+        if (this.#isDeleted) throw new Error(`the files of ${this.place} were deleted`)
+        this.isReceiving = true
+        const discarded = (): void => {
+          if (isHeld()) this.isReceiving = false
+        }
+        return receivedFile(bytes, write, (rows) => this.#load(rows, user, write), discarded)
+      },
+    }
+  }
+
+  #plainRows(table: FileTable): Iterable<Row> {
+    return table === 'manifest' ? [] : this.#tables.scan(table, new Uint8Array(), new Uint8Array())
+  }
+
+  #load(file: FileRows, user: DiskUser, write: ScheduleWrite) {
+    this.onReceived?.()
+    this.onReceived = null
+    const tables = new MemoryTables(this.place)
+    const rowFile = this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'))
+    const bytesOf = (text: string) => Buffer.from(text, 'latin1')
+    const rows = file.map(([table, key, value]) => ({ table, key: bytesOf(key), value: bytesOf(value) }))
+    try {
+      if (rowFile !== null) rowFile.import(rows)
+      else tables.apply(rows.flatMap(({ table, ...row }) => (table === 'manifest' ? [] : [{ table, ...row }])))
+    } catch (error) {
+      this.#witness.record('damaged data file rejected')
+      throw error
+    }
+    const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
+    const install = (): void => {
+      this.#tables = tables
+      this.#rowFile = rowFile
+      this.isReceiving = false
+      user.installed()
+    }
+    return { tables: rowFile?.open(write, rejectWrite) ?? { ...tables.committedBy(rejectWrite), commit }, install }
   }
 
   /**
@@ -165,7 +223,8 @@ export class SimDisk {
   }
 
   deleteFiles(): void {
-    if (this.#isSaved) return
+    // A node that is receiving a file has no data to save.
+    if (this.#isSaved || this.isReceiving) return
     this.#isDeleted = true
     this.#deletions += 1
   }
@@ -240,6 +299,9 @@ export class SimDisk {
     for (const land of this.#commits) if (this.#random.chance(0.3)) land()
     this.#commits.clear()
     this.#files.crash(kind)
+    if (this.isReceiving) this.#witness.record('process ended while it received a data file')
+    this.isReceiving = false
+    this.offers = 0
     this.behavior.failure = null
   }
 

@@ -26,6 +26,8 @@ export interface DiskUser {
    * which the disk calls once the new files are written.
    */
   saving(): () => void
+  /** Called when another node's data file has replaced the disk's own, even if the process does not survive that. */
+  installed(): void
 }
 
 /**

@@ -51,6 +51,12 @@ function formatBody({ body }: Message<MemberBody>): string {
       return `compareRequest${body.cursor === '' ? '' : ` from ${body.cursor}`}`
     case 'compareChunk':
       return `compareChunk up to ${body.upTo}${body.cursor === '' ? ', the last' : ''}`
+    case 'fileRequest':
+      return `fileRequest at ${body.offset}`
+    case 'filePart':
+      return `filePart at ${body.offset} of ${body.fileBytes}`
+    case 'fileDeclined':
+      return 'fileDeclined'
     default:
       return body satisfies never
   }

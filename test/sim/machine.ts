@@ -11,7 +11,7 @@ import type { MemberBody, PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { type CheckpointerOptions, recover } from '../../node/store/checkpointer.ts'
-import { type DurableStore, openStore } from '../../node/store/durable-store.ts'
+import { type DurableStore, type DurableStoreOptions, openStore } from '../../node/store/durable-store.ts'
 import { RewrittenError, unlessDamaged, WriteError } from '../../node/store/errors.ts'
 import { hashRows } from '../../node/store/snapshot.ts'
 import type { StateOverlay } from '../../node/store/state-overlay.ts'
@@ -22,6 +22,7 @@ import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/se
 import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
+import { checkChangedKeys } from './catching-up.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
 import type { CrashKind } from './files.ts'
@@ -50,7 +51,7 @@ export interface MachineOptions {
    * only some nodes keep a history.
    */
   readonly historyShare: number
-  readonly store: CheckpointerOptions & SegmentLogOptions
+  readonly store: CheckpointerOptions & SegmentLogOptions & Pick<DurableStoreOptions, 'offeredBytesMin'>
   /** The encoded size of a snapshot chunk. */
   readonly chunkBytes: number
   /** See `ChunkSizes`. */
@@ -547,6 +548,16 @@ export class Machine {
         const writes = [...[...this.#unsynced].flat(), ...this.#unwritten]
         return () => this.#onFilesRewritten(writes)
       },
+      installed: () => {
+        this.#note('has installed a data file')
+        this.#world.witness.record('data file installed')
+        this.#world.checkSoon(() => {
+          if (this.disk.rowFile?.hasGarbledRow === true)
+            throw new Failure('damage', `${this.name} copied a damaged row`)
+          const { restored, view } = this.#durable()
+          this.#world.truth.recordInstalled(this.#identity ?? '', restored, view)
+        })
+      },
     })
     const options = {
       ...this.#options.store,
@@ -615,6 +626,7 @@ export class Machine {
         const serve = (): void => {
           if (store.merged.damage.integrity === undefined)
             this.disk.readAhead.check(store, request.cursor.slice(1), this.#world)
+          if (this.damage.records().size === 0) checkChangedKeys(store, request.after, this.#world)
           storage.serve(request, isUrgent, alive(done))
         }
         this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))
@@ -625,6 +637,7 @@ export class Machine {
         return part
       },
       storedChunk: (request, done) => storage.storedChunk(request, alive(done)),
+      files: storage.files,
       measure: (isSettled, done) => storage.measure(isSettled, alive(done)),
     }
   }
@@ -671,14 +684,17 @@ export class Machine {
     const generation = this.#generation
     this.#identity = id
     // The check reads every entry, so it would reveal the damage to the node.
-    if (this.damage.records().size === 0)
+    if (this.damage.records().size === 0) {
       this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
+      checkChangedKeys(store, null, this.#world)
+    }
     this.#engine = new Engine(
       {
         id,
         address: this.address,
         addresses: this.#addresses(restored.config === null),
         joins: this.joins,
+        receivesFile: true,
         restored,
         view,
         merged,

@@ -1,3 +1,4 @@
+import { CATCH_UP_MUTANTS } from './catch-up-mutants.ts'
 import { DAMAGE_MUTANTS } from './damage-mutants.ts'
 
 /** A single text replacement in the body of a function. */
@@ -1083,6 +1084,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant('watches see hidden keys', 'node/watch/change-block.ts', '!isInternalKey(key)', "!isInternalKey('k')"),
   ...DAMAGE_MUTANTS,
+  ...CATCH_UP_MUTANTS,
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -29,6 +29,8 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
     sliceRows: 200,
     sliceBytes: 100_000,
     slicesMax: 16,
+    changedKeysBytes: 1_000_000,
+    offeredBytesMin: 0,
     segmentBytes: 1_000_000,
     firstSegmentBytes: 1_000_000,
   },

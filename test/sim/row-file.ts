@@ -1,12 +1,13 @@
 import { FILE_TABLES, type FileChange, type FileTable, verifyChecksum } from '../../node/store/checked/checksum.ts'
-import { loadManifest } from '../../node/store/checked/loading.ts'
+import { loadManifest, verifyRows } from '../../node/store/checked/loading.ts'
 import { SUMMARY_KEY } from '../../node/store/checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../../node/store/checked/tables.ts'
 import { StoreError } from '../../node/store/errors.ts'
 import type { MemoryTables } from '../../node/store/memory-tables.ts'
 import type { Row } from '../../node/store/tables.ts'
-import { isUnknownRow, runToCompletion } from '../../node/store/tables.ts'
+import { isUnknownRow, runToCompletion, TABLES } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
+import { type FileRows, rowsOfFile } from './file-copy.ts'
 
 export const ROW_DAMAGES = ['value damaged', 'key damaged', 'row hidden', 'row outdated', 'row resurrected'] as const
 export type RowDamage = (typeof ROW_DAMAGES)[number]
@@ -68,6 +69,26 @@ export class SimRowFile {
       (key): FileChange => ({ table: 'manifest', key: Buffer.from(key, 'latin1'), value: null }),
     )
     return new CheckedTables(file, { ...loaded, changes: [...deletions, ...changes] }, failed)
+  }
+
+  /** The rows as a read of the whole file returns them, including any damage. */
+  export(): FileRows {
+    return rowsOfFile((table) => this.#rows(table))
+  }
+
+  /** Whether the file contains a row that fails its checksum. */
+  get hasGarbledRow(): boolean {
+    return TABLES.some((table) =>
+      [...this.#rows(table)].some((row) => verifyChecksum(table, row.key, row.value) === null),
+    )
+  }
+
+  /** Fills an empty file. Throws a StoreError `corrupt` if a receiver would reject the rows. */
+  import(rows: readonly FileChange[]): void {
+    const { place } = this.#intact
+    const rowsOf = (table: FileTable) => this.#rows(table)
+    this.#apply(rows)
+    runToCompletion(verifyRows(place, runToCompletion(loadManifest(place, rowsOf)), rowsOf))
   }
 
   /** The keys to which `damage` can be applied. */

@@ -9,6 +9,7 @@ import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
 import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
+import { COPY_DISTURBED } from './file-copy.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkBehavior } from './network.ts'
@@ -77,6 +78,7 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
   if (drawn >= 0.53 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
+  if (drawn >= 0.57 && drawn < 0.6) return withDisturbedCopies(swarm, damage)
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
@@ -102,6 +104,23 @@ function withExpiryBacklog(swarm: Swarm, random: Random): Swarm {
     machine: (drawn) => {
       const { executor, ...options } = swarm.machine(drawn)
       return { ...options, executor: { ...executor, ...limits } }
+    },
+  }
+}
+
+/** New nodes copy a data file in many parts. In half of these runs, rows are damaged too. */
+function withDisturbedCopies(swarm: Swarm, random: Random): Swarm {
+  const copying = withNewMembers(swarm, COPY_DISTURBED)
+  const isChecked = random.chance(0.5)
+  const damages = ROW_FAULTS.filter(({ name }) => isChecked && ['value damaged', 'row outdated'].includes(name))
+  return {
+    ...copying,
+    network: random.chance(0.5) ? swarm.network : copying.network,
+    faults: [...copying.faults, ...damages.map((fault) => ({ fault, everyMs: 600 }))],
+    machine: (drawn) => {
+      const { store, ...options } = swarm.machine(drawn)
+      const checkpointRecords = Math.min(store.checkpointRecords, 100)
+      return { ...options, isChecked, chunkBytes: 150, store: { ...store, checkpointRecords, offeredBytesMin: 0 } }
     },
   }
 }
@@ -525,6 +544,8 @@ function drawStore(random: Random): MachineOptions['store'] {
     sliceRows: random.pick([1, 3, 200]),
     sliceBytes: random.pick([100, 100_000]),
     slicesMax: random.pick([1, 16]),
+    changedKeysBytes: random.stream('changed keys').pick([2 ** 26, 2_000, 400]),
+    offeredBytesMin: random.stream('data file').pick([0, 0, Number.POSITIVE_INFINITY]),
     segmentBytes,
     firstSegmentBytes: random.pick([segmentBytes, HEAD_BYTES + 300]),
   }

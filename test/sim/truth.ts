@@ -166,6 +166,19 @@ export class Truth {
     }
   }
 
+  /** Records that `node` has replaced its rows with another member's. It must keep its identity, promise and vote. */
+  recordInstalled(node: NodeId, restored: Restored, view: ReadView): void {
+    const durable = this.#diskOf(node)
+    const { complete, from, applied } = restored.marks
+    if (restored.identity !== node) fail(`${node} has taken the identity of ${restored.identity}`)
+    if (durable.complete > 0 || durable.merged.size > 0) fail(`${node} has replaced slots that it had merged`)
+    durable.complete = complete
+    for (let slot = from; slot <= applied; slot += 1) durable.merged.add(slot)
+    this.checkRestored(node, restored)
+    this.checkSessions(node, complete, view)
+    this.decrees.checkComplete(node, complete, view)
+  }
+
   /** Checks that none of a node's readable sessions is older than its last update up to slot `complete`. */
   checkSessions(node: string, complete: number, view: ReadView): void {
     for (const [id, slots] of this.#sessionSlots) {

@@ -23,6 +23,11 @@ export const WITNESSES = [
   'chunks sent in a series',
   'gap in a series of chunks',
   'chunk read from disk and memory',
+  'snapshot read from the changed keys',
+  'snapshot searched all rows',
+  'data file installed',
+  'data file abandoned by its source',
+  'process ended while it received a data file',
   'write while a checkpoint rested',
   'leader caught up from several peers',
   'tombstones dropped',
@@ -143,6 +148,7 @@ export const RARE_WITNESSES = [
   'decree proposed before the first tick',
   'decree requested after a snapshot',
   'lost session expired',
+  'damaged data file rejected',
   'reverted disk detected by a peer',
 ] as const
 
@@ -152,6 +158,8 @@ export type WitnessName = (typeof WITNESSES)[number] | RareWitnessName
 /** Counts the coverage events in one run. */
 export class Witness {
   readonly counts = new Map<WitnessName, number>(WITNESSES.map((name) => [name, 0]))
+  /** The transfers of data files whose last part has not been sent. */
+  readonly #sendingFile = new Set<string>()
 
   record(name: WitnessName): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
@@ -162,7 +170,7 @@ export class Witness {
   }
 
   /** Records the coverage events for an outgoing message. `state` is the sender's state. */
-  sent({ body }: Message<MemberBody>, state: State | undefined): void {
+  sent({ from, body }: Message<MemberBody>, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
         if (state?.tick === 0) this.record('decree proposed before the first tick')
@@ -179,6 +187,13 @@ export class Witness {
         return this.record('decree sent as chosen')
       case 'syncRequest':
         if (body.everything) this.record('leader caught up from several peers')
+        return
+      case 'fileDeclined':
+        if (this.#sendingFile.delete(`${from} ${body.id}`)) this.record('data file abandoned by its source')
+        return
+      case 'filePart':
+        if (body.chunk.length > 0) this.#sendingFile.add(`${from} ${body.id}`)
+        if (body.offset + body.chunk.length === body.fileBytes) this.#sendingFile.delete(`${from} ${body.id}`)
         return
       case 'compareRequest':
         if (body.slotMin > 0) this.record('mismatched rows compared again')

@@ -1,6 +1,6 @@
 import { StoreError } from '../errors.ts'
 import { readState, STATE_KEY } from '../state.ts'
-import { type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
+import { forEachTable, isUnknownRow, type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
 import {
   checksumOf,
   type FileChange,
@@ -10,7 +10,7 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
-import { checksumIn, Manifest, SUMMARY_KEY } from './manifest.ts'
+import { checksumIn, Manifest, SUMMARY_KEY, summaryOf } from './manifest.ts'
 
 export interface LoadedManifest {
   readonly manifest: Manifest
@@ -71,6 +71,28 @@ export function* loadManifest(place: string, rowsOf: (table: FileTable) => Itera
   }
   if (state !== null) changes.push(sealedRow('state', STATE_KEY, state))
   return { manifest, changes, isNew }
+}
+
+/** Throws a StoreError `corrupt` unless the file contains exactly the rows of its stored manifest, all of them intact. */
+export function* verifyRows(
+  place: string,
+  { manifest, changes, isNew }: LoadedManifest,
+  rowsOf: (table: FileTable) => Iterable<Row>,
+): Pausable<void> {
+  const counts = { ...forEachTable(() => 0) }
+  const isPauseDue = pauseCounter()
+  let sum = 0
+  for (const table of TABLES) {
+    for (const { key, value: sealed } of rowsOf(table)) {
+      if (isPauseDue(sealed)) yield
+      const value = table === 'state' && SUMMARY_KEY.equals(key) ? null : verifyChecksum(table, key, sealed)
+      if (value === null || isUnknownRow(value)) continue
+      counts[table] += 1
+      sum = (sum + (value.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))) >>> 0
+    }
+  }
+  if (isNew || changes.length > 0 || summaryOf(counts, sum) !== manifest.summary)
+    throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
 }
 
 /**

@@ -88,7 +88,7 @@ export class Manifest {
 
   /** The number of rows in each table, and the sum of all checksums. It reveals a missing or outdated block. */
   get summary(): string {
-    return [...TABLES.map((table) => this.counts[table]), this.#sum].join(' ')
+    return summaryOf(this.counts, this.#sum)
   }
 
   /** The current listing of a table. It is valid until the next call to `set`. */
@@ -157,6 +157,10 @@ export class Manifest {
     for (const table of TABLES)
       for (const block of this.#blocks[table]) if (block.items.length > 0) yield rowOfBlock(block)
   }
+}
+
+export function summaryOf(counts: Readonly<Record<Table, number>>, sum: number): string {
+  return [...TABLES.map((table) => counts[table]), sum].join(' ')
 }
 
 /** The row that stores a block. Empty blocks are not stored. */

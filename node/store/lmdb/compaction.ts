@@ -29,7 +29,7 @@ const REUSABLE_BYTES_MIN = 4 * MIB
 /** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
 /** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
-const FREE_BYTES_MIN = 256 * MIB
+export const FREE_BYTES_MIN = 256 * MIB
 
 /**
  * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system. The

@@ -1,4 +1,4 @@
-import { closeSync, createReadStream, fstatSync, openSync, readdirSync, rmSync } from 'node:fs'
+import { closeSync, createReadStream, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { nextTurn } from '../../../proto/util/timers.ts'
@@ -23,6 +23,25 @@ import type { LmdbSnapshot, LmdbTables } from './tables.ts'
 /** The amount of data to check in one turn of the event loop, which takes a few milliseconds. */
 const VERIFIED_BYTES_PER_TURN = 2 ** 20
 
+/** The file that `trustOnce` has described, until the next file is opened. */
+let trusted: { readonly identity: string; readonly manifest: Manifest } | null = null
+
+/** Lets the next `openDataFile` skip the checks of a file that this process has just verified. */
+export function trustOnce(directory: string, manifest: Manifest): void {
+  trusted = { identity: identityOf(directory), manifest }
+}
+
+function identityOf(directory: string): string {
+  const stats = statSync(join(directory, DATA_FILE), { bigint: true, throwIfNoEntry: false })
+  return [directory, stats?.ino, stats?.mtimeNs].join()
+}
+
+function takeTrusted(directory: string): LoadedManifest | null {
+  const manifest = trusted?.identity === identityOf(directory) ? trusted.manifest : null
+  trusted = null
+  return manifest && { manifest, changes: [], isNew: false }
+}
+
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
  * a StoreError `corrupt`, `newer_format` or `unusable`.
@@ -36,10 +55,11 @@ export async function openDataFile(
   const crashes = new CrashRecord(directory)
   let file: DataFile | undefined
   try {
-    const wasRewritten = await mendAtStartup(directory, crashes.isLooping, events)
+    const known = takeTrusted(directory)
+    const wasRewritten = known === null && (await mendAtStartup(directory, crashes.isLooping, events))
     const lmdb = await crashes.write(() => openLmdbTables(directory, events.onCompaction, events.onConversion))
     file = new DataFile(lmdb, crashes, events)
-    const loaded = await manifestOf(directory, new PageFile(file.descriptor))
+    const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor)))
     return { file, tables: new CheckedTables(file, loaded, failed, wasRewritten) }
   } catch (thrown) {
     await (file ?? crashes).close()

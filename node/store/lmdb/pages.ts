@@ -63,6 +63,8 @@ const flagsOf = (bytes: Buffer, node: number): number => bytes.readUInt16LE(node
 /** Reads an lmdb data file that may be damaged. The file must not change while this object is in use. */
 export class PageFile {
   readonly pageBytes: number
+  /** The total size of the reads so far. */
+  readBytes = 0
   /** The position and length of each read that the disk has failed. */
   readonly #failedReads = new Map<number, number>()
   readonly #descriptor: number
@@ -179,6 +181,7 @@ export class PageFile {
   }
 
   #read(position: number, length: number): Buffer | null {
+    this.readBytes += length
     return read(this.#descriptor, position, length, () => this.#failedReads.set(position, length))
   }
 

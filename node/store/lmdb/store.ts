@@ -30,6 +30,7 @@ import { checkDigest } from './digest.ts'
 import { rewriteTables } from './opening.ts'
 import type { DataFileEvents } from './progress.ts'
 import { keepSaved, openSaved } from './saved.ts'
+import { offerDataFile, RECEIVED_DIRECTORY, ReceivedDataFile, removeReceived } from './transfer.ts'
 
 /**
  * Opens a store in `directory`, creating the directory if necessary. The directory stays locked until the store is
@@ -61,6 +62,7 @@ async function openDirectory(
     // An interrupted compaction may have filled the disk with a partial copy of the data file. Remove the copy before
     // checking for free space.
     removeCopy(path)
+    removeReceived(path)
     checkFreeSpace(path)
     const fail = (failure: unknown): void => failed(hasData(path) ? failure : filesMovedError(path))
     const data = await openDataFile(path, options, fail)
@@ -180,6 +182,10 @@ function createOpenStorage(
       }
       if (!lock.isHeld()) throw new StoreError('unusable', `the files in ${path} were deleted again.`)
     },
+    transfer: {
+      offer: () => offerDataFile(file),
+      receive: (bytes) => ReceivedDataFile.create(path, bytes, () => (file.isBeingReplaced = true)),
+    },
     isSlow: () => files.isSlow,
     measure: () => {
       if (!isDataFileInPlace() && !isDeleted()) throw filesMovedError(path)
@@ -221,6 +227,7 @@ const IGNORED_FILES = new Set([
   'lock.mdb',
   SYNC_MARK_FILE,
   COPY_DIRECTORY,
+  RECEIVED_DIRECTORY,
   CRASH_RECORD_FILE,
   DAMAGED_DIRECTORY,
   SPACE_CHECK_FILE,

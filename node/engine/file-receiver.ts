@@ -1,0 +1,171 @@
+import { type Core, DEFAULT_OPTIONS, isMemberOf, type NodeId } from '../core/index.ts'
+import type { FileBody } from '../peer/index.ts'
+import { reasonOf } from '../shared/reason.ts'
+import type { ReceivedFile } from '../store/index.ts'
+import type { EngineOptions, FileHost } from './host.ts'
+
+type State = Core['state']
+type FilePart = Extract<FileBody, { type: 'filePart' }>
+type Options = Pick<EngineOptions, 'id' | 'log' | 'core' | 'seed' | 'receivesFile'>
+
+/** The number of parts that may be requested but not yet written. It hides the round trips of a distant link. */
+const WINDOW_PARTS = 32
+/** Requests for parts are repeated after this many election timeouts without a response. */
+const REPEAT_TIMEOUTS = 3
+/** A source is given up after this many periods without a response. A source that has never responded gets one. */
+const SILENT_PERIODS_MAX = 5
+
+/** The attempt to get the file from one member. */
+interface Attempt {
+  readonly source: NodeId
+  readonly id: number
+  hasResponded: boolean
+  silentTicks: number
+  /** Null until the source has offered its file. */
+  download: Download | null
+}
+
+interface Download extends Pick<FilePart, 'tag' | 'fileBytes' | 'keys'> {
+  readonly creating: Promise<ReceivedFile>
+  /** The offsets of the parts that were requested, and have not arrived. */
+  readonly awaited: Set<number>
+  nextOffset: number
+  writtenBytes: number
+  /** Set once all parts are written. */
+  complete: ReceivedFile | null
+}
+
+/**
+ * Fetches another member's data file for a joining node that has no data yet. It asks each member once, and becomes
+ * inactive if none of them supplies a sound file. The node then catches up by rows.
+ *
+ * The file replaces all of the node's rows. While this object is active, the node must therefore neither vote nor merge.
+ */
+export class FileReceiver {
+  readonly #options: Options
+  readonly #files: FileHost
+  readonly #send: (to: NodeId, body: FileBody) => void
+  readonly #periodTicks: number
+  /** The members that have not been asked yet. Null until the first attempt. */
+  #sources: NodeId[] | null
+  #attempt: Attempt | null = null
+
+  constructor(options: Options, state: State, files: FileHost, send: (to: NodeId, body: FileBody) => void) {
+    this.#options = options
+    this.#files = files
+    this.#send = send
+    this.#periodTicks = REPEAT_TIMEOUTS * (options.core?.suspectTicksMax ?? DEFAULT_OPTIONS.suspectTicksMax)
+    this.#sources = options.receivesFile === true && files.mayReceive() && isLearner(state) ? null : []
+  }
+
+  get isActive(): boolean {
+    return this.#sources === null || this.#attempt !== null
+  }
+
+  /** The number of keys that corresponds to the progress so far, which is half transfer and half verification. */
+  get keys(): number {
+    const { keys = 0, writtenBytes = 0, fileBytes = 1, complete } = this.#attempt?.download ?? {}
+    return Math.floor((keys * (writtenBytes / fileBytes + (complete?.verified ?? 0))) / 2)
+  }
+
+  tick(state: State): void {
+    if (!this.isActive) return
+    if (!isLearner(state)) return this.stop()
+    if (this.#sources === null && (state.leader !== null || state.tick > this.#periodTicks / REPEAT_TIMEOUTS)) {
+      // Spare the leader. A member that is being replaced is probably down.
+      const rankOf = (id: NodeId) => (id === state.config.change?.remove ? 2 : Number(id === state.leader))
+      this.#sources = state.config.members.map(({ id }) => id).sort((a, b) => rankOf(a) - rankOf(b))
+      this.#askNext()
+    }
+    const attempt = this.#attempt
+    if (attempt === null || attempt.download?.awaited.size === 0) return
+    attempt.silentTicks += 1
+    if (attempt.silentTicks >= this.#periodTicks * (attempt.hasResponded ? SILENT_PERIODS_MAX : 1))
+      return this.#giveUp(attempt, 'it does not respond')
+    const { download, silentTicks } = attempt
+    if (download === null && silentTicks % Math.ceil(this.#periodTicks / 9) === 0) this.#request(attempt, 0)
+    if (silentTicks % this.#periodTicks === 0)
+      for (const offset of download?.awaited ?? []) this.#request(attempt, offset)
+  }
+
+  receive(from: NodeId, body: Exclude<FileBody, { type: 'fileRequest' }>): void {
+    const attempt = this.#attempt
+    if (attempt?.source !== from || attempt.id !== body.id || attempt.download?.complete != null) return
+    if (body.type === 'fileDeclined') return this.#giveUp(attempt, 'it has stopped sending')
+    attempt.hasResponded = true
+    attempt.silentTicks = 0
+    const { download } = attempt
+    // The size is 0 while the source writes a checkpoint.
+    if (download === null && body.fileBytes > 0) this.#begin(attempt, body)
+    if (download?.tag !== body.tag || body.chunk.length === 0 || !download.awaited.delete(body.offset)) return
+    this.#write(attempt, download, body).catch((error: unknown) => this.#giveUp(attempt, reasonOf(error)))
+  }
+
+  #begin(attempt: Attempt, { tag, fileBytes, keys }: FilePart): void {
+    this.#options.log.info({ from: attempt.source, bytes: fileBytes }, 'copying the data file of another member')
+    const creating = this.#files.receive(fileBytes)
+    const awaited = new Set<number>()
+    const download = { tag, fileBytes, keys, creating, awaited, nextOffset: 0, writtenBytes: 0, complete: null }
+    attempt.download = download
+    creating.catch((error: unknown) => this.#giveUp(attempt, reasonOf(error)))
+    for (let count = 0; count < WINDOW_PARTS; count += 1) this.#requestNext(attempt, download)
+  }
+
+  async #write(attempt: Attempt, download: Download, { offset, chunk }: FilePart): Promise<void> {
+    const { fileBytes } = download
+    if (chunk.length !== Math.min(this.#files.partBytes, fileBytes - offset)) throw new Error('its file has shrunk')
+    const file = await download.creating
+    await file.write(offset, chunk)
+    if (attempt !== this.#attempt) return
+    download.writtenBytes += chunk.length
+    if (download.writtenBytes < fileBytes) return this.#requestNext(attempt, download)
+    download.complete = file
+    // A request beyond the end lets the source release its file.
+    this.#request(attempt, fileBytes)
+    await this.#files.install(file)
+  }
+
+  #requestNext(attempt: Attempt, download: Download): void {
+    if (download.nextOffset >= download.fileBytes) return
+    download.awaited.add(download.nextOffset)
+    this.#request(attempt, download.nextOffset)
+    download.nextOffset += this.#files.partBytes
+  }
+
+  #request({ source, id, download }: Attempt, offset: number): void {
+    this.#send(source, { type: 'fileRequest', id, tag: download?.tag ?? '', offset, length: this.#files.partBytes })
+  }
+
+  #giveUp(attempt: Attempt, why: string): void {
+    if (attempt !== this.#attempt) return
+    if (attempt.download !== null)
+      this.#options.log.warn({ from: attempt.source, why }, 'could not copy the data file of another member')
+    this.#askNext()
+  }
+
+  #askNext(): void {
+    this.#endAttempt()
+    const source = this.#sources?.shift()
+    if (source === undefined) return
+    const id = (this.#options.seed % 2 ** 31) * 2 ** 8 + (this.#sources?.length ?? 0)
+    this.#attempt = { source, id, hasResponded: false, silentTicks: 0, download: null }
+    this.#request(this.#attempt, 0)
+  }
+
+  #endAttempt(): void {
+    const attempt = this.#attempt
+    this.#attempt = null
+    if (attempt?.download == null) return
+    this.#request(attempt, attempt.download.fileBytes)
+    this.#files.discard().catch((err: unknown) => this.#options.log.warn({ err }, 'deleting a received file failed'))
+  }
+
+  stop(): void {
+    this.#sources = []
+    this.#endAttempt()
+  }
+}
+
+function isLearner({ id, config }: State): boolean {
+  return config.change?.add?.id === id && !isMemberOf(config, id)
+}

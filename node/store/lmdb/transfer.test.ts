@@ -1,0 +1,117 @@
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import type { DurableStore as Store } from '../durable-store.ts'
+import { ReplacedError } from '../errors.ts'
+import type { OfferedFile, ReceivedFile } from '../file-transfer.ts'
+import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '../testing/conformance.ts'
+import { flipBitIn } from '../testing/damage.ts'
+import { openLmdbStore } from './store.ts'
+import { RECEIVED_DIRECTORY } from './transfer.ts'
+
+const NEW_NODE = '0000000000000042'
+const PART_BYTES = 10_000
+
+let parent: string
+let source: Store
+let receiver: Store
+
+const entries = (value: string) => Object.fromEntries(Array.from({ length: 500 }, (_, n) => [`k${n}`, `${value} ${n}`]))
+const open = (name: string) => openLmdbStore(join(parent, name), { offeredBytesMin: 0 })
+
+beforeEach(async () => {
+  parent = mkdtempSync(join(tmpdir(), 'decree-transfer-'))
+  ;[source, receiver] = await Promise.all([open('source'), open('receiver')])
+  const formed = { type: 'formed', config: CONFIG } as const
+  await source.write([{ type: 'identity', id: NODE }, formed, merge(1, { entries: entries('first') }), marks(1, 1)])
+  await source.write([accepted(2, decree(2), 7)])
+  await receiver.write([{ type: 'identity', id: NEW_NODE }, formed, { type: 'promised', ballot: ballot(3) }])
+})
+
+afterEach(async () => {
+  await Promise.all([source.close(), receiver.close()])
+  rmSync(parent, { recursive: true })
+})
+
+async function copy(offered: OfferedFile | null): Promise<ReceivedFile> {
+  const file = await receiver.receiveFile(offered!.bytes)
+  for (let offset = 0; offset < offered!.bytes; offset += PART_BYTES)
+    await file.write(offset, await offered!.read(offset, Math.min(PART_BYTES, offered!.bytes - offset)))
+  await offered!.release()
+  return file
+}
+
+async function expectEmptyAfterRestart(): Promise<void> {
+  await receiver.close()
+  receiver = await open('receiver')
+  expect(receiver.restored).toMatchObject({ identity: NEW_NODE, marks: { complete: 0 } })
+  expect(readdirSync(join(parent, 'receiver'))).not.toContain(RECEIVED_DIRECTORY)
+}
+
+it('a node gets the rows as of the offer, and keeps its own identity, promise and vote', async () => {
+  const hash = await hashOf(source)
+  const offered = await source.offerFile()
+  for (let slot = 2; slot < 6; slot += 1) {
+    await source.write([merge(slot, { entries: entries(`later ${slot}`) }), marks(slot, 1)])
+    await source.measure(true)
+  }
+  await receiver.installFile(await copy(offered))
+  expect(receiver.failure).toBeInstanceOf(ReplacedError)
+  await receiver.close()
+  // The second start cannot rely on the checks that the transfer has made.
+  for (const slot of [2, 3]) {
+    receiver = await open('receiver')
+    expect(receiver.restored).toMatchObject({ identity: NEW_NODE, promised: ballot(3), accepted: null })
+    expect(receiver.restored.marks).toMatchObject({ complete: slot - 1, floor: 1 })
+    expect(await hashOf(receiver)).toBe(hash)
+    await receiver.write([merge(slot), marks(slot, 1)])
+    await receiver.close()
+  }
+})
+
+it('a file with a damaged row is rejected, and the store keeps working', async () => {
+  await source.measure(true)
+  flipBitIn(join(parent, 'source'), 'first 123')
+  await expect(receiver.installFile(await copy(await source.offerFile()))).rejects.toMatchObject({ code: 'corrupt' })
+  await receiver.write([{ type: 'promised', ballot: ballot(4) }])
+  await expectEmptyAfterRestart()
+})
+
+it('a source that knows of damage offers no file', async () => {
+  await source.measure(true)
+  flipBitIn(join(parent, 'source'), 'first 123')
+  expect(() => source.view.get('k123')).toThrow('damaged')
+  expect(await source.offerFile()).toBeNull()
+})
+
+it('a file is rejected if the node has voted since the transfer began', async () => {
+  const file = await copy(await source.offerFile())
+  await receiver.write([accepted(1, decree(1), 3)])
+  await expect(receiver.installFile(file)).rejects.toMatchObject({ code: 'unusable' })
+  await expectEmptyAfterRestart()
+  expect(receiver.restored.accepted?.slot).toBe(1)
+})
+
+it('the file of another cluster is rejected', async () => {
+  await source.write([{ type: 'formed', config: { ...CONFIG, cluster: 'bad' } }])
+  await expect(receiver.installFile(await copy(await source.offerFile()))).rejects.toThrow('no data of this cluster')
+})
+
+it('closing the store interrupts the verification', async () => {
+  const installing = expect(receiver.installFile(await copy(await source.offerFile()))).rejects.toThrow('is closed')
+  await Promise.all([expectEmptyAfterRestart(), installing])
+})
+
+it('a start deletes the file that a crash has left behind', async () => {
+  await copy(await source.offerFile())
+  cpSync(join(parent, 'receiver'), join(parent, 'crashed'), {
+    recursive: true,
+    filter: (path) => !/held-by-/.test(path),
+  })
+  expect(readdirSync(join(parent, 'crashed'))).toContain(RECEIVED_DIRECTORY)
+  const store = await open('crashed')
+  expect([store.restored.identity, store.mayReceiveFile]).toEqual([NEW_NODE, true])
+  expect(readdirSync(join(parent, 'crashed'))).not.toContain(RECEIVED_DIRECTORY)
+  await store.close()
+})

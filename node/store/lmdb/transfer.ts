@@ -1,0 +1,145 @@
+import { fstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { EVENT_LOOP } from '../../shared/event-loop.ts'
+import { loadManifest, verifyRows } from '../checked/loading.ts'
+import type { Manifest } from '../checked/manifest.ts'
+import { diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
+import { closedError, StoreError } from '../errors.ts'
+import type { OfferedFile, ReceivedFile } from '../file-transfer.ts'
+import { type Pausable, runInTurns, type Tables } from '../tables.ts'
+import { DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
+import { type DataFile, openDataFile, trustOnce } from './data-file.ts'
+import { META_PAGES, read } from './meta.ts'
+import { PageFile } from './pages.ts'
+
+/** The temporary directory for a data file that another member is sending. */
+export const RECEIVED_DIRECTORY = 'received.tmp'
+
+/** The checks of a received file pause after reading this much. */
+const VERIFIED_BYTES_PER_TURN = 2 ** 19
+
+/**
+ * Offers the data file as of now, without copying it. While a snapshot is open, lmdb overwrites none of its pages except
+ * the meta pages, so only those are kept in memory. Free pages may change, but nothing refers to them.
+ */
+export function offerDataFile({ lmdb, descriptor, place }: DataFile): OfferedFile {
+  const head = read(descriptor, 0, META_PAGES * lmdb.pageBytes) ?? Buffer.alloc(0)
+  const snapshot = lmdb.snapshot()
+  let handle: Promise<FileHandle> | undefined
+  return {
+    bytes: fstatSync(descriptor).size,
+    read: async (offset, length) => {
+      handle ??= open(join(place, DATA_FILE), 'r')
+      const { buffer, bytesRead } = await (await handle).read(Buffer.allocUnsafe(length), 0, length, offset)
+      if (offset < head.length) head.copy(buffer, 0, offset)
+      return buffer.subarray(0, bytesRead)
+    },
+    release: async () => {
+      snapshot.release()
+      const [opened] = await Promise.allSettled([handle])
+      if (opened.status === 'fulfilled') await opened.value?.close()
+    },
+  }
+}
+
+export function removeReceived(directory: string): void {
+  rmSync(join(directory, RECEIVED_DIRECTORY), { recursive: true, force: true })
+}
+
+/** A data file that arrives from another member. */
+export class ReceivedDataFile implements ReceivedFile {
+  readonly #home: string
+  readonly #directory: string
+  readonly #handle: FileHandle
+  readonly #bytes: number
+  /** Called before the file takes the place of the node's own. */
+  readonly #replacing: () => void
+  #pages: PageFile | null = null
+  #opening: Promise<Awaited<ReturnType<typeof openDataFile>> & { readonly manifest: Manifest }> | undefined
+  #closing: Promise<void> | undefined
+  #discarding: Promise<void> | undefined
+
+  static async create(home: string, bytes: number, replacing: () => void): Promise<ReceivedDataFile> {
+    if (diskSpaceAt(home).freeBytes < bytes + FREE_BYTES_MIN)
+      throw new StoreError('unusable', `the disk of ${home} has no space for a file of ${bytes} bytes.`)
+    mkdirSync(join(home, RECEIVED_DIRECTORY), { recursive: true, mode: OWNER_ONLY })
+    const handle = await open(join(home, RECEIVED_DIRECTORY, DATA_FILE), 'w+', OWNER_ONLY_FILE)
+    return new ReceivedDataFile(home, handle, bytes, replacing)
+  }
+
+  private constructor(home: string, handle: FileHandle, bytes: number, replacing: () => void) {
+    this.#home = home
+    this.#directory = join(home, RECEIVED_DIRECTORY)
+    this.#handle = handle
+    this.#bytes = bytes
+    this.#replacing = replacing
+  }
+
+  /** The checks read the file about twice: once for its structure, and once for its rows. */
+  get verified(): number {
+    return Math.min(1, (this.#pages?.readBytes ?? 0) / (2 * this.#bytes))
+  }
+
+  async write(offset: number, bytes: Uint8Array): Promise<void> {
+    const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, offset)
+    if (bytesWritten < bytes.length) throw new StoreError('unusable', `the disk of ${this.#home} is full.`)
+  }
+
+  async open(): Promise<Tables> {
+    this.#opening = Promise.all([runInTurns(this.#verify(), EVENT_LOOP), this.#handle.sync()]).then(
+      async ([manifest]) => {
+        trustOnce(this.#directory, manifest)
+        return { ...(await openDataFile(this.#directory, {}, () => undefined)), manifest }
+      },
+    )
+    return (await this.#opening).tables
+  }
+
+  /** lmdb trusts its pages, so the file is read without lmdb first. */
+  *#verify(): Pausable<Manifest> {
+    const place = this.#directory
+    const pages = new PageFile(this.#handle.fd)
+    this.#pages = pages
+    const fault = yield* this.#inSteps(pages, pages.verify())
+    if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
+    const rowsOf = pages.rows.bind(pages)
+    const loaded = yield* this.#inSteps(pages, loadManifest(place, rowsOf))
+    yield* this.#inSteps(pages, verifyRows(place, loaded, rowsOf))
+    return loaded.manifest
+  }
+
+  *#inSteps<T>(pages: PageFile, work: Pausable<T>): Pausable<T> {
+    for (let pausedAt = pages.readBytes; this.#discarding === undefined; ) {
+      const { done, value } = work.next()
+      if (done) return value
+      if (pages.readBytes - pausedAt < VERIFIED_BYTES_PER_TURN) continue
+      pausedAt = pages.readBytes
+      yield
+    }
+    throw closedError(this.#directory)
+  }
+
+  async install(): Promise<void> {
+    const opened = await this.#opening
+    await this.#close()
+    if (opened === undefined || this.#discarding !== undefined) throw closedError(this.#directory)
+    this.#replacing()
+    renameSync(join(this.#directory, DATA_FILE), join(this.#home, DATA_FILE))
+    syncDirectory(this.#home)
+    trustOnce(this.#home, opened.manifest)
+  }
+
+  discard(): Promise<void> {
+    this.#discarding ??= this.#close().finally(() => removeReceived(this.#home))
+    return this.#discarding
+  }
+
+  #close(): Promise<void> {
+    this.#closing ??= Promise.allSettled([this.#opening]).then(async ([opened]) => {
+      await this.#handle.close()
+      if (opened.status === 'fulfilled') await opened.value?.file.close()
+    })
+    return this.#closing
+  }
+}

@@ -1,0 +1,53 @@
+import type { Edit, Mutant } from './mutants.ts'
+
+const TABLE = 'node/store/merged-table.ts'
+const OVERLAY = 'node/store/state-overlay.ts'
+const ADOPTION = 'node/store/file-transfer.ts'
+
+/** Deliberate bugs in the lists of changed keys, and in the copy of a data file. Run them with `--mutants catch-up:`. */
+export const CATCH_UP_MUTANTS: readonly Mutant[] = [
+  mutant('deleted keys are not listed', [TABLE, 'if (value.slot > this.#floor) this', 'if (isLiving) this']),
+  mutant('a dropped list is still relied on', ['node/store/changed-keys.ts', 'dropped?.newestSlot ?? 0', '0']),
+  mutant('lists are relied on below the floor', [
+    TABLE,
+    'this.changedKeys.since, this.#floor',
+    'this.changedKeys.since',
+  ]),
+  mutant('a restart forgets the rows from later slots', [
+    OVERLAY,
+    'Math.max(this.#newestSlot, this.#state.marks.applied)',
+    'this.#state.marks.applied',
+  ]),
+  mutant("the source's promise is taken", [
+    ADOPTION,
+    '{ ...own, marks,',
+    '{ ...own, promised: source.promised, marks,',
+  ]),
+  mutant("the source's identity is taken", [
+    ADOPTION,
+    '{ ...own, marks,',
+    '{ ...own, identity: source.identity, marks,',
+  ]),
+  mutant(
+    'a node votes while it copies the file',
+    [
+      'node/engine/replica.ts',
+      "!this.fileReceiver.isActive || body.type === 'heartbeat'",
+      "body.type !== 'syncChunk' || !this.fileReceiver.isActive",
+    ],
+    [
+      OVERLAY,
+      'marks.applied === 0 && this.#newestSlot === 0 && sync === null && this.#recentDecrees.accepted === null',
+      'marks.complete === 0 && sync === null',
+    ],
+  ),
+  mutant('a damaged file is installed', [
+    'node/store/checked/loading.ts',
+    ' || summaryOf(counts, sum) !== manifest.summary',
+    '',
+  ]),
+]
+
+function mutant(name: string, ...edits: readonly (readonly [file: string, from: string, to: string])[]): Mutant {
+  return { name: `catch-up: ${name}`, changes: edits.map(([file, from, to]): Edit => ({ file, from, to })) }
+}
