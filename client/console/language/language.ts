@@ -4,8 +4,8 @@ import script from './worker.ts?worker&url'
 let worker: Worker | undefined
 
 /**
- * Explains or formats a program in a web worker, so that the page stays responsive. Resolves with an error if the
- * program is invalid. The worker is loaded on first use.
+ * Analyzes or formats source text in a web worker, so that the page stays responsive. Resolves with an error if the
+ * text is invalid. The worker is loaded on first use.
  */
 export function callLanguageWorker<Act extends keyof Actions>(
   act: Act,

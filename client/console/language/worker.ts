@@ -1,6 +1,7 @@
 import { LanguageError } from '../../../lang/errors.ts'
 import { explain } from '../../../lang/tools/explain.ts'
 import { format } from '../../../lang/tools/format.ts'
+import { declaredKeys } from './declared-keys.ts'
 
 /** The worker's response: either the result of the requested action, or an error that was found in the program. */
 export type Outcome<T> =
@@ -13,7 +14,7 @@ export interface SourceError {
   readonly position: { readonly line: number; readonly column: number } | undefined
 }
 
-const actions = { explain, format }
+const actions = { declaredKeys, explain, format }
 export type Actions = typeof actions
 
 /** A request from the page. The page sends a `MessagePort` with each request, and the worker responds on that port. */
