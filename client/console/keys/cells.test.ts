@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { CELL_LENGTH, COLUMNS_MAX, cellText, columnsOf } from './cells.ts'
+import { timeText } from '../ui/format.ts'
+import { CELL_LENGTH, COLUMNS_MAX, cellText, columnsOf, timestampText } from './cells.ts'
 
 it.each([
   ['"say \\"a,b\\""', 'say "a,b"'],
@@ -31,4 +32,34 @@ it('creates a column for every field in any row, with nested values last', () =>
 it('creates no columns if the rows have too many distinct fields', () => {
   const rows = Array.from({ length: COLUMNS_MAX + 1 }, (_, index) => ({ fields: [[`f${index}`, '1'] as const] }))
   expect(columnsOf(rows)).toEqual([])
+})
+
+it('puts declared fields first, even if no row contains them, and then the fields that identify a record', () => {
+  const fields = ['a', 'status', 'title', 'y'].map((name) => [name, '1'] as const)
+  const columns = columnsOf([{ fields }], [{ name: 'z' }, { name: 'y' }])
+  expect(columns.map(({ name }) => name)).toEqual(['z', 'y', 'title', 'status', 'a'])
+})
+
+it.each([
+  ['createdAt', '1772442000000'],
+  ['created_at', '1772442000'],
+  ['dueMs', '1772442000000'],
+  ['lastSeen', '1772442000.25'],
+  ['start-time', '1772442000'],
+])('shows %s: %s as a time', (name, json) => {
+  expect(timestampText(name, json)).toBe(timeText(1_772_442_000_000))
+})
+
+it.each([
+  ['bytes', '1772442000000'],
+  ['format', '1772442000'],
+  ['amountDue', '1772442000'],
+  ['rowsUpdated', '1772442000'],
+  ['cpuTime', '1772442000000'],
+  ['timeoutMs', '1772442000'],
+  ['createdAt', '0'],
+  ['createdAt', '9223372036854775807'],
+  ['createdAt', '"1772442000000"'],
+])('does not mistake %s: %s for a time', (name, json) => {
+  expect(timestampText(name, json)).toBeUndefined()
 })

@@ -1,17 +1,20 @@
+import { Fragment } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import type { TableRow } from '../../frontends/http/folders.ts'
 import { OUTAGE_PLACEHOLDER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'
+import type { KeyLayout } from '../language/declared-keys.ts'
 import { navigate } from '../route.ts'
 import { Button } from '../ui/button.tsx'
-import { bytesText, countText, timeText } from '../ui/format.ts'
+import { countText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
-import { Table } from '../ui/table.tsx'
-import { type Column, cellText, cellType, columnsOf } from './cells.ts'
 import { type Counts, KeyCount } from './counts.tsx'
+import { EntryRows, tableOf } from './entry-table.tsx'
+import { groupRows } from './groups.ts'
+import { ColumnsDialog, isHidden } from './hidden-columns.tsx'
+import { withoutPadding } from './key-text.ts'
+import { useLayouts } from './layouts.ts'
 import { useChangeListener } from './live.ts'
 import { LiveQuery } from './live-query.ts'
-import { KeyLink } from './ownership.tsx'
 import { currentUrlState, urlWith } from './place.ts'
 import { PAGE_ROWS, readPage } from './rows.ts'
 import { changes as ownChanges } from './undo.tsx'
@@ -26,28 +29,49 @@ interface FolderTableProps {
 /** The entries of a folder and its subfolders, with a column for each field. */
 export function FolderTable({ folder, counts }: FolderTableProps) {
   const { filter } = currentUrlState()
+  const layouts = useLayouts()
+  const [isChoosing, setChoosing] = useState(false)
   return (
     <>
       <header class="row">
-        <h2 class={folder === '' ? '' : 'code'}>{folder || 'All keys'}</h2>
+        <h2 class={folder === '' ? '' : 'code'} title={folder}>
+          {withoutPadding(folder) || 'All keys'}
+        </h2>
         {folder !== '' && <KeyCount query={counts.of(folder)} />}
-        <input
-          type="search"
-          aria-label="Filter rows"
-          placeholder="Filter: text, or field: text"
-          autocapitalize="off"
-          spellcheck={false}
-          maxLength={FILTER_LENGTH_MAX}
-          value={filter}
-          onInput={({ currentTarget }) => navigate(urlWith({ folder, filter: currentTarget.value }), false)}
-        />
+        <div class="row view">
+          <input
+            type="search"
+            aria-label="Filter rows"
+            placeholder="Filter: text, or field: text"
+            autocapitalize="off"
+            spellcheck={false}
+            maxLength={FILTER_LENGTH_MAX}
+            value={filter}
+            onInput={({ currentTarget }) => navigate(urlWith({ folder, filter: currentTarget.value }), false)}
+          />
+          <Button onClick={() => setChoosing(true)}>Columns</Button>
+        </div>
       </header>
-      <Pages key={`${folder}\0${filter}`} folder={folder} filter={filter} counts={counts} />
+      <Pages
+        key={`${folder}\0${filter}`}
+        folder={folder}
+        filter={filter}
+        counts={counts}
+        layouts={layouts}
+        onCloseColumns={isChoosing ? () => setChoosing(false) : null}
+      />
     </>
   )
 }
 
-function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter: string }) {
+interface PagesProps extends FolderTableProps {
+  readonly filter: string
+  readonly layouts: readonly KeyLayout[]
+  /** Null unless the dialog for choosing columns is open. */
+  readonly onCloseColumns: (() => void) | null
+}
+
+function Pages({ folder, filter, counts, layouts, onCloseColumns }: PagesProps) {
   /** A stack of pagination cursors: the last key of each page before the current page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
@@ -66,17 +90,38 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   const progress =
     outage.value !== null ? OUTAGE_PLACEHOLDER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
   // During a long search, this component re-renders after every request. Most requests find no new rows, so memoize the
-  // table.
-  const table = useMemo(() => <Rows key={after} folder={folder} rows={rows} />, [rows.at(-1)])
+  // tables.
+  const tables = useMemo(
+    () => groupRows(rows, layouts).map((group) => tableOf(group, folder, rows)),
+    [rows.at(-1), layouts],
+  )
+  const body = useMemo(
+    () => (
+      <div key={after} class="entry-tables">
+        {tables.map((table) => (
+          <Fragment key={table.name}>
+            {(table.layout || tables.length > 1) && <h3 class="code muted">{table.layout?.signature ?? table.name}</h3>}
+            <EntryRows table={table} folder={folder} />
+          </Fragment>
+        ))}
+      </div>
+    ),
+    [tables],
+  )
+  const hidden = tables.flatMap(({ columns }) => columns).filter(isHidden).length
   return (
     <>
       {problem !== null && <ProblemMessage error={problem} onRetry={() => query.refresh()} />}
-      {rows.length > 0 && table}
+      {rows.length > 0 && body}
+      {onCloseColumns !== null && <ColumnsDialog tables={tables} onClose={onCloseColumns} />}
       {rows.length === 0 && query.isComplete.value && (
         <Empty title={filter === '' ? 'No keys to show' : `No value matches “${filter}”`} />
       )}
       <footer class="row">
-        <span class="hint">{query.isComplete.value || problem !== null ? range : progress}</span>
+        <span class="hint">
+          {query.isComplete.value || problem !== null ? range : progress}
+          {hidden > 0 && `, ${hidden} ${hidden === 1 ? 'column' : 'columns'} hidden`}
+        </span>
         <Button disabled={after === null} onClick={() => setCursors(cursors.slice(0, -1))}>
           Previous
         </Button>
@@ -86,64 +131,4 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
       </footer>
     </>
   )
-}
-
-function Rows({ folder, rows }: { readonly folder: string; readonly rows: readonly TableRow[] }) {
-  const selected = currentUrlState().key
-  // Omit the per-field columns in the root folder, because its entries have few fields in common.
-  const columns = folder === '' ? [] : columnsOf(rows)
-  const headings = columns.map(({ name, isNumeric }) => [name, isNumeric ? 'code number' : 'code'] as const)
-  return (
-    <Table
-      caption="Entries"
-      columns={[['Key'], ...(headings.length > 0 ? headings : [['Value'] as const]), ['Size', 'number'], ['Expires']]}
-    >
-      {rows.map((row) => {
-        const url = urlWith({ folder, key: row.key })
-        const open = ({ target }: Event) => {
-          if (!(target instanceof HTMLAnchorElement) && getSelection()?.type !== 'Range') navigate(url)
-        }
-        return (
-          <tr key={row.key} aria-current={row.key === selected} onClick={open}>
-            <th scope="row" class="code" title={row.key}>
-              <a href={url}>{row.key.slice(folder.length) || row.key}</a>
-            </th>
-            <Cells row={row} columns={columns} />
-            <td class="number muted">{bytesText(row.size)}</td>
-            <td class="muted">
-              {row.owner !== null ? (
-                <>
-                  with <KeyLink name={row.owner} />
-                </>
-              ) : row.expiresMs === null ? (
-                'never'
-              ) : (
-                timeText(row.expiresMs)
-              )}
-            </td>
-          </tr>
-        )
-      })}
-    </Table>
-  )
-}
-
-function Cells({ row, columns }: { readonly row: TableRow; readonly columns: readonly Column[] }) {
-  if (columns.length === 0 || row.fields.length === 0) {
-    return (
-      <td colSpan={Math.max(1, columns.length)} data-type={row.size === null ? 'null' : cellType(row.json)}>
-        {row.size === null ? 'too large to preview or filter' : cellText(row.json)}
-      </td>
-    )
-  }
-  const fields = new Map(row.fields)
-  return columns.map(({ name, isNumeric }) => {
-    const json = fields.get(name) ?? ''
-    const text = cellText(json)
-    return (
-      <td key={name} class={isNumeric ? 'number' : ''} data-type={cellType(json)} title={text}>
-        {text}
-      </td>
-    )
-  })
 }

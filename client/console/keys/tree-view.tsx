@@ -4,6 +4,7 @@ import { outage } from '../cluster/feed.ts'
 import { countText } from '../ui/format.ts'
 import { type Counts, KeyCount } from './counts.tsx'
 import type { Item } from './find.ts'
+import { abbreviateAll, isNumber, withoutPadding } from './key-text.ts'
 import { HIGHLIGHT_MS, type Row, type Tree } from './tree.ts'
 
 /** The row height in pixels, which must match page.css. Touch screens need taller rows. */
@@ -143,7 +144,9 @@ interface LineProps {
 }
 
 function Line({ row: { item, parent }, text, counts }: LineProps) {
-  const name = item.name.slice(parent.length)
+  const stored = item.name.slice(parent.length)
+  // A search result contains several parts. Shorten its folders to keep the last part visible.
+  const name = withoutPadding(stored).replace(/[^/]+(?=\/.)/g, (part) => abbreviateAll([part]).join())
   const at = parent === '' && text !== '' ? name.toLowerCase().indexOf(text.toLowerCase()) : -1
   const label =
     at < 0 ? (
@@ -158,7 +161,7 @@ function Line({ row: { item, parent }, text, counts }: LineProps) {
   return (
     <>
       <span class="expander" />
-      <span class="key" title={item.name}>
+      <span class={isNumber(stored) ? 'key padded' : 'key'} title={item.name}>
         {name === '' ? '(the folder itself)' : label}
       </span>
       {item.type === 'folder' && <KeyCount query={counts.of(item.name)} />}

@@ -1,0 +1,145 @@
+import type { ComponentChildren } from 'preact'
+import { parseKey } from '../../../lang/key-parts.ts'
+import type { TableRow } from '../../frontends/http/folders.ts'
+import { navigate } from '../route.ts'
+import { bytesText, timeText } from '../ui/format.ts'
+import { Table } from '../ui/table.tsx'
+import { cellText, cellType, columnsOf, timestampText } from './cells.ts'
+import type { Group } from './groups.ts'
+import { type Choice, isHidden } from './hidden-columns.tsx'
+import { abbreviateAll, keyLabels } from './key-text.ts'
+import { KeyLink } from './ownership.tsx'
+import { currentUrlState, urlWith } from './place.ts'
+
+interface Column extends Choice {
+  readonly kind: 'key' | 'field' | 'other'
+  /** The CSS classes of the heading. */
+  readonly look: string
+  readonly cell: (row: TableRow, index: number) => ComponentChildren
+}
+
+/** The rows of one declaration, with their columns. */
+export interface EntryTable extends Group<TableRow> {
+  readonly name: string
+  /** The column that links to each entry. It cannot be hidden. */
+  readonly link: Column
+  /** The other columns. Those of the kind `key` come before `link`. */
+  readonly columns: readonly Column[]
+}
+
+/** Chooses the columns for a group. `page` contains the rows of all groups. */
+export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page: readonly TableRow[]): EntryTable {
+  // A hidden column stays hidden in subfolders.
+  const scope = layout?.name ?? folder.replace(/\/.*/s, '/')
+  const column = (kind: Column['kind'], name: string, look: string, cell: Column['cell']): Column => {
+    return { id: JSON.stringify([scope, kind, name]), kind, name, look, cell }
+  }
+  const keyColumn = (name: string, look: string, labels: readonly string[], isLink: boolean) =>
+    column('key', name, look, ({ key }, index) =>
+      isLink ? (
+        <th scope="row" class={`code pinned ${look}`} title={key}>
+          <a href={urlWith({ folder, key })}>{labels[index] || '""'}</a>
+        </th>
+      ) : (
+        <td class={`muted ${look}`} title={key}>
+          {labels[index]}
+        </td>
+      ),
+    )
+  // The folder's name already shows the first parts.
+  const depth = folder.split('/').length - 1
+  const parts = (layout?.parts ?? [])
+    .flatMap((part, at) => (typeof part === 'string' || at < depth ? [] : [{ ...part, at }]))
+    .map(({ name, type, at }, index, { length }) => {
+      const values = rows.map(({ key }) => String(parseKey(key)[at]))
+      const isNumeric = type.kind === 'int' || type.kind === 'float'
+      const labels = isNumeric ? values.map((value) => timestampText(name, value) ?? value) : abbreviateAll(values)
+      return keyColumn(name, isNumeric ? 'code number' : 'code', labels, index === length - 1)
+    })
+  const keys = [...rows, ...page].map(({ key }) => key)
+  const link = parts.pop() ?? keyColumn('Key', '', keyLabels(keys, folder), true)
+
+  // Undeclared entries in the root folder have few fields in common.
+  const fields = (folder === '' && layout === undefined ? [] : columnsOf(rows, layout?.fields)).map(
+    ({ name, isNumeric }) => {
+      const declared = layout?.fields.find((field) => field.name === name)
+      const look = `code${isNumeric ? ' number' : ''}${layout?.fields.length && !declared ? ' undeclared' : ''}`
+      return column('field', name, look, (row) => {
+        const json = row.fields.find((field) => field[0] === name)?.[1]
+        if (json !== undefined) return <ValueCell name={name} json={json} row={row} isNumeric={isNumeric} />
+        return <td class={`misfit${isNumeric ? ' number' : ''}`}>{declared?.isRequired && 'missing'}</td>
+      })
+    },
+  )
+  const valueName = layout?.name.split('.')[1] ?? ''
+  const value = column('other', 'Value', '', (row) => <ValueCell name={valueName} json={row.json} row={row} span={1} />)
+  const size = column('other', 'Size', 'number', (row) => <td class="number muted">{bytesText(row.size)}</td>)
+  const expires = column('other', 'Expires', '', ({ owner, expiresMs }) => (
+    <td class="muted">
+      {owner !== null ? (
+        <>
+          with <KeyLink name={owner} />
+        </>
+      ) : expiresMs === null ? (
+        'never'
+      ) : (
+        timeText(expiresMs)
+      )}
+    </td>
+  ))
+  const columns = [...parts, ...(fields.length > 0 ? fields : [value]), size, expires]
+  const name = layout?.name ?? (rows.length < page.length ? 'Undeclared keys' : 'Entries')
+  return { layout, rows, name, link, columns }
+}
+
+export function EntryRows({ table, folder }: { readonly table: EntryTable; readonly folder: string }) {
+  const { name, layout, rows, link, columns } = table
+  const selected = currentUrlState().key
+  const shown = (kind: Column['kind']) => columns.filter((column) => column.kind === kind && !isHidden(column))
+  const [parts, fields, others] = [shown('key'), shown('field'), shown('other')]
+  const all = [...parts, { ...link, look: `pinned ${link.look}` }, ...fields, ...others]
+  return (
+    <Table caption={name} columns={all.map(({ name, look }) => [name, look])}>
+      {rows.map((row, index) => {
+        const cells = (some: readonly Column[]) => some.map(({ cell }) => cell(row, index))
+        const open = ({ target }: Event) => {
+          if (!(target instanceof HTMLAnchorElement) && getSelection()?.type !== 'Range')
+            navigate(urlWith({ folder, key: row.key }))
+        }
+        return (
+          <tr key={row.key} aria-current={row.key === selected} onClick={open}>
+            {cells([...parts, link])}
+            {fields.length > 0 && row.fields.length === 0 ? (
+              <ValueCell json={row.json} row={row} span={fields.length} needsRecord={Boolean(layout?.fields.length)} />
+            ) : (
+              cells(fields)
+            )}
+            {cells(others)}
+          </tr>
+        )
+      })}
+    </Table>
+  )
+}
+
+interface ValueCellProps {
+  readonly row: TableRow
+  /** The row's value, or one of its fields. */
+  readonly json: string
+  /** The name of the field or the declared key, which may suggest a time. */
+  readonly name?: string
+  readonly isNumeric?: boolean
+  readonly needsRecord?: boolean
+  readonly span?: number
+}
+
+function ValueCell({ row, json, name = '', isNumeric, needsRecord, span }: ValueCellProps) {
+  const [text, type] = row.size === null ? ['too large to preview or filter', 'null'] : [cellText(json), cellType(json)]
+  const time = timestampText(name, json)
+  return (
+    <td colSpan={span} class={isNumeric ? 'number' : ''} data-type={time ? 'time' : type} title={text}>
+      {needsRecord && type !== 'map' && type !== 'null' && <span class="misfit">not a record: </span>}
+      {time ?? text}
+    </td>
+  )
+}
