@@ -1,16 +1,20 @@
 import { TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
-import { hasLineEnd, type Position } from '../source.ts'
+import type { Position } from '../source.ts'
 import type { Value } from '../value.ts'
 import { languageError } from './blame.ts'
 import type { Check } from './lint/rule.ts'
 import { Source } from './lint/source.ts'
+import type { Rule } from './rules.ts'
+import { Suppressions } from './suppressions.ts'
 
 /** A warning about valid code that is probably a mistake. It does not change what the program does. */
 export interface Note {
   /** The warning text: a single sentence that ends with the line and column. */
   readonly message: string
   readonly position: Position
+  /** Absent from a note that is produced at run time. */
+  readonly rule?: Rule
 }
 
 /** Runs the lint checks on a program text. Returns the first `NOTES_MAX` notes, in source order. */
@@ -19,34 +23,14 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
   for (const check of checks) check(source)
   floorDivision(source)
   if (source.findings.length === 0) return NO_NOTES
-  const first = withoutIgnored(text, source.findings)
+  const first = new Suppressions(text)
+    .filter(source.findings)
     .toSorted((a, b) => a.at - b.at)
     .slice(0, NOTES_MAX)
-  return first.flatMap(({ at, sentence }) => {
+  return first.flatMap(({ at, rule, sentence }) => {
     const { message, position } = languageError(new TokenError('syntax_error', sentence, at), text, false)
-    return position === undefined ? [] : [{ message, position }]
+    return position === undefined ? [] : [{ message, position, rule }]
   })
-}
-
-/** Drops the findings on a line that ends with `// decree-ignore`, or that follows a line with only that comment. */
-export function withoutIgnored<T extends { readonly at: number }>(text: string, findings: readonly T[]): readonly T[] {
-  if (!text.includes('decree-ignore')) return findings
-  const lines: number[] = []
-  const ignored = new Set<number>()
-  let previousEnd = 0
-  // Only lines with tokens are numbered, so a comment on its own line has the number of the next such line.
-  const lineAt = (start: number) =>
-    (lines.at(-1) ?? 0) + Number(lines.length > 0 && hasLineEnd(text.slice(previousEnd, start)))
-  scan(text, {
-    token(start, end) {
-      lines.push(lineAt(start))
-      previousEnd = end
-    },
-    comment(start, end) {
-      if (/^\/\/ *decree-ignore\b/.test(text.slice(start, end))) ignored.add(lineAt(start))
-    },
-  })
-  return findings.filter(({ at }) => !ignored.has(lines[at] ?? -1))
 }
 
 /**
@@ -62,7 +46,8 @@ function floorDivision(source: Source): void {
   scan(text, {
     token: () => at++,
     comment(start, end) {
-      if (FLOOR_DIVISION.test(text.slice(start - 2, end))) source.report(at, '// begins a comment; write / to divide')
+      if (FLOOR_DIVISION.test(text.slice(start - 2, end)))
+        source.report(at, '// begins a comment; write / to divide', 'operator-misuse')
     },
   })
 }

@@ -6,27 +6,22 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
-import { checkTypes } from '../types/check.ts'
 import type { TypeObserver } from '../types/operations.ts'
-import type { Value } from '../value.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
+import { type Findings, findingsOf } from './findings.ts'
 import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
 import { HEADER, ModuleSource, type TokenRange } from './source.ts'
 
 /** A checked module, as plain data. */
-export interface Module {
+export interface Module extends Findings {
   readonly name: string
   /** The text of the `///` comments before `module`. */
   readonly doc: string
   /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
-  /** The type checker's findings, in source order. */
-  readonly findings: readonly Note[]
-  /** The findings that prevent a deployment. The others are warnings. */
-  readonly errors: ReadonlySet<Note>
   /** See `ResolvedModule.usesTypeSyntax`. */
   readonly usesTypeSyntax: boolean
   /** Whether the module calls the built-in function `caller`, which 0.2.0 lacks. */
@@ -90,24 +85,6 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
       parts: outline(module, programs, source, literals),
     }
   })
-}
-
-/**
- * Runs the type checker. A module that an earlier release could deploy must remain deployable, so a finding is an error
- * only if the first release with the module's syntax would report it.
- */
-export function findingsOf(
-  module: ResolvedModule,
-  programs: readonly CheckedProgram[],
-  source: ModuleSource,
-  literals: readonly Value[],
-  observe?: TypeObserver,
-): Pick<Module, 'findings' | 'errors'> {
-  const findings = source.locate(checkTypes(programs, literals, observe))
-  if (module.keys.size > 0 || findings.length === 0) return { findings, errors: new Set(findings) }
-  const earlier = module.usesTypeSyntax ? source.locate(checkTypes(programs, literals, undefined, true)) : []
-  const lines = new Set(earlier.map(({ position }) => position.line))
-  return { findings, errors: new Set(findings.filter(({ position }) => lines.has(position.line))) }
 }
 
 function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSource): ExportedProgram {

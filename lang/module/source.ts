@@ -1,7 +1,8 @@
-import { type Note, withoutIgnored } from '../diagnostics/notes.ts'
+import type { Note } from '../diagnostics/notes.ts'
+import type { Finding } from '../diagnostics/rules.ts'
+import { Suppressions } from '../diagnostics/suppressions.ts'
 import type { ScanListener } from '../parse/scan.ts'
 import { codePoints, positionAt } from '../source.ts'
-import type { Finding } from '../types/check.ts'
 
 /** An inclusive range of token indexes. */
 export type TokenRange = readonly [first: number, last: number]
@@ -37,15 +38,19 @@ export class ModuleSource implements ScanListener {
     return this.#docs[token]?.join('\n') ?? ''
   }
 
-  /** Adds a line and column to each finding that no comment suppresses. The findings must be in source order. */
-  locate(findings: readonly Finding[]): readonly Note[] {
+  suppressions(): Suppressions {
+    return new Suppressions(this.#text)
+  }
+
+  /** Gives each finding a line and column in place of its token. The findings must be in source order. */
+  locate<T extends Finding>(findings: readonly T[]): readonly (Note & Omit<T, 'at' | 'sentence'>)[] {
     let [offset, position] = [0, { line: 1, column: 1 }]
-    return withoutIgnored(this.#text, findings).map(({ at, sentence }) => {
+    return findings.map(({ at, sentence, ...rest }) => {
       const start = this.#tokens[at]?.start ?? offset
       const { line, column } = positionAt(this.#text.slice(offset, start), start - offset)
       position = { line: position.line + line - 1, column: line === 1 ? position.column + column - 1 : column }
       offset = start
-      return { message: `${sentence} (line ${position.line}, column ${position.column})`, position }
+      return { message: `${sentence} (line ${position.line}, column ${position.column})`, position, ...rest }
     })
   }
 

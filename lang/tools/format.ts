@@ -1,5 +1,6 @@
 import type { Block, DeclarationNode, For, If, KeyDeclaration, Statement, Tree, TypeDeclaration } from '../ast.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
+import { Suppressions } from '../diagnostics/suppressions.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { calledName } from '../module/names.ts'
@@ -17,11 +18,17 @@ import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
  * The output has one statement per line, two-space indentation and no redundant parentheses. Lines are wrapped at 100
  * code points where possible. The syntax tree, the spelling of literals and the comments are preserved. Comments inside
  * a statement move above it, and comments inside an `else if` or a signature move to the start of the following block.
- * At most one blank line is kept between statements. Formatting is idempotent.
+ * Each statement keeps its suppressions. At most one blank line is kept between statements. Formatting is idempotent.
  *
  * Throws a LanguageError if the text is not a valid program, or if the output would exceed the size limit.
  */
 export function format(text: string): string {
+  const formatted = formatOnce(text)
+  const restored = withSourcePositions(formatted, true, () => new Suppressions(text).restoreIn(formatted))
+  return restored === formatted ? formatted : formatOnce(restored)
+}
+
+function formatOnce(text: string): string {
   return withSourcePositions(text, true, () => {
     const lexemes = new Lexemes(text)
     const called = calledName(text)

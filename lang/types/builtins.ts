@@ -123,7 +123,9 @@ function dependentResult(
     case 'set':
       return operations.withElement(first, second, third, at)
     case 'unset': {
-      const open = relations.mapCases(first, (one) => [{ ...one, declared: undefined }])
+      const open = relations.mapCases(first, (one) => [
+        { ...one, declared: undefined, origin: originOf(one, operations) },
+      ])
       return operations.withElement(open, second, ABSENT, at)
     }
     case 'merge':
@@ -144,5 +146,9 @@ function merged(a: Case, b: Case, at: number, operations: Operations): Inferred 
     if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
     fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }
-  return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER))
+  return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER), originOf(a, operations) ?? originOf(b, operations))
+}
+
+function originOf({ declared, origin }: Case, { relations }: Operations): Case['origin'] {
+  return relations.isBefore('0.5.0') ? undefined : (declared ?? origin)
 }

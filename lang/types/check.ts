@@ -1,5 +1,6 @@
-import type { Assignment, Block, Declaration, EndStatement, For, If, Put, Statement } from '../ast.ts'
+import type { Assignment, Block, Declaration, EndStatement, Expression, For, If, Put, Statement } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { type Finding, LATEST } from '../diagnostics/rules.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -8,7 +9,7 @@ import { isKeep } from '../runtime/ttl.ts'
 import type { Value } from '../value.ts'
 import { assignedNames, flatten } from '../walk.ts'
 import { Expressions, type Summary } from './expressions.ts'
-import { ownedKeys } from './facts.ts'
+import { ownedKeys, type Place } from './facts.ts'
 import { Identifiers } from './identifiers.ts'
 import {
   ANY,
@@ -31,21 +32,19 @@ import { Operations, type TypeObserver } from './operations.ts'
 import { PartOrder } from './part-order.ts'
 import { Relations, TOO_COMPLEX } from './relations.ts'
 import { type Changes, NO_CHANGES, Scope } from './scope.ts'
+import { checkSimilarFields } from './similar-fields.ts'
 
-/** A probable mistake at the token `at`. */
-export interface Finding {
-  readonly at: number
-  readonly sentence: string
-}
-
-/** Finds the type mistakes in a module's programs, in source order. See "The type checker" in docs/internals/language.md. */
+/**
+ * Finds the type mistakes in a module's programs, in source order, as the given release would. See "The type checker" in
+ * docs/internals/language.md.
+ */
 export function checkTypes(
   programs: readonly CheckedProgram[],
   literals: readonly Value[],
   observe?: TypeObserver,
-  isLenient = false,
+  release = LATEST,
 ): readonly Finding[] {
-  const relations = new Relations(isLenient)
+  const relations = new Relations(release)
   const keys = [...(programs[0]?.keys.values() ?? [])]
   const layouts = new Layouts(keys, relations)
   const order = keys.length > 0 ? new PartOrder(programs, relations) : undefined
@@ -62,18 +61,20 @@ export function checkTypes(
       order.check(program, operations)
       identifiers.collect(program, expressions, operations)
     }
-    for (const [at, sentence] of operations.findings) findings.push({ at, sentence })
+    if (!relations.isBefore('0.5.0')) checkSimilarFields(program, expressions, operations)
+    findings.push(...operations.findings.values())
     return summary
   })
   for (const program of programs) {
     try {
-      if (program === programs[0]) findings.push(...layouts.collisions())
+      if (program === programs[0]) findings.push(...layouts.collisions(), ...layouts.reserved())
       summaryOf(program)
     } catch (thrown) {
       if (thrown !== TOO_COMPLEX) throw thrown
       const { at } = program.declaration
       findings.push({
         at,
+        rule: 'too-complex',
         sentence: exceeded('typeStepsMax', 'checking the types up to this program', limits.typeStepsMax + 1, at)
           .message,
       })
@@ -90,6 +91,9 @@ const EMPTY_MAP = mapOf(new Map(), NEVER)
 /** The paths that leave one iteration of a loop. */
 interface Iteration extends Record<'break' | 'continue', Changes[]> {
   readonly start: Scope
+  readonly loop: For
+  /** The fact that the loop's map still contains the keys that later iterations will visit. */
+  readonly unvisited: Place | undefined
 }
 
 /** Checks one program's statements. The check is repeated until the types at the start of every loop are stable. */
@@ -147,9 +151,13 @@ class ProgramCheck {
   #reportAlwaysNull(at: number): void {
     const { result, body } = this.#declaration
     // A body that only returns is a stub, and another mistake can hide the type of a result.
-    if (this.#relations.isLenient || body[0]?.type === 'return' || this.#operations.findings.size > 0) return
+    if (body[0]?.type === 'return' || this.#operations.findings.size > 0) return
     if (result?.kind === 'optional' && this.#result.length === 1 && caseOf(this.#result, 'null'))
-      this.#operations.report(at, `this program can only return null; no path returns ${nameOf(result.of)}`)
+      this.#operations.report(
+        at,
+        `this program can only return null; no path returns ${nameOf(result.of)}`,
+        'always-null',
+      )
   }
 
   #reportUnread(assignments: readonly Assignment[]): void {
@@ -164,6 +172,7 @@ class ProgramCheck {
       this.#operations.report(
         at,
         `${abbreviate(name)} is assigned, but never read${this.#relations.suggest(name, reads)}`,
+        'unused-variable',
       )
     }
   }
@@ -219,13 +228,8 @@ class ProgramCheck {
     const type = expressions.infer(value, scope)
     if (caseOf(type, 'null'))
       this.#operations.report(value.at, 'null cannot be stored, but this value may be null; use delete to remove a key')
-    for (const { name, value: declared } of declarations) {
-      const reported = this.#operations.findings.size
-      expressions.checkFit(value, declared, `at the key ${name}, the value`)
-      const extra = reported === this.#operations.findings.size && this.#relations.extraField(type, declared)
-      if (extra)
-        this.#operations.report(value.at, `the key ${name} holds ${nameOf(declared)}, which has no field ${extra}`)
-    }
+    for (const { name, value: declared } of declarations)
+      expressions.checkFit(value, declared, `at the key ${name}, the value`, name)
     const [lifetime, other] = this.#ttl(ttl, scope)
     const { facts } = expressions
     expressions.written('put', scope)
@@ -253,11 +257,12 @@ class ProgramCheck {
           at,
           `${at === end ? 'the program can end here without a return' : 'this returns nothing'}, but the result must be ${nameOf(result)}`,
         )
-      const leaked = isExported && !this.#relations.isLenient && this.#relations.leakedField(given, result)
+      const leaked = isExported && !this.#relations.isBefore('0.4.0') && this.#relations.leakedField(given, result)
       if (leaked)
         this.#operations.report(
           value?.at ?? at,
           `the caller also receives the result${leaked}; declare that field, or use a named type, which drops other fields`,
+          'leaked-field',
         )
     }
     if (type === 'return' && scope.isReachable) {
@@ -298,15 +303,33 @@ class ProgramCheck {
     const isUntested = operator !== '=' && steps.length === 1 && place !== undefined && scope.get(place.key) === ANY
     // A variable as the index often holds a field name of another record, so only an index such as `row.name` counts.
     const mayAddField =
-      !relations.isLenient && isUntested && last?.type === 'index' && last.index.type === 'path' && keys[0] === STRING
+      !relations.isBefore('0.4.0') &&
+      isUntested &&
+      last?.type === 'index' &&
+      last.index.type === 'path' &&
+      keys[0] === STRING
     scope.set(
       name,
       this.#asDeclared(node, mayAddField && whole !== ANY ? whole.map((one) => ({ ...one, hazard: at })) : whole),
     )
     if (last?.type !== 'index') operations.observe?.(last ? last.at + 1 : at, last ? part : scope.get(name))
+    const kept = this.#iterations.filter((iteration) => this.#keepsKeys(node, place, iteration, scope))
     expressions.facts.assigned(name, steps, part, scope)
+    for (const { unvisited } of kept) expressions.facts.narrow(unvisited, NOT_NULL, scope)
     if ((right === BOOL || (value.type === 'get' && operator === '=' && steps.length === 0)) && whole === right)
       expressions.facts.assignedCondition(name, value, scope)
+  }
+
+  /** Whether an assignment to `target` replaces a loop's map, but removes at most the current key. */
+  #keepsKeys({ value }: Assignment, target: Place | undefined, { loop, unvisited }: Iteration, scope: Scope): boolean {
+    if (unvisited === undefined || scope.get(unvisited.key) === ANY || value.type !== 'call') return false
+    const expressions = this.#expressions
+    const [builtin, [map, key]] = [expressions.builtinOf(value), value.args]
+    const isTarget = (node?: Expression) => node && expressions.facts.placeOf(node)?.key === target?.key
+    if (!isTarget(expressions.iterated(loop.each))) return false
+    if (builtin === 'merge') return value.args.some(isTarget)
+    const isCurrent = key?.type === 'variable' && key.name === loop.names[0]
+    return isTarget(map) === true && (builtin === 'set' || (builtin === 'unset' && isCurrent))
   }
 
   /** Checks a variable's new value against its declared type, if any. Returns the variable's new type. */
@@ -322,7 +345,7 @@ class ProgramCheck {
     const hasDefault =
       fallback !== undefined &&
       fallback.type !== 'get' &&
-      (this.#relations.isLenient || !caseOf(this.#expressions.typeOf(fallback), 'null'))
+      (this.#relations.isBefore('0.4.0') || !caseOf(this.#expressions.typeOf(fallback), 'null'))
     return hasDefault || steps.length > 0 || operator !== '=' ? without(type, 'null') : type
   }
 
@@ -340,9 +363,16 @@ class ProgramCheck {
   #for(loop: For, scope: Scope): void {
     const source = this.#expressions.infer(loop.each, scope)
     const carried = this.#carried(loop)
-    const iteration: Iteration = { start: scope.apply(scope.either([NO_CHANGES, carried])), break: [], continue: [] }
+    const { facts } = this.#expressions
+    const iterated = this.#expressions.iterated(loop.each)
+    const isTracked = !this.#relations.isBefore('0.5.0') && caseOf(this.#expressions.typeOf(iterated), 'map')
+    const map = isTracked ? facts.placeOf(iterated) : undefined
+    const unvisited = map && { ...map, key: `[loop ${loop.at}]`, path: [...map.path, ''] }
+    facts.narrow(unvisited, NOT_NULL, scope)
+    const start = scope.apply(scope.either([NO_CHANGES, carried]))
+    const iteration: Iteration = { start, loop, unvisited, break: [], continue: [] }
     const body = scope.branch()
-    this.#expressions.enterLoop(loop, source, body)
+    this.#expressions.enterLoop(loop, source, body, unvisited === undefined || scope.get(unvisited.key) !== ANY)
     for (const [index, name] of loop.names.entries())
       this.#operations.observe?.(loop.at + 1 + 2 * index, body.get(name))
     this.#iterations.push(iteration)

@@ -38,6 +38,7 @@ import {
   NEVER,
   NOT_NULL,
   NULL,
+  nameOf,
   onlyString,
   STRING,
   without,
@@ -128,8 +129,8 @@ export class Expressions {
     return this.#operations.expect(this.infer(node, scope), kinds, subject, node.at)
   }
 
-  /** Reports an expression that does not fit a declared type. The expression's type must have been inferred. */
-  checkFit(node: Expression, declared: Type, subject: string): void {
+  /** Reports an expression that does not fit a declared type. The expression's type must have been inferred. `key` names the declared key that stores the value, if any. */
+  checkFit(node: Expression, declared: Type, subject: string, key?: string): void {
     const type = this.#types.get(node) ?? ANY
     // In `get k ?? 0`, the first operand would hide a mistake in the second.
     const fallback = node.type === 'logic' && node.operator === '??' ? node.operands.at(-1) : undefined
@@ -141,6 +142,11 @@ export class Expressions {
         this.#operations.element(fromDeclared(record), this.#types.get(key) ?? ANY, at)
     const problem = reported === this.#operations.findings.size ? this.#relations.misfit(type, declared) : undefined
     if (problem !== undefined) this.#operations.report(node.at, subject + problem)
+    if (reported < this.#operations.findings.size || (!key && this.#relations.isBefore('0.5.0'))) return
+    const extra = key ? this.#relations.extraField(type, declared) : this.#relations.addedField(type, declared)
+    const holder = key ? `the key ${key} holds` : `${subject} is`
+    if (extra)
+      this.#operations.report(node.at, `${holder} ${nameOf(declared)}, which has no field ${extra}`, 'extra-field')
   }
 
   #infer(node: Expression, scope: Scope): Inferred {
@@ -214,7 +220,7 @@ export class Expressions {
 
   /** Adds null to the type of a read, unless the program has ruled it out. */
   #orNull(node: Expression, type: Inferred, scope: Scope): Inferred {
-    if (type === ANY || this.#relations.isLenient) return ANY
+    if (type === ANY || this.#relations.isBefore('0.4.0')) return ANY
     const place = this.#presenceOf(node)
     return place && scope.get(place.key) !== ANY ? type : this.#relations.join(type, NULL)
   }
@@ -279,7 +285,7 @@ export class Expressions {
         ? callBuiltin(builtin, { ...node, position: this.position(node.args[1]) }, args, this.#operations)
         : ANY
       if (node.name === 'entry') return this.#orNull(node, this.#storedAt(args[0] ?? ANY, entryOf), scope)
-      return node.name === 'caller' && !this.#relations.isLenient ? this.#orNull(node, result, scope) : result
+      return node.name === 'caller' && !this.#relations.isBefore('0.4.0') ? this.#orNull(node, result, scope) : result
     }
     const { declaration, guarantees, result, writes } = callee
     const learned = node.args.map((arg, index): Changes => {
@@ -329,7 +335,7 @@ export class Expressions {
       this.#observe(step.at - 1, type)
       if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
       // A missing test for null is reported only at the first use.
-      if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isLenient)
+      if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isBefore('0.4.0'))
         this.facts.narrow(place, NOT_NULL, scope)
       type = this.#operations.element(
         type,
@@ -355,20 +361,24 @@ export class Expressions {
   }
 
   /** Assigns a loop's variables. `source` is the type of the value that the loop iterates over. */
-  enterLoop({ names, each }: For | Comprehension, source: Inferred, scope: Scope): void {
+  enterLoop({ names, each }: For | Comprehension, source: Inferred, scope: Scope, hasAllKeys = true): void {
     const types = this.#operations.loopVariables(source, names.length, each.at)
-    let map = each
-    while (this.#argumentOf(map, 'sort', 'reverse', 'slice', 'keys') !== undefined)
-      map = (map as CallExpression).args[0] ?? map
+    const map = this.iterated(each)
     for (const [index, name] of names.entries()) {
       scope.set(name, types[index] ?? ANY)
       this.facts.assigned(name, [], ANY, scope)
     }
     const key: Expression = { type: 'variable', name: names[0], at: each.at }
     this.#types.set(key, types[0] ?? ANY)
-    if (this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
+    if (hasAllKeys && this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
     if (map.type === 'scan' || this.builtinOf(map) === 'owned')
       this.facts.narrow(this.facts.stored(key), NOT_NULL, scope)
+  }
+
+  /** Returns `map` for a loop over `map` or `sort(keys(map))`. */
+  iterated(each: Expression): Expression {
+    const inner = this.#argumentOf(each, 'sort', 'reverse', 'slice', 'keys')
+    return inner === undefined ? each : this.iterated(inner)
   }
 
   /** The name of the built-in function that `node` calls, or an empty string. */
@@ -438,7 +448,11 @@ export class Expressions {
         ? [right, b, a]
         : [left, a, b]
     if ([left, right].some((side) => side.type === 'constant' && side.value === null) && this.#isNeverNull(node, type))
-      this.#operations.report(at, `${describe(type)} never equals null${NULL_TESTS.get(node.type) ?? ''}`)
+      this.#operations.report(
+        at,
+        `${describe(type)} never equals null${NULL_TESTS.get(node.type) ?? ''}`,
+        'never-equal',
+      )
     const outcomes: Outcomes = this.#operations.findings.has(at)
       ? [NO_CHANGES, NO_CHANGES]
       : this.#equality(node, type, other, scope)

@@ -1,5 +1,6 @@
 import type { DeclaredKey, Expression, Put, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import type { Finding } from '../diagnostics/rules.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import { flatten } from '../walk.ts'
 import type { Expressions } from './expressions.ts'
@@ -57,7 +58,7 @@ export class Identifiers {
   }
 
   /** A module that repeats a substitution is assumed to use one value for both identifiers. */
-  findings(): readonly { readonly at: number; readonly sentence: string }[] {
+  findings(): readonly Finding[] {
     const [seen, repeated] = [new Set<string>(), new Set<string>()]
     for (const { found, expected } of this.#suspects) {
       if (seen.has(`${found} ${expected}`)) repeated.add(`${found} ${expected}`).add(`${expected} ${found}`)
@@ -67,6 +68,7 @@ export class Identifiers {
       .filter(({ found, expected }) => !repeated.has(`${found} ${expected}`))
       .map(({ at, found, expected }) => ({
         at,
+        rule: 'wrong-identifier',
         sentence: `this looks like the ${abbreviate(found)}, but the ${abbreviate(expected)} is expected here`,
       }))
   }

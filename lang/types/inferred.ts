@@ -15,6 +15,8 @@ export interface Case {
   readonly kind: Kind
   /** The declared union or record that the case comes from. */
   readonly declared?: Type | undefined
+  /** The declared record from which `merge` or `unset` built this map. */
+  readonly origin?: Type | undefined
   /** The possible values of a string or bool, if they are known. */
   readonly values?: ReadonlySet<string> | undefined
   /** The elements of a list, or the values of a map other than its `fields`. */
@@ -83,8 +85,8 @@ export function listOf(of: Inferred, items?: readonly Inferred[]): Inferred {
   return bounded({ kind: 'list', of, items })
 }
 
-export function mapOf(fields: Case['fields'], of: Inferred): Inferred {
-  return bounded({ kind: 'map', fields, of })
+export function mapOf(fields: Case['fields'], of: Inferred, origin?: Type): Inferred {
+  return bounded({ kind: 'map', fields, of, origin })
 }
 
 /** Bounds the recursion over types. Assignments such as `x = [x]` could otherwise nest them without limit. */

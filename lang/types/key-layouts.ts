@@ -1,9 +1,13 @@
 import type { DeclaredKey } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import type { Finding } from '../diagnostics/rules.ts'
 import { fillParts } from '../key-parts.ts'
 import { formatKey } from '../module/signature.ts'
 import { ANY, fromDeclared, type Inferred, onlyString } from './inferred.ts'
 import { quote, type Relations } from './relations.ts'
+
+/** See "Reserved prefixes" in docs/reference/language.md. */
+const RESERVED_PREFIXES = ['lock/', 'leader/', 'import-progress/', 'migration/', 'etcd/lease/', 'keyv/', '$bytes:']
 
 /** The types of the parts of a key or prefix. */
 export type Layout = readonly Inferred[]
@@ -31,11 +35,25 @@ export class Layouts {
   }
 
   /** Reports each declaration that can produce the same key as an earlier one. */
-  collisions(): readonly { readonly at: number; readonly sentence: string }[] {
+  collisions(): readonly Finding[] {
     return this.#declared.flatMap(({ key, layout }) => {
       const [first = key] = this.matching(layout, false)
       const sentence = `${key.name} and ${describeKey(first)} can be the same key; give them different strings at the same position`
-      return first === key ? [] : [{ at: key.at + 1, sentence }]
+      return first === key ? [] : [{ at: key.at + 1, rule: 'key-collision', sentence }]
+    })
+  }
+
+  /** Reports each declaration whose fixed strings put it under a reserved prefix. */
+  reserved(): readonly Finding[] {
+    return this.#declared.flatMap(({ key, layout }) => {
+      const isUnder = (prefix: string) =>
+        prefix.split('/').every((piece, index, { length }) => {
+          const texts = layout[index] ? [...(layout[index][0]?.values ?? [''])] : []
+          return texts.some((text) => (index === length - 1 ? text.startsWith(piece) : text === piece))
+        })
+      const prefix = RESERVED_PREFIXES.find(isUnder)
+      const sentence = `Decree keeps its own data under "${prefix}", which the keys of ${key.name} would share; choose another prefix`
+      return prefix === undefined ? [] : [{ at: key.at + 1, rule: 'reserved-prefix', sentence }]
     })
   }
 

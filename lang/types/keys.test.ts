@@ -13,10 +13,10 @@ program keyOf(id: string): string { return seat("e", id); }
 program drop(k: string) { delete k; }`
 
 function problemsOf(body: string, more = ''): readonly string[] {
-  const { notes, errors } = compileModule(
+  const { notes, findings } = compileModule(
     `${PRELUDE} ${more} export program f(event: string, id: string, n: int, s: Seat, t: string?) { ${body} }`,
   )
-  return [...notes, ...errors].map(({ message }) => message)
+  return [...notes, ...findings].map(({ message }) => message)
 }
 
 it.each([

@@ -1,4 +1,5 @@
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { type Finding, RULES, type Rule } from '../diagnostics/rules.ts'
 import { partType } from '../module/conform.ts'
 import {
   ANY,
@@ -34,8 +35,8 @@ export type TypeObserver = (at: number, type: Inferred) => void
 
 /** The rules for operators, indexes and loops, which mirror their run-time checks. Collects the findings. */
 export class Operations {
-  /** The first finding at each token. */
-  readonly findings = new Map<number, string>()
+  /** The first finding at each token. An error replaces a warning. */
+  readonly findings = new Map<number, Finding>()
   readonly relations: Relations
   readonly observe: TypeObserver | undefined
 
@@ -45,8 +46,10 @@ export class Operations {
   }
 
   /** Records a finding. Returns `NEVER`, so that one mistake does not cause further findings. */
-  report(at: number, sentence: string): Inferred {
-    if (!this.findings.has(at)) this.findings.set(at, sentence)
+  report(at: number, sentence: string, rule: Rule = 'type-mismatch'): Inferred {
+    const earlier = this.findings.get(at)
+    const isFree = !earlier || (RULES[earlier.rule].severity === 'warning' && RULES[rule].severity === 'error')
+    if (isFree && !this.relations.isBefore(RULES[rule].since)) this.findings.set(at, { at, rule, sentence })
     return NEVER
   }
 
@@ -79,7 +82,8 @@ export class Operations {
       const result = this.relations.mapCases(a, (one) =>
         this.relations.mapCases(b, (other) => this.#apply(operator, one, other, at)),
       )
-      if (caseOf(result, 'int')?.hazard !== at || !caseOf(result, 'float') || this.relations.isLenient) return result
+      if (caseOf(result, 'int')?.hazard !== at || !caseOf(result, 'float') || this.relations.isBefore('0.4.0'))
+        return result
       this.report(at, 'a float here may still be an int, and a division of ints drops the fraction; write float(a) / b')
       return FLOAT
     }
@@ -128,7 +132,7 @@ export class Operations {
     if (a === ANY || b === ANY || a.length === 0 || b.length === 0) return
     const isRelated = ({ kind }: Case) =>
       b.some((other) => other.kind === kind || (NUMBERS.includes(kind) && NUMBERS.includes(other.kind)))
-    if (!a.some(isRelated)) this.report(at, `${describe(a)} never equals ${describe(b)}`)
+    if (!a.some(isRelated)) this.report(at, `${describe(a)} never equals ${describe(b)}`, 'never-equal')
     for (const [union, other] of [
       [a, b],
       [b, a],
@@ -142,7 +146,7 @@ export class Operations {
         continue
       const text = onlyString(other)
       const what = text === undefined ? describe(other) : quote(text) + this.relations.suggest(text, declared.values)
-      this.report(at, `${nameOf(declared)} never equals ${what}`)
+      this.report(at, `${nameOf(declared)} never equals ${what}`, 'never-equal')
     }
   }
 
@@ -173,7 +177,7 @@ export class Operations {
       const isNeverSet =
         name !== undefined && name.length > 3 && one.of?.length === 0 && one.fields?.has(name) === false
       const advice = isNeverSet ? relations.suggest(name, one.fields?.keys() ?? [], 1) : ''
-      if (advice !== '') return this.report(at, `this map has no field ${quote(name ?? '')}${advice}`)
+      if (advice !== '') return this.report(at, `this map has no field ${quote(name ?? '')}${advice}`, 'unknown-field')
       return relations.read(relations.joinAll([...names].map((each) => relations.field(one, each))))
     })
   }
@@ -188,7 +192,7 @@ export class Operations {
       this.report(at, `a [key, value] pair ${what}; write for _, value in …, or take the value with [1]`)
     else if (kind !== 'map' && (kind !== 'list' || name !== undefined)) this.report(at, `${describe([one])} ${what}`)
     else if (declared !== undefined && name !== undefined && fields?.has(name) === false)
-      this.report(at, `${nameOf(declared)} ${what}${this.relations.suggest(name, fields.keys())}`)
+      this.report(at, `${nameOf(declared)} ${what}${this.relations.suggest(name, fields.keys())}`, 'unknown-field')
     else return this.expect(key, [kind === 'list' ? 'int' : 'string'], `the index of a ${kind}`, at) === key
     return false
   }
@@ -208,11 +212,11 @@ export class Operations {
       const { of = NEVER, fields = new Map<string, Inferred>() } = one
       if (fields.size > COPIED_FIELDS_MAX) return mapOf(undefined, ANY)
       relations.spend(fields.size)
-      if (name !== undefined) return mapOf(new Map(fields).set(name, value), of)
+      if (name !== undefined) return mapOf(new Map(fields).set(name, value), of, one.origin)
       const names = caseOf(key, 'string')?.values
       const changed = new Map(fields)
       for (const each of names ?? fields.keys()) changed.set(each, relations.join(relations.field(one, each), value))
-      return mapOf(changed, names === undefined ? relations.join(of, value) : of)
+      return mapOf(changed, names === undefined ? relations.join(of, value) : of, one.origin)
     })
   }
 

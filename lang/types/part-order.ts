@@ -45,6 +45,7 @@ export class PartOrder {
           operations.report(
             arg.at,
             `this looks like ${found}, but ${call.name} takes ${expected} here; check the order of the arguments`,
+            'argument-order',
           )
       }
     }

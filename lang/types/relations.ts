@@ -1,5 +1,6 @@
 import type { Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { isBefore, type Release } from '../diagnostics/rules.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -30,11 +31,15 @@ export class Relations {
   readonly #joins = memoize((a: Case) => memoize((b: Case) => this.#joinCases(a, b)))
   readonly #misfits = memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type)))
   readonly #widened = memoize((one: Case) => memoize((given: Case) => this.#caseWithInts(one, given)))
-  /** Turns off the rules that 0.3.0 lacks (see `findingsOf`). */
-  readonly isLenient: boolean
+  readonly #release: Release
 
-  constructor(isLenient = false) {
-    this.isLenient = isLenient
+  constructor(release: Release) {
+    this.#release = release
+  }
+
+  /** Whether the checker is imitating a release before this one. */
+  isBefore(release: Release): boolean {
+    return isBefore(this.#release, release)
   }
 
   spend(steps: number): void {
@@ -84,6 +89,7 @@ export class Relations {
       items: items?.every((item, index) => item === a.items?.[index]) ? a.items : items,
       fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
       hazard: a.hazard ?? b.hazard,
+      origin: a.origin ?? b.origin,
       keys: b.keys?.every((key) => a.keys?.includes(key))
         ? a.keys
         : a.keys && b.keys && [...new Set([...a.keys, ...b.keys])],
@@ -95,7 +101,7 @@ export class Relations {
   /** Adds the ints that `given` has where `type` has floats. They remain ints until a run-time check converts them. */
   withInts(type: Inferred, given: Inferred): Inferred {
     this.spend(1)
-    if (this.isLenient || type === given) return type
+    if (this.isBefore('0.4.0') || type === given) return type
     const int = caseOf(given, 'int')
     if (int && caseOf(type, 'float')) return this.join(type, [int])
     const cases = type.map((one) => (one.of ? this.#widened(one)(caseOf(given, one.kind) ?? one) : one))
@@ -163,7 +169,7 @@ export class Relations {
   /** The type of a list's elements or a map's values. A record's undeclared fields are assumed to be absent. */
   readonly parts = memoize(({ declared, fields, of = NEVER }: Case) =>
     without(
-      this.joinAll([declared && fields?.size && !this.isLenient ? NEVER : of, ...(fields?.values() ?? [])]),
+      this.joinAll([declared && fields?.size && !this.isBefore('0.4.0') ? NEVER : of, ...(fields?.values() ?? [])]),
       'absent',
     ),
   )
@@ -251,7 +257,16 @@ export class Relations {
   /** Like `extraField`, but skips named types, whose undeclared fields a caller does not receive. */
   readonly leakedField = this.#extraFieldFinder((type) => (type.name ?? required(type).name) === undefined)
 
-  #extraFieldFinder(isSearched: (type: Type) => boolean) {
+  /** Like `extraField`, but only for a record that was built from a value of the declared type. */
+  readonly addedField = this.#extraFieldFinder(
+    () => true,
+    ({ origin }, type) => origin?.kind === 'record' && origin.fields === type.fields,
+  )
+
+  #extraFieldFinder(
+    isSearched: (type: Type) => boolean,
+    isCounted = (_one: Case, _type: Type & { kind: 'record' }) => true,
+  ) {
     const find = (value: Inferred, type: Type): string | undefined =>
       isSearched(type) ? value.map(inCase(required(type))).find(Boolean) : undefined
     const inCase = memoize((type: Type) =>
@@ -260,7 +275,8 @@ export class Relations {
         if ('of' in type) return find(this.parts(one), type.of)?.replace(/^/, '[…]')
         if (type.kind !== 'record' || type.fields.length === 0) return undefined
         for (const [name, field] of one.fields ?? []) {
-          const rest = fromDeclared(type)[0]?.fields?.has(name) ? find(field, partType(type, name)) : ''
+          const isDeclared = fromDeclared(type)[0]?.fields?.has(name)
+          const rest = isDeclared ? find(field, partType(type, name)) : isCounted(one, type) ? '' : undefined
           if (rest !== undefined && without(field, 'absent').length > 0) return formatStep(name) + rest
         }
         return undefined

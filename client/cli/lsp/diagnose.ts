@@ -6,7 +6,7 @@ import type { Lexeme } from '../../../lang/tools/lexemes.ts'
 import { locate, moduleProblems, type Problem } from '../modules/check-file.ts'
 import { blank, isDot, type Source, scanError } from './source.ts'
 
-export type Underline = Lexeme & Pick<Problem, 'severity' | 'message'>
+export type Underline = Lexeme & Pick<Problem, 'severity' | 'message' | 'rule'>
 
 /** Each invalid declaration costs another compilation. */
 const ATTEMPTS_MAX = 5
@@ -20,17 +20,20 @@ export function diagnose(source: Source): readonly Underline[] {
   const found: Underline[] = []
   let { text } = source
   const report = (problems: readonly Problem[]) => {
-    for (const { severity, message, ...position } of problems.slice(0, PROBLEMS_MAX - found.length)) {
+    for (const { severity, message, rule, ...position } of problems.slice(0, PROBLEMS_MAX - found.length)) {
       const start = offsetAt(text, position) ?? 0
       // A mistake in a field is reported at the dot, which is too small to underline alone.
       const end = source.sectionAt(start)?.tokens.find((token) => token.end > start && !isDot(token))?.end ?? start
-      found.push({ start, end, severity, message })
+      found.push({ start, end, severity, message, ...(rule && { rule }) })
     }
   }
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     try {
       if (!isModule(text)) report(locate('', text, 'note', compile(text).notes))
-      else report(moduleProblems('', text, compileModule(upToScanError(source, text), undefined, parseIncrementally)))
+      else
+        report(
+          moduleProblems('', text, compileModule(upToScanError(source, text), undefined, parseIncrementally), true),
+        )
       break
     } catch (error) {
       if (!(error instanceof LanguageError)) throw error

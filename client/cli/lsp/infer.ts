@@ -1,5 +1,6 @@
 import { tokenOffsets } from '../../../lang/diagnostics/blame.ts'
 import { compileModule, LanguageError } from '../../../lang/index.ts'
+import { statementStarts } from '../../../lang/parse/statements.ts'
 import { reservedWords } from '../../../lang/parse/words.ts'
 import { lineEnd, offsetAt } from '../../../lang/source.ts'
 import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
@@ -84,17 +85,7 @@ function inferIn(source: Source, { section, index }: Place, program: string, off
 
 /** Returns the index of the first token of the statement that contains the token `index`. */
 export function statementStart(tokens: readonly Token[], index: number): number {
-  const areBlocks: boolean[] = []
-  let start = 0
-  for (const [at, { text }] of tokens.slice(0, index).entries()) {
-    // A brace begins a block if the statement needs one, and no operand is expected.
-    const previous = tokens[at - 1]?.text ?? ''
-    const needsBlock = start === 0 || ['if', 'else', 'for'].includes(tokens[start]?.text ?? '')
-    const isBlock = text === '{' && needsBlock && previous !== 'in' && /^\?$|[\w)\]}"']$/.test(previous)
-    if (text === '{') areBlocks.push(isBlock)
-    if (text === ';' || isBlock || (text === '}' && areBlocks.pop())) start = at + 1
-  }
-  return start
+  return statementStarts(tokens.slice(0, index).map(({ text }) => text)).at(-1) ?? 0
 }
 
 /** Returns the index of the first token of a path such as `f(x).a[0].b`, given its last token. */

@@ -1,4 +1,6 @@
+import type { Release, Rule } from '../../../lang/diagnostics/rules.ts'
 import { LanguageError } from '../../../lang/errors.ts'
+import type { ModuleFinding } from '../../../lang/module/findings.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import { excerptAt, offsetAt, type Position } from '../../../lang/source.ts'
@@ -11,12 +13,16 @@ export interface Problem extends Position {
   readonly file: string
   readonly severity: 'error' | 'warning' | 'note'
   readonly message: string
+  /** The name by which a comment can suppress the problem. Absent if the file does not compile. */
+  readonly rule?: Rule
+  /** The release that introduced a finding of the type checker. */
+  readonly since?: Release
   /** The source line, with a caret underneath marking the column. */
   readonly excerpt?: string
 }
 
 export interface CompiledFile {
-  /** The compiled module. Present only if the file contains a module and no problem is an error. */
+  /** The compiled module. Present only if the file contains a module and no problem prevents its deployment. */
   readonly module?: Module & { readonly source: string }
   readonly problems: readonly Problem[]
 }
@@ -31,32 +37,39 @@ export function readSource(file: string, encoding?: string): string {
 
 /**
  * Compiles a file that contains either a module or a plain program. For a module, compiler notes are treated as errors.
- * Throws `UsageError` if the file cannot be read.
+ * See `moduleProblems` for `isStrict`. Throws `UsageError` if the file cannot be read.
  */
-export async function compileFile(file: string, encoding?: string): Promise<CompiledFile> {
+export async function compileFile(file: string, encoding?: string, isStrict = false): Promise<CompiledFile> {
   const text = readSource(file, encoding)
   // Import the parser lazily, because it is slow to load and most commands do not need it.
   const { compile, compileModule } = await import('../../../lang/index.ts')
   try {
     if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileModule(text)
-    const problems = moduleProblems(file, text, module)
-    return problems.some(isError) ? { problems } : { module: { ...module, source: text }, problems }
+    const problems = moduleProblems(file, text, module, isStrict)
+    return module.notes.length + module.errors.size > 0
+      ? { problems }
+      : { module: { ...module, source: text }, problems }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     return { problems: locate(file, text, 'error', [error]) }
   }
 }
 
-/** Returns the errors and warnings of a compiled module, in source order. */
-export function moduleProblems(file: string, text: string, module: Module): readonly Problem[] {
+/**
+ * Returns the errors and warnings of a compiled module, in source order. An error that does not prevent a deployment
+ * becomes a warning, unless `isStrict` is set.
+ */
+export function moduleProblems(file: string, text: string, module: Module, isStrict: boolean): readonly Problem[] {
+  const { notes, findings, errors } = module
+  const fails = (finding: ModuleFinding) => (isStrict ? finding.severity === 'error' : errors.has(finding))
   return [
-    ...locate(file, text, 'error', [...module.notes, ...module.errors]),
+    ...locate(file, text, 'error', [...notes, ...findings.filter(fails)]),
     ...locate(
       file,
       text,
       'warning',
-      module.findings.filter((finding) => !module.errors.has(finding)),
+      findings.filter((finding) => !fails(finding)),
     ),
   ].sort((a, b) => a.line - b.line || a.column - b.column)
 }
@@ -87,8 +100,8 @@ export function reportProblems(
   return hasErrors ? 1 : 0
 }
 
-function formatProblem({ file, line, column, severity, message, excerpt }: Problem): string {
-  return `${file}:${line}:${column}: ${severity}: ${message}${excerpt === undefined ? '' : `\n${excerpt}`}`
+function formatProblem({ file, line, column, severity, message, rule, excerpt }: Problem): string {
+  return `${file}:${line}:${column}: ${severity}: ${message}${rule === undefined ? '' : ` [${rule}]`}${excerpt === undefined ? '' : `\n${excerpt}`}`
 }
 
 /** Converts the compiler's messages about `text` to problems. */
@@ -96,15 +109,15 @@ export function locate(
   file: string,
   text: string,
   severity: Problem['severity'],
-  found: readonly Pick<LanguageError, 'message' | 'position'>[],
+  found: readonly (Pick<LanguageError, 'message' | 'position'> & Pick<Problem, 'rule' | 'since'>)[],
 ): readonly Problem[] {
   const lines = text.split(/\r\n|\r|\n/)
-  return found.map(({ message, position }) => {
+  return found.map(({ message, position, rule, since }) => {
     if (position === undefined) return fileError(file, message)
     // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
     const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
     const line = lines[position.line - 1] ?? ''
     const excerpt = excerptAt(line, offsetAt(line, { ...position, line: 1 }) ?? 0)
-    return { file, ...position, severity, message: sentence, excerpt }
+    return { file, ...position, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), excerpt }
   })
 }

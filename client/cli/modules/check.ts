@@ -15,10 +15,7 @@ export function addCheckCommand(define: Define, streams: Streams): void {
     const problems: Problem[] = []
     const declared = new Map<string, string>()
     for (const file of files) problems.push(...(await checkFile(file, options, declared)))
-    const strict = problems.map(
-      (each): Problem => (each.severity === 'warning' ? { ...each, severity: 'error' } : each),
-    )
-    return reportProblems(strict, options.json, streams)
+    return reportProblems(problems, options.json, streams)
   }).option('--out <file>', 'also verify this file from types --out (repeatable)', (path, paths: string[] = []) => [
     ...paths,
     path,
@@ -31,7 +28,7 @@ async function checkFile(
   { encoding, out = [] }: CheckOptions,
   declared: Map<string, string>,
 ): Promise<readonly Problem[]> {
-  const { module, problems } = await compileFile(file, encoding)
+  const { module, problems } = await compileFile(file, encoding, true)
   if (module === undefined) return problems
   const first = declared.get(module.name) ?? file
   declared.set(module.name, first)

@@ -11,7 +11,11 @@ import { Source } from './source.ts'
  */
 function expectNote(compiler: (text: string) => { notes: readonly Note[] }, marked: string, part: string): void {
   expect(compiler(marked.replace('^', '')).notes).toEqual([
-    { message: expect.stringContaining(part), position: { line: 1, column: marked.indexOf('^') + 1 } },
+    {
+      rule: expect.any(String),
+      message: expect.stringContaining(part),
+      position: { line: 1, column: marked.indexOf('^') + 1 },
+    },
   ])
 }
 

@@ -1,5 +1,6 @@
 import type { Block, Expression } from '../../ast.ts'
 import { flatten, type TreeNode } from '../../walk.ts'
+import type { Rule } from '../rules.ts'
 import { lostChanges } from './copies.ts'
 import { durations } from './durations.ts'
 import { keys } from './keys.ts'
@@ -10,23 +11,30 @@ import { statements, unreachable } from './statements.ts'
 
 /**
  * Looks for valid code that is probably a mistake. A warning prevents a module from being deployed, so lint rules must
- * not flag intentional code.
+ * not flag intentional code. A new check for modules belongs in the type checker, which dates its findings.
  */
 export function lint(body: Block, scope: ModuleScope | undefined): readonly Check[] {
   const nodes = flatten(body)
   const checks: Check[] = []
-  const context: Context = {
+  const variables = collectVariables(nodes, scope)
+  const contextOf = (rule: Rule): Context => ({
     scope,
-    ...collectVariables(nodes, scope),
-    suspect: (at, describe) => checks.push((source) => source.report(at, describe(source.literals, source))),
-  }
-  for (const node of nodes) for (const rule of NODE_RULES) rule(node, context)
-  unreachable(body, context)
-  lostChanges(body, context)
-  return [...checks, ...placeholders(nodes, context)]
+    ...variables,
+    suspect: (at, describe) => checks.push((source) => source.report(at, describe(source.literals, source), rule)),
+  })
+  const rules = NODE_RULES.map(([examine, rule]) => [examine, contextOf(rule)] as const)
+  for (const node of nodes) for (const [examine, context] of rules) examine(node, context)
+  unreachable(body, contextOf('no-effect'))
+  lostChanges(body, contextOf('lost-change'))
+  return [...checks, ...placeholders(nodes, contextOf('template-syntax'))]
 }
 
-const NODE_RULES = [statements, keys, operators, durations]
+const NODE_RULES = [
+  [statements, 'no-effect'],
+  [keys, 'key-text'],
+  [operators, 'operator-misuse'],
+  [durations, 'duration-unit'],
+] as const
 
 function collectVariables(
   nodes: readonly TreeNode[],

@@ -34,6 +34,7 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
       source.report(
         literal.at,
         `only templates insert values; write ${code} (in a template, {{ and }} are literal braces)`,
+        'template-syntax',
       )
     }
   }
@@ -57,7 +58,11 @@ function strayDollar({ texts, at }: Template, isKey: boolean): Check {
   const pattern = isKey ? /\$$/ : /^[\w/:.-]*[/:]\$$/
   return (source) => {
     if (!beforeValues.some(({ slot }) => pattern.test(String(source.literals[slot])))) return
-    source.report(at, 'the $ before { becomes part of the string; remove it, or write {"$"} if it is intended')
+    source.report(
+      at,
+      'the $ before { becomes part of the string; remove it, or write {"$"} if it is intended',
+      'template-syntax',
+    )
   }
 }
 

@@ -1,11 +1,12 @@
 import { scan } from '../../parse/scan.ts'
 import type { Value } from '../../value.ts'
+import type { Finding, Rule } from '../rules.ts'
 
 /** The program text being linted, and the warnings reported for it so far. */
 export class Source {
   readonly text: string
   readonly literals: readonly Value[]
-  readonly findings: { readonly at: number; readonly sentence: string }[] = []
+  readonly findings: Finding[] = []
   readonly #searches = new Map<string, boolean>()
   #tokens: string[] | undefined
 
@@ -14,8 +15,8 @@ export class Source {
     this.literals = literals
   }
 
-  report(at: number, sentence: string | undefined): void {
-    if (sentence !== undefined) this.findings.push({ at, sentence })
+  report(at: number, sentence: string | undefined, rule: Rule): void {
+    if (sentence !== undefined) this.findings.push({ at, rule, sentence })
   }
 
   /** Whether the text contains `part`. The result is cached, because a check may ask once for every statement. */

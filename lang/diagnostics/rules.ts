@@ -1,0 +1,50 @@
+/** The releases that have checked modules, oldest first. See "Rules and releases" in docs/internals/language.md. */
+export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const
+
+export type Release = (typeof RELEASES)[number]
+
+export const LATEST: Release = '0.5.0'
+
+export function isBefore(release: Release, other: Release): boolean {
+  return RELEASES.indexOf(release) < RELEASES.indexOf(other)
+}
+
+/**
+ * A warning is a guess: the code may well be correct. Users write these names in comments, so a name must never change.
+ * docs/reference/modules.md describes each rule.
+ */
+export const RULES = {
+  'no-effect': { severity: 'error', since: '0.2.0' },
+  'key-text': { severity: 'error', since: '0.2.0' },
+  'operator-misuse': { severity: 'error', since: '0.2.0' },
+  'duration-unit': { severity: 'error', since: '0.2.0' },
+  'lost-change': { severity: 'error', since: '0.2.0' },
+  'template-syntax': { severity: 'error', since: '0.2.0' },
+  'type-mismatch': { severity: 'error', since: '0.3.0' },
+  'unknown-field': { severity: 'error', since: '0.3.0' },
+  'never-equal': { severity: 'error', since: '0.3.0' },
+  'unused-variable': { severity: 'error', since: '0.3.0' },
+  'too-complex': { severity: 'error', since: '0.3.0' },
+  'always-null': { severity: 'error', since: '0.4.0' },
+  'leaked-field': { severity: 'error', since: '0.4.0' },
+  'extra-field': { severity: 'error', since: '0.4.0' },
+  'key-collision': { severity: 'error', since: '0.4.0' },
+  'key-spelling': { severity: 'error', since: '0.4.0' },
+  'key-misuse': { severity: 'error', since: '0.4.0' },
+  'argument-order': { severity: 'warning', since: '0.4.0' },
+  'wrong-identifier': { severity: 'warning', since: '0.4.0' },
+  'partial-key': { severity: 'warning', since: '0.4.0' },
+  'similar-field': { severity: 'warning', since: '0.5.0' },
+  'reserved-prefix': { severity: 'warning', since: '0.5.0' },
+  'text-range': { severity: 'warning', since: '0.5.0' },
+  'unknown-rule': { severity: 'warning', since: '0.5.0' },
+} as const
+
+export type Rule = keyof typeof RULES
+
+/** A probable mistake at the token `at`. */
+export interface Finding {
+  readonly at: number
+  readonly rule: Rule
+  readonly sentence: string
+}

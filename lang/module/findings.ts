@@ -1,0 +1,53 @@
+import type { Note } from '../diagnostics/notes.ts'
+import { isBefore, LATEST, RELEASES, type Release, RULES, type Rule } from '../diagnostics/rules.ts'
+import { checkTypes } from '../types/check.ts'
+import type { TypeObserver } from '../types/operations.ts'
+import type { Value } from '../value.ts'
+import type { CheckedProgram } from './check.ts'
+import type { ResolvedModule } from './resolve.ts'
+import type { ModuleSource } from './source.ts'
+
+/** A finding of the type checker, with its position. */
+export interface ModuleFinding extends Note {
+  readonly rule: Rule
+  readonly severity: 'error' | 'warning'
+  /** The release that introduced the finding. */
+  readonly since: Release
+}
+
+export interface Findings {
+  /** The type checker's findings, in source order. */
+  readonly findings: readonly ModuleFinding[]
+  /** The findings that prevent a deployment. */
+  readonly errors: ReadonlySet<ModuleFinding>
+}
+
+/**
+ * Runs the type checker. A module that an earlier release could deploy must remain deployable, so an error prevents a
+ * deployment only if every release that accepts the module's syntax reports it.
+ */
+export function findingsOf(
+  module: ResolvedModule,
+  programs: readonly CheckedProgram[],
+  source: ModuleSource,
+  literals: readonly Value[],
+  observe?: TypeObserver,
+): Findings {
+  const suppressions = source.suppressions()
+  const found = [...suppressions.filter(checkTypes(programs, literals, observe)), ...suppressions.mistakes]
+  const first: Release = module.keys.size > 0 ? '0.4.0' : module.usesTypeSyntax ? '0.3.0' : '0.2.0'
+  const dated = found.map((finding) => ({ ...finding, ...RULES[finding.rule] })).sort((a, b) => a.at - b.at)
+  // An old rule finds more when the inference improves, so only an earlier release's check can date an error.
+  let undated = dated.filter(({ severity }) => severity === 'error')
+  let later = LATEST
+  for (const release of RELEASES.slice(RELEASES.indexOf(first), -1).reverse()) {
+    undated = undated.filter(({ since }) => !isBefore(release, since))
+    if (undated.length === 0) break
+    const reported = new Set(checkTypes(programs, literals, undefined, release).map(({ at }) => at))
+    for (const finding of undated) if (!reported.has(finding.at)) finding.since = later
+    later = release
+  }
+  const findings = source.locate(dated)
+  const errors = findings.filter(({ severity, since }) => severity === 'error' && !isBefore(first, since))
+  return { findings, errors: new Set(errors) }
+}
