@@ -23,6 +23,7 @@ import {
   NOT_NULL,
   NULL,
   nameOf,
+  onlyString,
   STRING,
   without,
 } from './inferred.ts'
@@ -290,6 +291,11 @@ class ProgramCheck {
       holders.push(holder)
       operations.observe?.(step.at - 1, holder)
       const isReplaced = operator === '=' && index === steps.length - 1
+      if (isReplaced)
+        expressions.observeExpected(
+          value,
+          caseOf(holder, 'map')?.fields?.get(onlyString(keys[index] ?? ANY) ?? '') ?? ANY,
+        )
       old = isReplaced ? NEVER : operations.element(holder, keys[index] ?? ANY, step.at)
       place = expressions.facts.inside(place, step)
       if (place !== undefined) old = relations.restrict(old, scope.get(place.key))

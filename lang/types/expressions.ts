@@ -22,6 +22,7 @@ import type { CheckedProgram } from '../module/check.ts'
 import { partType, required } from '../module/conform.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
+import { childrenOf } from '../walk.ts'
 import { callBuiltin } from './builtins.ts'
 import { Facts, type Place, type Write } from './facts.ts'
 import {
@@ -124,6 +125,19 @@ export class Expressions {
     if (!this.#isInStoredCondition) this.#operations.observe?.(at, type)
   }
 
+  /** Tells an editor which type is expected of an inferred expression, and of the literals in it. */
+  observeExpected(node: Expression | undefined, expected: Inferred): void {
+    if (this.#operations.observe === undefined || node === undefined || expected === ANY) return
+    if (node.type === 'map' || node.type === 'literal') this.#operations.observe(node.at, expected, true)
+    const [map, list] = [caseOf(expected, 'map'), caseOf(expected, 'list')]
+    for (const { key, value } of node.type === 'map' ? node.entries : [])
+      this.observeExpected(value, map?.fields?.get(onlyString(this.typeOf(key)) ?? '') ?? map?.of ?? ANY)
+    const isList = node.type === 'list' || node.type === 'comprehension'
+    if (isList || ['logic', 'conditional', 'sum'].includes(node.type) || this.builtinOf(node) === 'merge')
+      for (const child of childrenOf(node))
+        if (child) this.observeExpected(child as Expression, isList ? (list?.of ?? ANY) : expected)
+  }
+
   /** Infers a type, and reports it unless it has one of the `kinds`. */
   expect(node: Expression, kinds: Parameters<Operations['expect']>[1], subject: string, scope: Scope): Inferred {
     return this.#operations.expect(this.infer(node, scope), kinds, subject, node.at)
@@ -132,6 +146,7 @@ export class Expressions {
   /** Reports an expression that does not fit a declared type. The expression's type must have been inferred. `key` names the declared key that stores the value, if any. */
   checkFit(node: Expression, declared: Type, subject: string, key?: string): void {
     const type = this.#types.get(node) ?? ANY
+    this.observeExpected(node, fromDeclared(declared))
     // In `get k ?? 0`, the first operand would hide a mistake in the second.
     const fallback = node.type === 'logic' && node.operator === '??' ? node.operands.at(-1) : undefined
     if (type === ANY && fallback !== undefined) this.checkFit(fallback, declared, subject)
@@ -281,6 +296,7 @@ export class Expressions {
     const [callee, builtin] = [this.#callees.get(node.name), builtins.get(node.name)]
     if (callee === undefined) {
       const args = node.args.map((arg) => this.infer(arg, scope))
+      if (node.name === 'merge') this.observeExpected(node.args[1], args[0] ?? ANY)
       const result = builtin
         ? callBuiltin(builtin, { ...node, position: this.position(node.args[1]) }, args, this.#operations)
         : ANY
@@ -325,6 +341,7 @@ export class Expressions {
 
   #coalesce({ operands }: Logic, scope: Scope): Inferred {
     const types = operands.map((operand) => this.infer(operand, scope.branch()))
+    this.observeExpected(operands.at(-1), types[0] ?? ANY)
     const all = this.#relations.joinAll(types)
     return types.every((type) => caseOf(type, 'null')) ? all : without(all, 'null')
   }
@@ -440,6 +457,7 @@ export class Expressions {
       const outcomes: Outcomes = [this.#assume(value, NOT_NULL, scope), NO_CHANGES]
       return holdsForNull ? swapped(outcomes) : outcomes
     }
+    this.observeExpected(right, a)
     this.#operations.comparable(a, b, at)
     const [node, type, other] =
       left.type === 'literal' ||

@@ -29,9 +29,10 @@ const COPIED_FIELDS_MAX = 256
 
 /**
  * Receives the type of the variable, field name or expression at the token `at`. A token in a loop is reported several
- * times, and the last report is the right one.
+ * times, and the last report is the right one. If `isExpected` is set, `type` is what the surrounding code expects of
+ * the expression.
  */
-export type TypeObserver = (at: number, type: Inferred) => void
+export type TypeObserver = (at: number, type: Inferred, isExpected?: boolean) => void
 
 /** The rules for operators, indexes and loops, which mirror their run-time checks. Collects the findings. */
 export class Operations {

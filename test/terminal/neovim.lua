@@ -6,9 +6,9 @@ local function problems(count)
   end, vim.diagnostic.get(0))
 end
 
-local function ask(method, pattern)
+local function ask(method, pattern, more)
   assert(vim.fn.search(pattern) > 0, pattern)
-  local params = vim.lsp.util.make_position_params(0, 'utf-16')
+  local params = vim.tbl_extend('error', vim.lsp.util.make_position_params(0, 'utf-16'), more or {})
   params.options = { tabSize = 2, insertSpaces = true }
   local _, response = next(assert(vim.lsp.buf_request_sync(0, 'textDocument/' .. method, params, 30000)))
   return assert(response.result, vim.inspect(response))
@@ -27,6 +27,10 @@ local ok, seen = pcall(function()
   apply({ ask('completion', [[?\.ce\zs]]).items[1].textEdit })
   vim.cmd('$delete')
   problems(0)
+  seen.outline = vim.tbl_map(function(symbol) return symbol.name end, ask('documentSymbol', 'module'))
+  seen.references = #ask('references', [[get \zsseat]], { context = { includeDeclaration = true } })
+  seen.signature = ask('signatureHelp', [[get seat(\zsid]]).signatures[1].parameters
+  vim.lsp.util.apply_workspace_edit(ask('rename', [[get \zsseat]], { newName = 'place' }), 'utf-16')
   apply(ask('formatting', 'module'))
   vim.cmd('silent write')
   return seen

@@ -5,7 +5,7 @@ import { reservedWords } from '../../../lang/parse/words.ts'
 import { lineEnd, offsetAt } from '../../../lang/source.ts'
 import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
 import type { Inferred } from '../../../lang/types/inferred.ts'
-import { blank, isDot, isName, openBrackets, type Place, type Source, type Token } from './source.ts'
+import { blank, isDot, isName, openBrackets, type Place, type Section, type Source, type Token } from './source.ts'
 
 export interface Inference {
   readonly type: Inferred
@@ -25,25 +25,53 @@ export function infer(source: Source, place: Place): Inference | undefined {
   const { section, index, token } = place
   const { tokens, start } = section
   if (section.kind !== 'program') return undefined
-  const upTo = (end: number) => source.text.slice(start, tokens[end - 1]?.end)
-  const closing = (end: number) =>
-    openBrackets(tokens, end).reduce((text, at) => (CLOSERS[tokens[at]?.text ?? ''] ?? '') + text, '')
-  const endOfLine = lineEnd(source.text, token.end)
-  const line = tokens.findLastIndex((each) => each.start < endOfLine) + 1
   const statement = statementStart(tokens, index)
-  const path = `${upTo(statement)} return ${source.text.slice(tokens[pathStart(tokens, index)]?.start, token.start)}`
+  const path = `${upTo(source, section, statement)} return ${source.text.slice(tokens[pathStart(tokens, index)]?.start, token.start)}`
   return (
-    inferIn(source, place, upTo(tokens.length), token.start - start) ??
-    inferIn(source, place, upTo(line) + closing(line), token.start - start) ??
-    inferIn(source, place, `${path}${token.text}._${closing(statement)}`, path.length)
+    inferIn(source, place, upTo(source, section, tokens.length), token.start - start) ??
+    inferIn(source, place, closedAt(source, section, lineEnd(source.text, token.end)), token.start - start) ??
+    inferIn(source, place, `${path}${token.text}._${closing(tokens, statement)}`, path.length)
   )
+}
+
+/** Finds the type that the surrounding code expects of a literal. The program may be unfinished after `cursor`. */
+export function inferExpected(source: Source, place: Place, cursor: number): Inference | undefined {
+  const { section, token } = place
+  if (section.kind !== 'program') return undefined
+  const cut = closedAt(source, section, lineEnd(source.text, cursor))
+  // The last version supplies the block of an `if`.
+  for (const program of [upTo(source, section, section.tokens.length), cut, cut.replace(/(?<!\})\}+$/, '{}$&')]) {
+    const found = inferIn(source, place, program, token.start - section.start, true)
+    if (found) return found
+  }
+  return undefined
+}
+
+function upTo({ text }: Source, { start, tokens }: Section, end: number): string {
+  return text.slice(start, tokens[end - 1]?.end)
+}
+
+function closing(tokens: readonly Token[], end: number): string {
+  return openBrackets(tokens, end).reduce((text, at) => (CLOSERS[tokens[at]?.text ?? ''] ?? '') + text, '')
+}
+
+/** A program up to an offset, followed by the closing brackets that it lacks. */
+function closedAt(source: Source, section: Section, offset: number): string {
+  const end = section.tokens.findLastIndex(({ start }) => start < offset) + 1
+  return upTo(source, section, end) + closing(section.tokens, end)
 }
 
 /**
  * Checks a version of a program together with the declarations that it uses, and returns the type at `offset` in
  * `program`. Invalid earlier statements and the bodies of invalid callees are removed.
  */
-function inferIn(source: Source, { section, index }: Place, program: string, offset: number): Inference | undefined {
+function inferIn(
+  source: Source,
+  { section, index }: Place,
+  program: string,
+  offset: number,
+  isExpected = false,
+): Inference | undefined {
   const { tokens } = section
   const pieces = source
     .reachable(section, (user, used) => user.mentions.has(used.name?.text))
@@ -60,7 +88,7 @@ function inferIn(source: Source, { section, index }: Place, program: string, off
     const text = HEADER + pieces.map((piece) => piece.text).join('\n')
     try {
       const types = new Map<number, Inferred>()
-      compileModule(text, (at, type) => types.set(at, type), parseIncrementally)
+      compileModule(text, (at, type, role = false) => role === isExpected && types.set(at, type), parseIncrementally)
       const offsets = tokenOffsets(text)
       const type = types.get(offsets.indexOf(HEADER.length + offset))
       return type?.length ? { type, offsetOf: (at) => originOf(offsets[at])?.offset ?? 0 } : undefined

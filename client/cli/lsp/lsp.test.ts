@@ -5,7 +5,9 @@ import { parseShape } from '../../../lang/index.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
 import { diagnose } from './diagnose.ts'
-import { Source } from './source.ts'
+import { findReferences, rename } from './references.ts'
+import { describeCall } from './signature.ts'
+import { Source, type Token } from './source.ts'
 import { complete, describeName, findDefinition } from './symbols.ts'
 
 const HEAD = `module m;
@@ -96,6 +98,111 @@ it.each([
   expect(diagnose(new Source(text)).map(({ start, end }) => text.slice(start, end))).toEqual([underlined, '.di'])
 })
 
+const TASKS = `module m;
+type State = "open" | "done";
+type Task = {id: string, state: State, note: {text: string, kind: "a" | "b"}?};
+key task("task", org: string, id: string): Task;
+program save(org: string, tasks: [Task]) { for t in tasks { put task(org, t.id) t; } }
+`
+
+function editTasks(body: string) {
+  const text = `${TASKS}export program f(old: Task, from: string): Task {\n  ${body}\n}${TAIL}`
+  const [source, cursor] = [new Source(text.replace('^', '')), text.indexOf('^')]
+  return { source, cursor, token: source.placeAt(cursor)?.token as Token }
+}
+
+it.each([
+  ['put task("o", from) {^};', 'id state note'],
+  ['put task("o", from) {^', 'id state note'],
+  ['return {id: "a", s^};', 'state note'],
+  ['return {^, id: "a"};', 'state note'],
+  ['return {st^ate: "open", id: "a"};', 'state note'],
+  ['return {\n id: "a",\n ^\n note: null\n};', 'state'],
+  ['return {\n id: "a",\n ^', 'state note'],
+  ['return {note: {text: "", ^}};', 'kind'],
+  ['save("o", [{id: "a", ^', 'state note'],
+  ['x = merge(old, {^', 'id state note'],
+  ['x = get task("o", from) ?? {^};', 'id state note'],
+  ['x: Task = from == "" ? old : {^};', 'id state note'],
+  ['old.note = {^};', 'text kind'],
+  ['return {state: "^"};', 'open done'],
+  ['return {state: "o^', 'open done'],
+  ['return {state: "o^\n  put "k" 1;', 'open done'],
+  ["x = merge(old, {note: {kind: '^'}});", 'a b'],
+  ['old.state = "^";', 'open done'],
+  ['if old.state == "^"', 'open done'],
+  ['return {id: "^"};', ''],
+  ['x = {a: "^"};', ''],
+])('completes the literal in %j', (body, expected) => {
+  const { source, cursor } = editTasks(body)
+  expect(
+    complete(source, cursor)
+      .suggestions.map(({ label }) => label)
+      .join(' '),
+  ).toBe(expected)
+})
+
+it('suggests quoted strings before variables in the place of a value', () => {
+  const { source, cursor } = editTasks('return {state: ^};')
+  const suggested = complete(source, cursor).suggestions.map(({ label }) => label)
+  expect(suggested.slice(0, 2)).toEqual(['"open"', '"done"'])
+  expect(suggested).toContain('old')
+})
+
+it.each([
+  ['get task(^', 'org: string'],
+  ['get task("a,b", ^);', 'id: string'],
+  ['save(lower(from), [old, {id: "a", ^', 'tasks: [Task]'],
+  ['save(slice(from, 1, ^), []);', 'to?'],
+  ['x = key(1, 2, 3, ^', '...'],
+  ['x = len(from)^;', undefined],
+  ['x = len(from;\n y = ^', undefined],
+])('shows the parameter in %j', (body, expected) => {
+  const { source, cursor } = editTasks(body)
+  const call = describeCall(source, cursor)
+  expect(call?.detail.slice(...call.parameters[call.active]!)).toBe(expected)
+})
+
+it.each([
+  ['x = ^from; return scan "a" from from to x;', ['from: string', 'from; return', 'from to']],
+  ['^task = get task(from, from); return task ?? {task: old.task};', ['task = get', 'task ??']],
+  ['x = get ^task(from, from); task = 1;', ['task("task"', 'task(org, t.id)', 'task(from']],
+  ['x: [^State] = []; State = 1;', ['State = "open"', 'State, note', 'State] =']],
+  ['return [[^b for b in [a]] for _, a in old];', ['b for', 'b in']],
+  ['return [[b for b in [^a]] for _, a in old];', ['a]]', 'a in old']],
+  [
+    'x = {state: 1}; old.^state = "done"; return {state: old.state};',
+    ['state: State', 'state = "done', 'state: old', 'state};'],
+  ],
+  ['put "k" 1 ttl ^keep;', []],
+])('finds the references in %j', (body, expected) => {
+  const { source, token } = editTasks(body)
+  expect(findReferences(source, token).map(({ start }) => start)).toEqual(
+    expected.map((text) => source.text.indexOf(text)),
+  )
+})
+
+it.each([
+  ['^x = 1; y = 2; return x;', 'y', 'already in use'],
+  ['^x = 1; put "k" x ttl keep;', 'keep', 'already in use'],
+  ['^save("", []); return lower(from);', 'lower', 'cannot rename to lower'],
+  ['^later(len(from));', 'len', 'already in use'],
+  ['^later(1);', 'task', 'both named task'],
+  ['^x = 1;', 'get', 'cannot rename to get'],
+  ['^x = 1;', 'a b', 'not a valid name'],
+  ['return old.^id;', 'name', 'stored values'],
+  ['return ^len(from);', 'size', 'only programs'],
+  ['^x = ;', 'y', 'must compile first'],
+])('does not rename %j to %s', (body, name, reason) => {
+  const { source, token } = editTasks(body)
+  expect(() => rename(source, token, name)).toThrow(reason)
+})
+
+it('renames a variable in a plain program', () => {
+  const source = new Source('n = $n; return {n: n};')
+  expect(rename(source, source.tokens[0]!, 'count').map(({ start }) => start)).toEqual([0, 19])
+})
+
 it('checks and completes a plain program', () => {
   expect(diagnose(new Source('put "a";'))).toMatchObject([{ start: 7, severity: 'error' }])
   expect(complete(new Source('total = 1; return tot'), 21)).toMatchObject({
@@ -122,6 +229,7 @@ it('answers within the file after any edit', () => {
     const [cursor, place] = [at + inserted.length, source.placeAt(at)]
     for (const { start, end } of diagnose(source)) expect(start <= end && end <= source.text.length).toBe(true)
     expect(complete(source, cursor).from).toBeLessThanOrEqual(cursor)
+    expect(describeCall(source, cursor)?.active ?? 0).toBeGreaterThanOrEqual(0)
     if (place === undefined) return
     expect(describeName(source, place)?.detail).not.toBe('')
     expect((findDefinition(source, place) ?? place.token).text).toBe(place.token.text)

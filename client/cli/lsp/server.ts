@@ -2,6 +2,11 @@ import {
   CompletionItemKind,
   createConnection,
   DiagnosticSeverity,
+  type InitializeParams,
+  LSPErrorCodes,
+  Message,
+  ResponseError,
+  SymbolKind,
   type TextDocumentPositionParams,
   TextDocumentSyncKind,
   TextDocuments,
@@ -11,6 +16,8 @@ import { LanguageError } from '../../../lang/errors.ts'
 import { format } from '../../../lang/tools/format.ts'
 import type { Lexeme } from '../../../lang/tools/lexemes.ts'
 import { diagnose } from './diagnose.ts'
+import { findReferences, Rejection, rename } from './references.ts'
+import { describeCall } from './signature.ts'
 import { Source } from './source.ts'
 import { complete, describeName, findDefinition } from './symbols.ts'
 
@@ -31,11 +38,23 @@ const KINDS = {
   parameter: CompletionItemKind.Variable,
   key: CompletionItemKind.Reference,
   field: CompletionItemKind.Field,
+  value: CompletionItemKind.EnumMember,
 }
+
+const SYMBOLS = { program: SymbolKind.Function, key: SymbolKind.Key, type: SymbolKind.Struct }
 
 /** Serves the Language Server Protocol on standard input and output. The process exits when the editor disconnects. */
 export function serveEditor(): Promise<never> {
-  const connection = createConnection(process.stdin, process.stdout)
+  const connection = createConnection(process.stdin, process.stdout, {
+    messageStrategy: {
+      // The library exits if it cannot see the editor's process, which is always so in a container or over SSH.
+      handleMessage(message, next) {
+        if (Message.isRequest(message) && message.method === 'initialize')
+          message.params = { ...(message.params as InitializeParams), processId: null }
+        return next(message)
+      },
+    },
+  })
   const documents = new TextDocuments(TextDocument)
   const timers = new Map<string, NodeJS.Timeout>()
 
@@ -54,11 +73,12 @@ export function serveEditor(): Promise<never> {
   }
   const publish = async ({ uri, version }: TextDocument) => {
     const { source, rangeOf } = read(uri)
-    const diagnostics = diagnose(source).map(({ severity, message, ...span }) => ({
+    const diagnostics = diagnose(source).map(({ severity, message, rule, ...span }) => ({
       range: rangeOf(span),
       severity: SEVERITIES[severity],
       message,
       source: 'decree',
+      ...(rule && { code: rule }),
     }))
     await connection.sendDiagnostics({ uri, version, diagnostics })
   }
@@ -67,7 +87,11 @@ export function serveEditor(): Promise<never> {
     serverInfo: { name: 'decree' },
     capabilities: {
       textDocumentSync: TextDocumentSyncKind.Incremental,
-      completionProvider: { triggerCharacters: ['.'] },
+      completionProvider: { triggerCharacters: ['.', '"'] },
+      signatureHelpProvider: { triggerCharacters: ['(', ','] },
+      referencesProvider: true,
+      renameProvider: true,
+      documentSymbolProvider: true,
       hoverProvider: true,
       definitionProvider: true,
       documentFormattingProvider: true,
@@ -108,6 +132,41 @@ export function serveEditor(): Promise<never> {
     const name = place && findDefinition(source, place)
     return name && { uri: request.textDocument.uri, range: rangeOf(name) }
   })
+  connection.onReferences((request) => {
+    const { source, place, rangeOf } = readAt(request)
+    const declaration = place && !request.context.includeDeclaration ? findDefinition(source, place) : undefined
+    return orRejection(() =>
+      (place ? findReferences(source, place.token) : [])
+        .filter((token) => token !== declaration)
+        .map((token) => ({ uri: request.textDocument.uri, range: rangeOf(token) })),
+    )
+  })
+  connection.onRenameRequest(({ newName, ...request }) => {
+    const { source, place, rangeOf } = readAt(request)
+    if (place === undefined) return null
+    const edits = () => rename(source, place.token, newName).map((name) => ({ range: rangeOf(name), newText: newName }))
+    return orRejection(() => ({ changes: { [request.textDocument.uri]: edits() } }))
+  })
+  connection.onDocumentSymbol(({ textDocument }) => {
+    const { source, rangeOf } = read(textDocument.uri)
+    return source.sections.flatMap((section) => {
+      const { kind, name } = section
+      if (kind === 'other' || name === undefined) return []
+      const detail = source
+        .signatureOf(section)
+        .slice(name.end - section.start)
+        .replace(/\s+/g, ' ')
+      return [{ name: name.text, detail, kind: SYMBOLS[kind], range: rangeOf(section), selectionRange: rangeOf(name) }]
+    })
+  })
+  connection.onSignatureHelp((request) => {
+    const { source, cursor } = readAt(request)
+    const call = describeCall(source, cursor)
+    if (call === undefined) return null
+    const { detail, documentation = '', parameters, active } = call
+    const signature = { label: detail, documentation, parameters: parameters.map((label) => ({ label })) }
+    return { signatures: [signature], activeSignature: 0, activeParameter: active }
+  })
   connection.onDocumentFormatting(({ textDocument }) => {
     const { original, source, rangeOf } = read(textDocument.uri)
     try {
@@ -123,4 +182,14 @@ export function serveEditor(): Promise<never> {
   documents.listen(connection)
   connection.listen()
   return new Promise(() => {})
+}
+
+/** Converts a `Rejection` into an error whose message the editor shows. */
+function orRejection<T>(answer: () => T): T | ResponseError {
+  try {
+    return answer()
+  } catch (error) {
+    if (!(error instanceof Rejection)) throw error
+    return new ResponseError(LSPErrorCodes.RequestFailed, error.message)
+  }
 }

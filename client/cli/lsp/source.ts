@@ -29,6 +29,7 @@ export interface Place {
 /** A file split into tokens and declarations. Any text is accepted. Lines must end with LF. */
 export class Source {
   readonly text: string
+  readonly tokens: readonly Token[]
   readonly sections: readonly Section[]
   /** Whether the scanner accepts the text. */
   readonly isScannable: boolean
@@ -42,6 +43,7 @@ export class Source {
       end,
       text: text.slice(start, end),
     }))
+    this.tokens = tokens
     const words = tokens.map((token) => token.text)
     const starts = tokens.flatMap(({ start }, at) => {
       const previous = words[at - 1] ?? ''
@@ -131,6 +133,19 @@ export function openBrackets(tokens: readonly Token[], index: number): readonly 
     else if (depthChange(text) < 0) open.pop()
   }
   return open
+}
+
+/** Splits the tokens inside the bracket at the index `open` at their commas. */
+export function itemsOf(tokens: readonly Token[], open: number): readonly (readonly Token[])[] {
+  const items: Token[][] = [[]]
+  let depth = 0
+  for (const token of tokens.slice(open + 1)) {
+    depth += depthChange(token.text)
+    if (depth < 0) break
+    if (depth === 0 && token.text === ',') items.push([])
+    else items.at(-1)?.push(token)
+  }
+  return items
 }
 
 /** Replaces a range with spaces, so that the rest of the text keeps its offsets and lines. */

@@ -3,6 +3,7 @@ import { formatDefinition, isWord } from '../../../lang/module/signature.ts'
 import { type Candidate, completionOf } from '../../../lang/tools/completion.ts'
 import { caseOf, describe } from '../../../lang/types/inferred.ts'
 import { infer, statementStart } from './infer.ts'
+import { completeLabel, completeString } from './literals.ts'
 import { isDot, isName, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
 
 /** A signature or type in Decree's syntax, and its documentation. */
@@ -13,7 +14,7 @@ export interface Description {
 
 export interface Suggestion extends Partial<Description> {
   readonly label: string
-  readonly kind: Candidate['kind'] | 'field'
+  readonly kind: Candidate['kind'] | 'field' | 'value'
 }
 
 /** Returns the suggestions for the text between `from` and the cursor. */
@@ -22,12 +23,16 @@ export function complete(source: Source, cursor: number): { from: number; sugges
   // The placeholder stands for the rest of the word, so that `seat.` parses.
   const filled = new Source(`${before}_${after}`)
   const place = filled.placeAt(cursor)
+  if (place && /^["']/.test(place.token.text) && place.token.start < cursor)
+    return { from: place.token.start + 1, suggestions: completeString(filled, place, cursor) }
   if (place === undefined || !/^\$?[A-Za-z_]/.test(place.token.text)) return { from: cursor, suggestions: [] }
   if (isField(place)) {
     const fields = [...(caseOf(inferReceiver(filled, place)?.type ?? [], 'map')?.fields ?? [])]
     const suggestions = fields.map(([label, type]): Suggestion => ({ label, kind: 'field', detail: describe(type) }))
     return { from: place.token.start, suggestions: suggestions.filter(({ label }) => isWord(label)) }
   }
+  const labels = completeLabel(filled, place)
+  if (labels !== undefined) return { from: place.token.start, suggestions: labels }
   // Mistakes in other programs, such as an unclosed brace, must not affect the result. Only their signatures matter.
   const { start } = place.section
   const others = filled.sections.filter((section) => section !== place.section && place.section.kind !== 'other')
@@ -39,7 +44,10 @@ export function complete(source: Source, cursor: number): { from: number; sugges
     const label = text.replace(/\($/, '')
     return { label, kind, ...(label !== text && describeCallable(source, label)) }
   })
-  return { from: from - context.length + start, suggestions }
+  return {
+    from: from - context.length + start,
+    suggestions: [...completeString(filled, place, cursor), ...suggestions],
+  }
 }
 
 /** Describes the name at a place: the signature of what it refers to, or its inferred type. */
@@ -92,7 +100,7 @@ function findCallable({ sections }: Source, called: string): Section | undefined
   return sections.find(({ kind, name }) => kind !== 'type' && name?.text === called)
 }
 
-function describeCallable(source: Source, name: string): Description | undefined {
+export function describeCallable(source: Source, name: string): Description | undefined {
   const [declared, builtin] = [findCallable(source, name), builtins.get(name)]
   if (declared !== undefined) return describeDeclaration(source, declared)
   return builtin && { detail: builtin.signature, documentation: builtin.summary }

@@ -1,0 +1,128 @@
+import type { Field, ModuleNode, TypeNode } from '../../../lang/ast.ts'
+import { compile, compileModule, LanguageError } from '../../../lang/index.ts'
+import { isWord } from '../../../lang/module/signature.ts'
+import { isModule } from '../../../lang/parse/header.ts'
+import { parseShape, treeOf } from '../../../lang/parse/parse.ts'
+import { scan } from '../../../lang/parse/scan.ts'
+import { depthChange } from '../../../lang/tools/highlight.ts'
+import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
+import { caseOf } from '../../../lang/types/inferred.ts'
+import { assignedNames, flatten } from '../../../lang/walk.ts'
+import { Source, type Token } from './source.ts'
+
+/** Explains to the user why a request has no answer. */
+export class Rejection extends Error {}
+
+/** Returns all occurrences of the name at `token`, in source order. Throws a `Rejection` if the file does not compile. */
+export function findReferences(source: Source, token: Token): readonly Token[] {
+  return occurrencesOf(source, source.tokens.indexOf(token)).tokens
+}
+
+/** Returns the tokens to replace. Throws a `Rejection` if the new name would change the meaning of any code. */
+export function rename(source: Source, token: Token, name: string): readonly Token[] {
+  const at = source.tokens.indexOf(token)
+  const { meaning, tokens } = occurrencesOf(source, at)
+  if (meaning === undefined) throw new Rejection('only programs, keys, types, parameters and variables can be renamed')
+  if (meaning.startsWith('field'))
+    throw new Rejection('a field cannot be renamed here, because stored values contain its name')
+  if (!isWord(name)) throw new Rejection(`${JSON.stringify(name)} is not a valid name`)
+  const pieces = tokens.map(({ start }, index) => source.text.slice(tokens[index - 1]?.end, start) + name)
+  const renamed = new Source(pieces.join('') + source.text.slice(tokens.at(-1)?.end))
+  if (occurrencesOf(renamed, at, `cannot rename to ${name}`).tokens.length !== tokens.length)
+    throw new Rejection(`the name ${name} is already in use`)
+  return tokens
+}
+
+function occurrencesOf(source: Source, at: number, failure = 'the file must compile first') {
+  try {
+    const meanings = meaningsOf(source)
+    const meaning = meanings.get(at)
+    return { meaning, tokens: source.tokens.filter((_, index) => meaning && meanings.get(index) === meaning) }
+  } catch (error) {
+    if (!(error instanceof LanguageError)) throw error
+    throw new Rejection(`${failure}: ${error.message.split('\n')[0]}`)
+  }
+}
+
+/** Maps the index of each name's token to a string that identifies what the name refers to. */
+function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
+  const meanings = new Map<number, string>()
+  /** The fields of the record that ends at each token, and of the record that the literal at each token should be. */
+  const [records, literals] = [new Map<number, Fields>(), new Map<number, Fields>()]
+  if (!isModule(text)) compile(text)
+  else
+    compileModule(
+      text,
+      (at, type, isExpected) => {
+        const map = caseOf(type, 'map')
+        const record = map?.declared ?? map?.origin
+        const found = isExpected ? literals : records
+        found.set(at, record?.kind === 'record' ? record.fields : [])
+      },
+      parseIncrementally,
+    )
+  const tree = treeOf((isModule(text) ? parseIncrementally : parseShape)({ type: 'parse', shape: scan(text).shape }))
+  const module: Pick<ModuleNode, 'types' | 'keys' | 'programs'> =
+    tree.type === 'module' ? tree : { types: [], keys: [], programs: [] }
+
+  const addField = (at: number, fields: Fields = []) => {
+    const field = fields.find(({ name }) => name === tokens[at]?.text)
+    if (field) meanings.set(at, `field ${field.at}`)
+  }
+  const addType = (type: TypeNode | null | undefined): void => {
+    if (type?.kind === 'named') meanings.set(type.at, `type ${type.name}`)
+    if (type && 'of' in type) addType(type.of)
+    for (const field of type?.kind === 'record' ? type.fields : []) {
+      meanings.set(field.at, `field ${field.at}`)
+      addType(field.type)
+    }
+  }
+  for (const { at, name, definition } of module.types) {
+    meanings.set(at + 1, `type ${name}`)
+    addType(definition)
+  }
+  for (const { at, name, parts, value } of module.keys) {
+    meanings.set(at + 1, `call ${name}`)
+    for (const part of parts) {
+      if ('slot' in part) continue
+      meanings.set(part.at, `part ${at} ${part.name}`)
+      addType(part.type)
+    }
+    addType(value)
+  }
+  for (const { at, name, isExported } of module.programs) meanings.set(at + (isExported ? 2 : 1), `call ${name}`)
+
+  const callable = new Set([...module.keys, ...module.programs].map(({ name }) => name))
+  const programs = tree.type === 'module' ? tree.programs : [{ ...tree, parameters: [], result: null }]
+  for (const { at: scope, parameters, result, body } of programs) {
+    const nodes = flatten(body)
+    const bound = new Set([...assignedNames(body), ...parameters.map(({ name }) => name)])
+    for (const node of nodes) if (node.type === 'comprehension') for (const name of node.names) bound.add(name)
+    // The word in `ttl keep` looks like a variable.
+    const addVariable = (at: number) => {
+      if (bound.has(tokens[at]?.text ?? '')) meanings.set(at, `variable ${scope} ${tokens[at]?.text}`)
+    }
+    for (const { at } of parameters) addVariable(at)
+    for (const type of [result, ...parameters.map((parameter) => parameter.type)]) addType(type)
+    for (const node of nodes) {
+      if (node.type === 'variable' || node.type === 'assignment') addVariable(node.at)
+      if (node.type === 'assignment') addType(node.declared)
+      if (node.type === 'call' && callable.has(node.name)) meanings.set(node.at, `call ${node.name}`)
+      if (node.type === 'map') for (const { at } of node.entries) addField(at, literals.get(node.at))
+      for (const { type, at } of 'steps' in node ? node.steps : [])
+        if (type === 'member') addField(at + 1, records.get(at - 1))
+      for (const index of 'names' in node ? node.names.keys() : []) addVariable(forOf(tokens, node.at) + 1 + 2 * index)
+    }
+  }
+  return meanings
+}
+
+type Fields = readonly Field[]
+
+/** Returns the index of the word `for` in the loop or comprehension that begins at the token `first`. */
+function forOf(tokens: readonly Token[], first: number): number {
+  let [at, depth] = [first, 0]
+  for (; at < tokens.length && (depth > 1 || tokens[at]?.text !== 'for'); at += 1)
+    depth += depthChange(tokens[at]?.text ?? '')
+  return at
+}
