@@ -13,6 +13,9 @@
 // The thread that serves the etcd port is packed separately. It needs only the checkout's sources and proto/gen:
 // - 78228cdf-etcd: import './client/etcd/thread.ts'
 // - 0.2.0-etcd (de895095), 0.3.0-etcd and 0.4.0-etcd: import './client/frontends/etcd/thread.ts'
+//
+// The module compiler needs only the checkout's lang directory:
+// - 0.3.0-checker and 0.4.0-checker (28ba9bbb): export { compileModule } from './lang/module/module.ts'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'

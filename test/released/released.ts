@@ -32,6 +32,14 @@ export function unpackServer(version: Release, directory: string): string {
   return script
 }
 
+/** Unpacks the module compiler of a release into an empty directory. Returns the script, which exports `compileModule`. */
+export function unpackChecker(version: '0.3.0' | '0.4.0', directory: string): string {
+  const script = join(directory, 'checker.mjs')
+  unpack(`${version}-checker`, script)
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
+  return script
+}
+
 function unpack(name: string, path: string): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, brotliDecompressSync(readFileSync(new URL(`${name}.mjs.br`, import.meta.url))))

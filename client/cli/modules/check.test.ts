@@ -102,6 +102,16 @@ test.each([
   expect(status).toBe(expected)
 })
 
+test.each([
+  ['a guess', 'return exists like(to, from);', 'warning: .* \\[argument-order\\]', 0],
+  ['an error that 0.4.0 lacks', '_x: Like = merge(old, {when: 1});', 'error: .* \\[extra-field\\]', 1],
+])('check names the rule of %s, which does not stop types', async (_, body, line, status) => {
+  const keys = 'type Like = {n: int}; key like("like", from: string, to: string): Like;'
+  const file = save('a.decree', `module a; ${keys} export program f(from: string, to: string, old: Like) { ${body} }`)
+  expect(await runClient(['check', file])).toMatchObject({ status, stderr: expect.stringMatching(line) })
+  expect(await runClient(['types', file])).toMatchObject({ status: 0, stderr: expect.stringContaining('warning') })
+})
+
 test('check rejects two files that declare one module, but accepts one file under two paths', async () => {
   const [a, b] = [save('a.decree', BANK), save('b.decree', BANK)]
   const stderr = expect.stringContaining(`${b}:1:1: error: ${a} also declares the module bank`)

@@ -1,0 +1,45 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { compileModule } from '../../lang/module/module.ts'
+import { unpackChecker } from '../released/released.ts'
+import { Random } from '../support/random.ts'
+import { rounds } from '../support/rounds.ts'
+import { expand, HELPERS, KEYS, PARAMETERS, TYPES } from './typed-grammar.ts'
+
+test.each([
+  ['0.3.0', false],
+  ['0.4.0', false],
+  ['0.4.0', true],
+] as const)(
+  'a module that %s could deploy remains deployable (declared keys: %s)',
+  async (release, hasKeys) => {
+    const directory = mkdtempSync(join(tmpdir(), 'decree-checker-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const released: { compileModule: typeof compileModule } = await import(unpackChecker(release, directory))
+    const head = `${TYPES} ${hasKeys ? KEYS : ''} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
+    const textOf = (lines: readonly string[]) => {
+      const text = [head, ...lines, '}'].join('\n')
+      return hasKeys ? text : text.replace(/\b(row|tally)\(/g, 'key("$1", ').replaceAll('scan key(', 'scan keyPrefix(')
+    }
+    let newer = 0
+    for (let seed = 1; seed <= rounds(500, 20); seed += 1) {
+      const random = new Random(seed)
+      let lines = Array.from({ length: 8 }, () => expand(random.chance(0.4) ? 'K' : 'B', random))
+      // Delete statements until the release accepts the module. In 0.3.0, every finding is an error.
+      for (;;) {
+        const { notes, findings, errors = findings } = released.compileModule(textOf(lines))
+        const rejected = new Set([...notes, ...errors].map(({ position }) => position.line - 2))
+        if (rejected.size === 0) break
+        expect(lines.some((_, index) => rejected.has(index))).toBe(true)
+        lines = lines.filter((_, index) => !rejected.has(index))
+      }
+      const { notes, findings, errors } = compileModule(textOf(lines))
+      expect([...notes, ...errors], textOf(lines)).toEqual([])
+      newer += findings.filter(({ since }) => since === '0.5.0').length
+    }
+    expect(newer).toBeGreaterThan(0)
+  },
+  600_000,
+)
