@@ -76,7 +76,7 @@ const MAY_IMPORT = {
     ...LIBRARY,
     'client/admin/{modules,migration}',
     'client/admin/{cancellable,leader-client,tokens}.ts',
-    'type client/admin/administer.ts',
+    'type client/admin/{administer,background}.ts',
     'node/{runtime/local,server/embedded}.ts',
     'node/{conformance,peer,store}/index.ts',
   ],

@@ -31,6 +31,7 @@ export type {
   ModuleSummary,
   RemoveModuleOptions,
 } from './admin/modules/modules.ts'
+export type { KeyVerification, Verification, VerifyOptions } from './admin/modules/verify.ts'
 export type { PrefixDifferences, PrefixMode, PrefixRestore, PrefixRestored } from './admin/prefix/restore.ts'
 export type { Readiness } from './admin/ready-to-stop.ts'
 export type { ClusterStatus, NodeStatus } from './admin/status.ts'

@@ -2,6 +2,7 @@ import '../proto/transport/load-grpc.ts'
 
 import { modulesInProcess } from './admin/modules/transports.ts'
 import { checkObject, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
+import { connectSession } from './connect.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import { LIMITS } from './limits.ts'
 import { dialEngine, openEngine } from './postgres-engine.ts'
@@ -46,7 +47,13 @@ export async function connectPostgres(url: string, options: PostgresOptions = {}
   if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server must be a string')
   const { schema, noteWarnings, callTimeoutMs, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
   const engine = await openEngine({ url, schema, connectMs: timeoutMs, warn })
-  const modules = modulesInProcess((request) => engine.manageModules(request))
+  const modules = modulesInProcess(
+    (request) => engine.manageModules(request),
+    async (given, act) => {
+      const session = await connectSession({ ...given, servers: ADDRESS }, undefined, dialEngine(engine))
+      return act(session).finally(() => session.close())
+    },
+  )
   const database = await openOwned(
     { servers: ADDRESS, timeoutMs, noteWarnings, callTimeoutMs },
     dialEngine(engine),

@@ -4,6 +4,7 @@ import { checkServers, describeArgument, invalid, parseAddresses, rejectDryRun }
 import { type ConnectArgument, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
+import type { WithSession } from './background.ts'
 import { type Backup, backUp, type Restored, restoreInto } from './backup/backup.ts'
 import type { RecoveryPoint } from './backup/recovery.ts'
 import type { OnEntries } from './backup/restore.ts'
@@ -180,6 +181,7 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
     rejectDryRun(given)
     return call(given, act)
   }
+  const withSession: WithSession = (given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))
   const change = (requestedChange: () => RequestedChange, given: ChangeMembersOptions = {}) =>
     write(given, (reach) => changeMembers(reach, requestedChange(), given))
   return {
@@ -206,10 +208,11 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       update: (name, rights, given) => write(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
       revoke: (name, given) => write(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
-    modules: administerModules((request, given) =>
-      call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
+    modules: administerModules(
+      (request, given) => call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
+      withSession,
     ),
-    migrate: createMigrator((given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))),
+    migrate: createMigrator(withSession),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
     restore: (file, given) => write(given, (reach) => restoreInto(reach, file, given)),
     restorePrefix: (file, prefix, given) =>

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { Pacer } from '../../proto/util/pacer.ts'
+import type { CallOptions } from '../session/call.ts'
 import type { Session } from '../session/session.ts'
 import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from './fetch-status.ts'
 import { usesPostgres } from './health.ts'
@@ -9,6 +10,12 @@ const POLL_MS = 250
 const RETRY_MS = 5_000
 /** The share of a call's duration that counts as work. A small batch mostly waits for the network and the disks. */
 const WORK_SHARE = 0.2
+
+/** Lends a connection to a bulk command. `cluster` is absent if the store runs in this process. */
+export type WithSession = <T>(
+  options: CallOptions,
+  act: (session: Pick<Session, 'execute'>, cluster?: ClusterAccess) => Promise<T>,
+) => Promise<T>
 
 /** Returns the number of calls that the leader has answered for all clients, or null if that is unknown. */
 export type CountCalls = () => Promise<number | null>

@@ -42,6 +42,14 @@ export function createProgress(stderr: Writable & { readonly isTTY?: boolean; re
   return { show, clear: () => void (isTerminal && lastText !== '' && stderr.write(ERASE)) }
 }
 
+/** Without a terminal, the command may be a scheduled job, which by default writes to standard error only on failure. */
+export function progressFor(
+  { json, verbose }: { readonly json?: boolean | undefined; readonly verbose?: boolean | undefined },
+  stderr: Streams['stderr'],
+): Progress {
+  return (stderr.isTTY === true || verbose) && !json ? createProgress(stderr) : NO_PROGRESS
+}
+
 /** A command's result: a human-readable sentence, and the fields of the JSON output. */
 export interface CommandResult {
   readonly text: string
@@ -55,9 +63,7 @@ export async function runAndReport(
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
-  // Without a terminal, the command may be a scheduled job, which by default should write to standard error only on
-  // failure.
-  const progress = (stderr.isTTY === true || verbose) && !json ? createProgress(stderr) : NO_PROGRESS
+  const progress = progressFor({ json, verbose }, stderr)
   try {
     const { text, fields } = await act(progress)
     progress.clear()

@@ -30,6 +30,7 @@ import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
+import { addVerifyCommand } from './modules/verify.ts'
 import { describeRemarks, reportCommandFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
 import { formatResponse } from './pretty.ts'
@@ -146,6 +147,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addEntryCommands(defineWithoutText, streams)
   addDeleteCommand(define, streams)
   addMigrateCommand(define, streams)
+  addVerifyCommand(define, streams)
   addTransferCommands(define, streams)
   addWatchCommand(defineWithoutText, streams)
 
@@ -294,7 +296,7 @@ function joinServers(args: readonly string[]): readonly string[] {
     const last = joined.length - 1
     const isFirst = joined[last] === '--server-ip'
     const isAddress: boolean = isList && (isFirst || (!hasOperands && /^[^-].*[.:]/.test(argument)))
-    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types|migrate)$/.test(argument)
+    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types|migrate|verify)$/.test(argument)
     if (isAddress && !isFirst) joined[last] += `,${argument}`
     else joined.push(argument)
     isList = isAddress || /^--server-ip(=|$)/.test(argument)

@@ -13,8 +13,9 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   scan: ['order/ --reverse --limit 10', 'user/ --keys-only | wc -l'],
   delete: ['session/'],
   migrate: ['sub/ add-currency.decree --dry-run'],
+  verify: ['bank.decree', 'bank.decree --previous released/bank.decree'],
   watch: ['order/'],
-  import: ['users.csv --key id --prefix user/'],
+  import: ['users.csv --key id --prefix user/', 'users.csv --module shop.decree --as user'],
   export: ['user/ --format csv > users.csv'],
   call: ['bank.transfer from=ann to=ben cents=30'],
   deploy: ['bank.decree'],
@@ -111,7 +112,7 @@ function appliesTo(command: Command, option: Option): boolean {
     case 'dry-run':
       return isOneOf(...DRY_RUN_COMMANDS)
     case 'encoding':
-      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'migrate', 'types')
+      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'migrate', 'types', 'verify')
     case 'json':
       return !isOneOf('completion', 'help', 'lsp')
     case 'server-ip':

@@ -8,6 +8,7 @@ import {
   type Network,
 } from '../../node/runtime/local.ts'
 import { tokenFrom } from '../access.ts'
+import type { WithSession } from '../admin/background.ts'
 import { createMigrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { modulesInProcess } from '../admin/modules/transports.ts'
@@ -280,20 +281,22 @@ export class LocalCluster implements Cluster {
     if (failure !== undefined) throw failure.reason
   }
 
-  readonly modules: AdminModules = modulesInProcess(async (request, timeoutMs) => {
-    const { address, running } = await this.leader({ timeoutMs })
-    if (running !== null) return running.administration.manageModules(request)
-    return { leader: '', why: `${address} has stopped`, temporary: true, modules: [] }
-  })
-
-  readonly tokens = tokensInProcess((timeoutMs) => this.leader({ timeoutMs }), this.modules)
-
-  readonly migrate = createMigrator(async (options, act) => {
+  readonly #withSession: WithSession = async (options, act) => {
     if (this.#closing !== null) throw closedError()
     const session = await connectSession({ ...options, servers: [...this.#nodes.keys()] }, undefined, this.dial)
     const database = this.#track(session)
     return act(session).finally(() => database.close())
-  })
+  }
+
+  readonly modules: AdminModules = modulesInProcess(async (request, timeoutMs) => {
+    const { address, running } = await this.leader({ timeoutMs })
+    if (running !== null) return running.administration.manageModules(request)
+    return { leader: '', why: `${address} has stopped`, temporary: true, modules: [] }
+  }, this.#withSession)
+
+  readonly tokens = tokensInProcess((timeoutMs) => this.leader({ timeoutMs }), this.modules)
+
+  readonly migrate = createMigrator(this.#withSession)
 
   readonly dial: Dial = this.#dialWith(undefined)
 

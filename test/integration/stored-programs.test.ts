@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
+import { withCluster } from '../../client/admin/diagnosis.ts'
 import { administerModules } from '../../client/admin/modules/modules.ts'
 import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { verifyCopy } from '../../client/cli/copy/copy.ts'
@@ -234,13 +235,16 @@ it.each(['deploy', 'remove'] as const)('a retried %s does not undo a rollback', 
   onTestFinished(() => other.stop())
   const access = { servers: [other.address], credentials: PLAIN_CREDENTIALS }
   await other.admin.modules.deploy(SHOP)
-  const retrying = administerModules(async (request) => {
-    if (request.type === action) {
-      await sendToLeader(access, request)
-      await other.admin.modules.deploy(SHOP)
-    }
-    return sendToLeader(access, request)
-  })
+  const retrying = administerModules(
+    async (request) => {
+      if (request.type === action) {
+        await sendToLeader(access, request)
+        await other.admin.modules.deploy(SHOP)
+      }
+      return sendToLeader(access, request)
+    },
+    (_, act) => withCluster(access, undefined, act),
+  )
   await expect(retrying[action](action === 'deploy' ? `${SHOP}// faulty` : 'shop')).rejects.toThrow('in the meantime')
   expect((await other.admin.modules.get('shop'))?.source).toBe(SHOP)
 })

@@ -9,11 +9,9 @@ import { createRequester } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
 import { requireFeature } from '../../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
-import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
-import { BackgroundSession, leaderCallCounter } from '../background.ts'
+import { BackgroundSession, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
-import type { ClusterAccess } from '../fetch-status.ts'
 import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
 import { BatchSize } from './batch-size.ts'
 
@@ -64,9 +62,6 @@ interface Hooks {
   readonly onWrite?: (change: KeyChange) => void
 }
 
-type Executor = Pick<Session, 'execute'>
-type Act = (session: Executor, cluster?: ClusterAccess) => Promise<Migration>
-
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
 
@@ -77,11 +72,8 @@ return get $at;`
 const REPLACE_STATE = 'if get $at == $state { put $at $next; } return get $at;'
 const NEXT_KEY = 'for pair in scan $prefix after $after limit 1 { return pair[0]; }'
 
-/** Implements `Migrator`. `withSession` lends a connection for the duration of a call. */
-export function createMigrator(
-  withSession: (options: CallOptions, act: Act) => Promise<Migration>,
-  hooks: Hooks = {},
-): Migrator['migrate'] {
+/** Implements `Migrator`. */
+export function createMigrator(withSession: WithSession, hooks: Hooks = {}): Migrator['migrate'] {
   return async (prefix, source, options = {}) => {
     checkObject(options, 'the options')
     const { dryRun = false, timeoutMs, signal } = options
@@ -89,12 +81,12 @@ export function createMigrator(
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun)
-    const act: Act = (session, cluster) =>
-      migrate(new BackgroundSession(session, cluster && leaderCallCounter(cluster)), prefix, program, {
-        ...options,
-        ...hooks,
-      })
-    return cancellable({ timeoutMs, signal }, () => withSession({ timeoutMs, signal }, act))
+    return cancellable({ timeoutMs, signal }, () =>
+      withSession({ timeoutMs, signal }, (session, cluster) => {
+        const background = new BackgroundSession(session, cluster && leaderCallCounter(cluster))
+        return migrate(background, prefix, program, { ...options, ...hooks })
+      }),
+    )
   }
 }
 

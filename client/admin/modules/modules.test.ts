@@ -1,7 +1,11 @@
 import { createHash } from 'node:crypto'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { invalid } from '../../arguments.ts'
+import { connectSession } from '../../connect.ts'
+import { SINGLE_NODE_ADDRESS } from '../../in-process/addresses.ts'
+import { startSingleNode } from '../../in-process/local-cluster.ts'
 import { type EmbeddedDatabase, openLocal, startCluster } from '../../local.ts'
+import type { WithSession } from '../background.ts'
 import { administerModules } from './modules.ts'
 
 const version = (n: number) => `module m;\n/// The version.\nexport program f(): int { return ${n}; }\n`
@@ -92,11 +96,18 @@ test('named types are stored and compared by structure, without being expanded',
   )
 })
 
+const EMPTY_STORE: WithSession = async (options, act) => {
+  const cluster = await startSingleNode(null, {})
+  onTestFinished(() => cluster.close())
+  const session = await connectSession({ ...options, servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial)
+  return act(session).finally(() => session.close())
+}
+
 test('a leader that knows only the fields of version 0.2.0 does not receive a module with named types', async () => {
   const modules = administerModules(async (request) => {
     if (request.type === 'deploy' && request.module === undefined) throw invalid('The request contains no module.')
     return { leader: '', why: '', temporary: false, modules: [] }
-  })
+  }, EMPTY_STORE)
   await expect(modules.deploy(`${version(1)} type N = int;`)).rejects.toThrow('upgrade all nodes first')
 })
 
@@ -105,6 +116,6 @@ test('a leader of version 0.3.0 does not receive a module with declared keys', a
     if (request.type === 'deploy' && !request.module && !request.typedModule)
       throw invalid('The request contains no module.')
     return { leader: '', why: '', temporary: false, modules: [] }
-  })
+  }, EMPTY_STORE)
   await expect(modules.deploy(`${version(1)} key other("other"): int;`)).rejects.toThrow('without declared keys')
 })

@@ -1,3 +1,4 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
@@ -9,10 +10,14 @@ import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '..
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
+import { checkRange } from '../../program/scan.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
+import type { WithSession } from '../background.ts'
+import { cancellable } from '../cancellable.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
+import { describeKeyVerification, type Verification, type VerifyOptions, verifyRecords } from './verify.ts'
 
 /**
  * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
@@ -27,10 +32,15 @@ export interface AdminModules {
    * - The compiler warns about probable mistakes.
    * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
-   * - The change could break existing callers, and `force` is not set.
+   * - The change could break existing callers or make stored records unreadable, and `force` is not set.
    * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
+  /**
+   * Checks the stored records against a module's declared keys, and counts those that the module cannot read. The module
+   * need not be deployed, and the token needs only read access to the keys.
+   */
+  verify(source: string, options?: VerifyOptions): Promise<Verification>
   /** Returns all modules, sorted by name. */
   list(options?: CallOptions): Promise<readonly ModuleSummary[]>
   /** Returns a module with its source and signatures, or null if it is not deployed. */
@@ -43,13 +53,13 @@ export interface AdminModules {
 }
 
 /** Options for `AdminModules.deploy`. */
-export interface DeployOptions extends CallOptions {
+export interface DeployOptions extends CallOptions, Pick<VerifyOptions, 'onProgress'> {
   /**
    * Deploys only if the stored module has this hash. Pass null to deploy only if the module does not exist yet. By
    * default, the deployment is unconditional.
    */
   readonly ifHash?: string | null | undefined
-  /** Allows changes that could break existing callers. Default false. */
+  /** Skips the comparison of signatures and the check of stored records. Default false. */
   readonly force?: boolean | undefined
   /** Whether to report `Deployment.warnings` as a process warning too. Default true. */
   readonly noteWarnings?: boolean | undefined
@@ -100,12 +110,27 @@ export interface DeployedProgram {
 /** Sends a request to the leader. Throws a `DecreeError` if the request is rejected. */
 type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesResponse>
 
-/** Creates the API for managing stored modules. All its requests go through `send`. */
-export function administerModules(send: Send): AdminModules {
+/** Creates the API for managing stored modules. It reads records through `withSession`. */
+export function administerModules(send: Send, withSession: WithSession): AdminModules {
   const read = async (name: string, options: CallOptions) => {
     checkString(name, 'the name of a module')
     const { modules, revision } = await send({ type: 'get', name }, options)
     return { current: modules[0], revision }
+  }
+  /** Reports all problems at once, because `force` overrides all of them. */
+  const checkCompatible = async (current: StoredModule | undefined, next: Module, options: DeployOptions) => {
+    const changes = breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
+    const previous = await deployedKeys(current?.source ?? '')
+    const { keys } = await cancellable(options, () => verifyRecords(withSession, next.keys, previous, options))
+    const misfits = keys.filter((key) => key.misfits > 0).flatMap(describeKeyVerification)
+    const section = (title: string, lines: readonly string[]) =>
+      lines.length === 0
+        ? ''
+        : `the new version of ${next.name} ${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`
+    const problems = section('could break its callers', changes) + section('cannot read some stored records', misfits)
+    if (problems === '') return
+    const advice = misfits.length > 0 ? 'Migrate or delete these records first. ' : ''
+    throw invalid(`${problems}${advice}To deploy it anyway, use --force, or the option force.`)
   }
   return {
     async deploy(text, options = {}) {
@@ -120,7 +145,7 @@ export function administerModules(send: Send): AdminModules {
       const previousHash = current?.hash ?? null
       if (current?.source === source) return { name, hash: current.hash, previousHash, ...found }
       checkHash(name, previousHash, options.ifHash)
-      if (current !== undefined && options.force !== true) checkCompatible(current, module)
+      if (options.force !== true) await checkCompatible(current, module, options)
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const field =
@@ -130,6 +155,13 @@ export function administerModules(send: Send): AdminModules {
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       return { name, hash: deployed.hash, previousHash, ...found }
     },
+    verify: (source, options = {}) =>
+      cancellable(options, async () => {
+        checkRange(options.prefix ?? '', {})
+        const { keys } = await compile(normalizeSource(source))
+        const previous = options.previous === undefined ? undefined : await compile(normalizeSource(options.previous))
+        return verifyRecords(withSession, keys, previous?.keys, options)
+      }),
     async list(options = {}) {
       return (await send({ type: 'list' }, options)).modules.map(summarize)
     },
@@ -161,11 +193,26 @@ export function normalizeSource(text: string): string {
   return text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
 }
 
-/** Compiles a module, and rejects it if it contains probable mistakes. `purpose` completes "… was not". */
-export async function compileChecked(source: string, purpose: 'deployed' | 'run'): Promise<Module> {
+async function compile(source: string): Promise<Module> {
   // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
-  const module = convertLanguageErrors(() => compileModule(source))
+  return convertLanguageErrors(() => compileModule(source))
+}
+
+/** Returns a stored module's keys. A source that does not compile has none, so that the module can still be replaced. */
+export async function deployedKeys(source: string): Promise<readonly DeclaredKey[]> {
+  if (!source.includes('key')) return []
+  try {
+    return (await compile(source)).keys
+  } catch (error) {
+    if (error instanceof DecreeError) return []
+    throw error
+  }
+}
+
+/** Compiles a module, and rejects it if it contains probable mistakes. `purpose` completes "… was not". */
+export async function compileChecked(source: string, purpose: 'deployed' | 'run'): Promise<Module> {
+  const module = await compile(source)
   const { name, errors } = module
   const notes = [...module.notes, ...errors]
   const problem = deploymentProblem(module, source)
@@ -207,15 +254,6 @@ function checkHash(name: string, actual: string | null, expected: string | null 
   if (actual === null) throw invalid(`${name} is not deployed, so it does not have the expected hash`)
   if (expected === null) throw invalid(`${name} is already deployed, with the hash ${actual}`)
   throw invalid(`${name} has the hash ${actual}, not ${abbreviate(String(expected), actual.length)}`)
-}
-
-function checkCompatible(current: StoredModule, next: Module): void {
-  const changes = breakingChanges(describedPrograms(current.description), next.programs)
-  if (changes.length === 0) return
-  const list = changes.map((change) => `  ${change}\n`).join('')
-  throw invalid(
-    `the new version of ${next.name} could break its callers:\n${list}To deploy it anyway, use --force, or the option force.`,
-  )
 }
 
 function encode(module: Module, source: string): StoredModule {

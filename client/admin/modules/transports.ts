@@ -1,13 +1,18 @@
 import type { ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
+import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import { withCluster } from '../diagnosis.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, callLeader, checkAdminResponse, retryTemporaryFailures } from '../leader-client.ts'
 import { type AdminModules, administerModules } from './modules.ts'
 
 /** Returns the module administration API for a remote cluster, using gRPC. */
 export function modulesOf(access: ClusterAccess): AdminModules {
-  return administerModules((request, { timeoutMs }) => sendToLeader(access, request, timeoutMs))
+  return administerModules(
+    (request, { timeoutMs }) => sendToLeader(access, request, timeoutMs),
+    ({ timeoutMs }, act) => withCluster(access, timeoutMs, act),
+  )
 }
 
 /**
@@ -36,18 +41,21 @@ export function sendToLeader(
 /** Returns the module administration API for an in-process store. `attempt` sends one request to the current leader. */
 export function modulesInProcess(
   attempt: (request: ModuleRequest, timeoutMs: number) => Promise<ModulesResponse>,
+  withSession: WithSession,
 ): AdminModules {
-  return administerModules((request, options) =>
-    cancellable(options, (signal) => {
-      const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
-      // After a temporary failure, the outcome of a deployment or removal is unknown, because the change may still be
-      // committed later.
-      const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
-      return retryTemporaryFailures(
-        timeoutMs,
-        async () => checkAdminResponse(await attempt(request, timeoutMs), outcome),
-        signal,
-      )
-    }),
+  return administerModules(
+    (request, options) =>
+      cancellable(options, (signal) => {
+        const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
+        // After a temporary failure, the outcome of a deployment or removal is unknown, because the change may still be
+        // committed later.
+        const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
+        return retryTemporaryFailures(
+          timeoutMs,
+          async () => checkAdminResponse(await attempt(request, timeoutMs), outcome),
+          signal,
+        )
+      }),
+    withSession,
   )
 }

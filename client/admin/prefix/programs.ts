@@ -47,7 +47,7 @@ export function createThrottledRequest(
   session: Pick<Session, 'execute'>,
   { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},
   countCalls?: CountCalls,
-): BulkRequest {
+): Request & { readonly pageEntries: () => number } {
   const background = new BackgroundSession(session, countCalls)
   const ask = createRequester(background)
   const request: Request = (program) => ask(program, { timeoutMs, signal })

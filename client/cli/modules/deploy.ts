@@ -3,12 +3,13 @@ import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
-import { confirm, runAndReport } from '../command-result.ts'
+import { confirm, progressFor, runAndReport } from '../command-result.ts'
 import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
 import { locate, reportProblems } from './check-file.ts'
+import { showChecked } from './verify.ts'
 
 interface ModuleCommandOptions extends SharedOptions {
   readonly ifHash?: string
@@ -23,8 +24,11 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
+    const progress = progressFor(given, streams.stderr)
     try {
-      const deployment = await modules.deploy(source, { ...options, noteWarnings: false })
+      const deployment = await modules
+        .deploy(source, { ...options, noteWarnings: false, onProgress: showChecked(progress) })
+        .finally(progress.clear)
       const { name, hash, previousHash, warnings = [] } = deployment
       if (!json) reportProblems(locate(file, source, 'warning', warnings), false, streams)
       const text = `${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
@@ -35,7 +39,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     }
   })
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
-    .option('--force', 'allow changes that could break existing callers')
+    .option('--force', 'allow changes that could break existing callers or make stored records unreadable')
 }
 
 /** Registers the `modules` subcommands. */

@@ -1,0 +1,176 @@
+import { hash } from 'node:crypto'
+import type { DeclaredKey, Type } from '../../../lang/ast.ts'
+import { fillParts, joinKey } from '../../../lang/key-parts.ts'
+import { memoize } from '../../../lang/lru.ts'
+import { formatKey } from '../../../lang/module/signature.ts'
+import { type Match, matchRecord } from '../../../lang/module/stored-records.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
+import type { Value } from '../../../lang/value.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { invalid } from '../../arguments.ts'
+import { scanPages } from '../../history/entries.ts'
+import type { FoundEntry } from '../../program/scan.ts'
+import type { CallOptions } from '../../session/call.ts'
+import { decodeValue } from '../../value.ts'
+import { asInt, asList, asPairs } from '../../wire/parts.ts'
+import { leaderCallCounter, type WithSession } from '../background.ts'
+import { createThrottledRequest } from '../prefix/programs.ts'
+import { countText } from '../words.ts'
+
+/** The number of misfits that are named for each declaration, so that one declaration cannot hide the others. */
+const EXAMPLES_MAX = 10
+
+/** Options of `AdminModules.verify`. `timeoutMs` (default 60,000) applies to each page of records. */
+export interface VerifyOptions extends CallOptions {
+  /** The source of the version in use. If set, only the records that the change would make unreadable are reported. */
+  readonly previous?: string | undefined
+  /** Checks only the keys with this prefix. Default: all declared keys. */
+  readonly prefix?: string | undefined
+  /** Called after each page with the number of records checked so far. */
+  readonly onProgress?: ((records: number) => void) | undefined
+}
+
+/** The result of `AdminModules.verify`. */
+export interface Verification {
+  /** The number of records that were checked. */
+  readonly records: number
+  /** The number of records that the module cannot read. */
+  readonly misfits: number
+  /** The same numbers for each declaration that was checked. */
+  readonly keys: readonly KeyVerification[]
+}
+
+export interface KeyVerification extends Omit<Verification, 'keys'> {
+  readonly name: string
+  /** The first 10 misfits. */
+  readonly examples: readonly { readonly key: string; readonly problem: string }[]
+}
+
+/** Checks the stored records against `keys`. With `previous`, it reads only the declarations that differ. */
+export async function verifyRecords(
+  withSession: WithSession,
+  keys: readonly DeclaredKey[],
+  previous: readonly DeclaredKey[] | undefined,
+  { prefix = '', onProgress, timeoutMs, signal }: Omit<VerifyOptions, 'previous'>,
+): Promise<Verification> {
+  const changed = previous === undefined ? keys : [...without(keys, previous), ...without(previous, keys)]
+  const selected = changed.flatMap((declared) => rangeOf(declared, prefix) ?? [])
+  if (selected.length === 0 && previous === undefined)
+    throw invalid(`the module declares no keys${prefix === '' ? '' : ` with the prefix ${quoted(prefix)}`}`)
+  const tallies = new Map(
+    selected.map(({ name }) => [name, { name, records: 0, misfits: 0, examples: [] as KeyVerification['examples'] }]),
+  )
+  const total = { records: 0, misfits: 0 }
+  const check = (entry: FoundEntry): void => {
+    const { declared, problem } = judge(keys, previous, entry) ?? {}
+    if (declared === undefined || !(tallies.has(declared.name) || problem !== undefined)) return
+    const tally = tallies.get(declared.name) ?? { name: declared.name, records: 0, misfits: 0, examples: [] }
+    tallies.set(declared.name, tally)
+    for (const counts of [tally, total]) {
+      counts.records += 1
+      if (problem !== undefined) counts.misfits += 1
+    }
+    if (problem !== undefined && tally.misfits <= EXAMPLES_MAX)
+      tally.examples = [...tally.examples, { key: entry.key, problem }]
+  }
+  if (selected.length > 0) {
+    await withSession({ timeoutMs, signal }, async (session, cluster) => {
+      const request = createThrottledRequest(session, { timeoutMs, signal }, cluster && leaderCallCounter(cluster))
+      const paging = {
+        get size() {
+          return request.pageEntries()
+        },
+      }
+      for (const { start, isWhole } of outermost(selected)) {
+        for await (const { entries } of scanPages(request, start, isWhole ? { limit: 1 } : {}, paging)) {
+          for (const entry of entries) if (!isWhole || entry.key === start) check(entry)
+          onProgress?.(total.records)
+        }
+      }
+    })
+  }
+  return { ...total, keys: [...tallies.values()] }
+}
+
+/** Matches a record with the new declarations. With `previous`, a problem counts only if the change causes it. */
+function judge(
+  keys: readonly DeclaredKey[],
+  previous: readonly DeclaredKey[] | undefined,
+  { key, value }: FoundEntry,
+): Match<DeclaredKey> | undefined {
+  let decoded: Value | undefined
+  const read = () => (decoded ??= toLanguageValue(value))
+  const [now, before] = [matchRecord(keys, key, read), previous && matchRecord(previous, key, read)]
+  if (before === undefined) return now
+  if (before.problem !== undefined) return now?.problem === before.problem ? { declared: now.declared } : now
+  if (now === undefined)
+    return {
+      ...before,
+      problem: `the key matches ${formatKey(before.declared)}, but no declaration of the new version`,
+    }
+  // Two parts of the same type can be swapped without any effect on the stored keys' validity.
+  const names = before.declared.parts.map((part) => typeof part !== 'string' && part.name)
+  const moved = now.declared.parts.find(
+    (part, index) => typeof part !== 'string' && names[index] !== part.name && names.includes(part.name),
+  )
+  return typeof moved === 'object' ? { ...now, problem: now.problem ?? `the part ${moved.name} has moved` } : now
+}
+
+/** A prefix to scan, or a single key. */
+interface Range {
+  readonly name: string
+  readonly start: string
+  readonly isWhole: boolean
+}
+
+/** Returns the range that contains a declaration's keys under `prefix`, or undefined if there can be none. */
+function rangeOf({ name, parts, parameters }: DeclaredKey, prefix: string): Range | undefined {
+  const [fixed, isWhole] = [fillParts<string>(parts, []), parameters.length === 0]
+  const start = joinKey(isWhole ? fixed : [...fixed, ''])
+  if (start.startsWith(prefix)) return { name, start, isWhole }
+  return !isWhole && prefix.startsWith(start) ? { name, start: prefix, isWhole } : undefined
+}
+
+/** Drops the ranges that lie inside others, so that each record is read once. */
+function outermost(ranges: readonly Range[]): readonly Range[] {
+  const kept: Range[] = []
+  for (const range of ranges.toSorted((a, b) => a.start.length - b.start.length || +a.isWhole - +b.isWhole))
+    if (!kept.some(({ start, isWhole }) => (isWhole ? range.start === start : range.start.startsWith(start))))
+      kept.push(range)
+  return kept
+}
+
+function without(keys: readonly DeclaredKey[], others: readonly DeclaredKey[]): readonly DeclaredKey[] {
+  const known = new Set(others.map(keyFingerprint))
+  return keys.filter((key) => !known.has(keyFingerprint(key)))
+}
+
+/** Identifies a declaration's parts and value. The names of the key and its types do not count. */
+export function keyFingerprint({ parts, value }: DeclaredKey): string {
+  const layout = parts.map((part) => (typeof part === 'string' ? part : [part.name, typeFingerprint(part.type)]))
+  return JSON.stringify([layout, typeFingerprint(value)])
+}
+
+/** Hashes each type once, because named types are shared. The order of fields and strings does not count. */
+const typeFingerprint: (type: Type) => string = memoize((type: Type) => {
+  const fields = type.kind === 'record' ? type.fields.map((field) => typeFingerprint(field.type) + field.name) : []
+  const members = type.kind === 'union' ? type.values : fields
+  return hash('sha256', JSON.stringify([type.kind, 'of' in type && typeFingerprint(type.of), members.toSorted()]))
+})
+
+/** Decodes a value as a program sees it. Unlike `decodeValue`, this keeps ints and floats apart. */
+export function toLanguageValue(wire: WireValue): Value {
+  const pairs = asPairs(wire)
+  if (pairs !== undefined) return new Map(pairs.map(({ key, value }) => [key, toLanguageValue(value)]))
+  return asInt(wire) ?? asList(wire)?.map(toLanguageValue) ?? (decodeValue(wire) as Value)
+}
+
+/** Formats a declaration's numbers, followed by its misfits. */
+export function describeKeyVerification({ name, records, misfits, examples }: KeyVerification): readonly string[] {
+  const more = misfits - examples.length
+  return [
+    `${name}: ${countText(records, 'record')}${misfits > 0 ? `, ${misfits.toLocaleString('en-US')} unreadable` : ''}`,
+    ...examples.map(({ key, problem }) => `  ${quoted(key)}: ${problem}`),
+    ...(more > 0 ? [`  and ${more.toLocaleString('en-US')} more`] : []),
+  ]
+}
