@@ -31,6 +31,14 @@ export const ERROR_CODES: readonly ErrorCode[] = [...LANGUAGE_ERROR_CODES, ...CA
  */
 export type Outcome = 'none' | 'unknown'
 
+/** What a failed operation of several transactions has changed. */
+export interface PartialChange {
+  /** The number of entries that were handled. If the error's `outcome` is `unknown`, there may be more. */
+  readonly changed: number
+  /** The revision to restore in order to undo the operation. Absent for a restore into an empty cluster. */
+  readonly revisionBefore?: number | undefined
+}
+
 /** The optional properties of a `DecreeError`. */
 export interface DecreeErrorDetails {
   /** The outcome of the failed call. Defaults to `none`, which means that the call had no effect. */
@@ -42,6 +50,7 @@ export interface DecreeErrorDetails {
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
+  readonly partial?: PartialChange | undefined
   readonly cause?: unknown
 }
 
@@ -88,6 +97,8 @@ export class DecreeError extends Error {
    * - `not_allowed`: the string `token`, if the credentials are missing or invalid.
    */
   declare readonly subject?: string
+  /** Present if a migration or restore failed after it had begun to write. `outcome` concerns only its last transaction. */
+  declare readonly partial?: PartialChange
 
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
     // Escape control characters, so that a key or value quoted in the message cannot inject them into a terminal or
@@ -102,6 +113,7 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
+    if (details.partial !== undefined) this.partial = details.partial
     // If the cause has the same code, this error only adds context. In that case, default to the cause's `subject`.
     const { cause, subject = cause instanceof DecreeError && cause.code === code ? cause.subject : undefined } = details
     if (subject !== undefined) this.subject = subject

@@ -20,6 +20,7 @@ import { type ChangeMembersOptions, changeMembers, type MembersChange } from './
 import { createMigrator, type Migrator } from './migration/migrate.ts'
 import { type AdminModules, administerModules } from './modules/modules.ts'
 import { sendToLeader } from './modules/transports.ts'
+import { trackRestore } from './partial-change.ts'
 import { withBulkRunner } from './prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from './prefix/restore.ts'
 import { type Readiness, readyToStop } from './ready-to-stop.ts'
@@ -214,7 +215,10 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
     ),
     migrate: createMigrator(withSession),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
-    restore: (file, given) => write(given, (reach) => restoreInto(reach, file, given)),
+    restore: (file, given) =>
+      trackRestore('restored', given?.onProgress, (onProgress) =>
+        write(given, (reach) => restoreInto(reach, file, { ...given, onProgress })),
+      ),
     restorePrefix: (file, prefix, given) =>
       call(given, (reach) => {
         checkRange(prefix, {})

@@ -2,11 +2,11 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import type { OnEntries } from '../admin/backup/restore.ts'
+import { describeRevisionBefore } from '../admin/partial-change.ts'
 import { Rate } from '../admin/rate.ts'
 import { entriesText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
-import { programOf, type Request, stateOf } from '../program/requests.ts'
 import { reportCommandFailure } from './output.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
@@ -76,15 +76,10 @@ export async function runAndReport(
   }
 }
 
-/** Reads the revision that `restore --at` needs in order to undo the command that is about to run. */
-export async function readRevision(request: Request): Promise<number> {
-  return Number(stateOf(await request(programOf('', {}))).at)
-}
-
 export function withRevisionBefore({ text, fields }: CommandResult, revisionBefore: number | undefined): CommandResult {
   if (revisionBefore === undefined) return { text, fields }
   return {
-    text: `${text}\nthe revision before this change was ${revisionBefore}`,
+    text: `${text}\n${describeRevisionBefore(revisionBefore)}`,
     fields: { ...fields, revisionBefore },
   }
 }

@@ -1,12 +1,27 @@
 import { rmSync } from 'node:fs'
+import type { ReportOnExit } from '../admin/partial-change.ts'
+import type { Streams } from './shared-options.ts'
 
 /** The signals that terminate a command. */
 export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** Removes the file if a signal terminates the process. Returns a function that unregisters the handlers. */
 export function removeOnSignal(path: string): () => void {
+  return beforeSignal(() => rmSync(path, { force: true }))
+}
+
+/** Prints how far a command has come if a signal terminates the process. */
+export function reportOnSignal({ stderr }: Pick<Streams, 'stderr'>): ReportOnExit {
+  return (describe) =>
+    beforeSignal(() => {
+      const text = describe()
+      if (text !== undefined) stderr.write(`${stderr.isTTY ? '\n' : ''}interrupted; ${text}\n`)
+    })
+}
+
+function beforeSignal(act: () => void): () => void {
   const end = (signal: NodeJS.Signals): void => {
-    rmSync(path, { force: true })
+    act()
     release()
     process.kill(process.pid, signal)
   }

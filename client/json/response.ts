@@ -59,8 +59,8 @@ function entryJson(change: KeyChange | undefined): string {
   return `{"value":${valueJson(change)}${lifetime.join('')}}`
 }
 
-export function errorJson({ code, message, outcome, notes, readable }: DecreeError): string {
-  return JSON.stringify({ status: 'error', code, message, outcome, notes, readable })
+export function errorJson({ code, message, outcome, notes, readable, partial }: DecreeError): string {
+  return JSON.stringify({ status: 'error', code, message, outcome, notes, readable, ...partial })
 }
 
 /** The chunk size for large output, in characters. */

@@ -1,6 +1,6 @@
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
-import { DecreeError, isCompileError, isProgramError } from '../../errors.ts'
+import { DecreeError, isCompileError, isProgramError, type PartialChange } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
@@ -12,6 +12,7 @@ import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { BackgroundSession, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
 import { BatchSize } from './batch-size.ts'
 
@@ -49,7 +50,7 @@ export interface Migrator {
   /**
    * Calls the exported program of the module `source` exactly once for each key under `prefix`, while the store stays
    * in use. Repeat an interrupted call to resume it. If the program fails or aborts, the `DecreeError` has the key as
-   * its `subject`, and all earlier keys are migrated.
+   * its `subject`, and all earlier keys are migrated. After any failure, `partial` reports what has changed.
    */
   migrate(prefix: string, source: string, options?: MigrateOptions): Promise<Migration>
 }
@@ -60,6 +61,7 @@ interface Hooks {
   readonly onCounted?: ((all: number) => void) | undefined
   /** Receives the first writes of a dry run, in an encoding that distinguishes floats from ints. */
   readonly onWrite?: (change: KeyChange) => void
+  readonly reportOnExit?: ReportOnExit
 }
 
 const TIMEOUT_MS = 60_000
@@ -81,12 +83,19 @@ export function createMigrator(withSession: WithSession, hooks: Hooks = {}): Mig
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun)
-    return cancellable({ timeoutMs, signal }, () =>
-      withSession({ timeoutMs, signal }, (session, cluster) => {
-        const background = new BackgroundSession(session, cluster && leaderCallCounter(cluster))
-        return migrate(background, prefix, program, { ...options, ...hooks })
-      }),
-    )
+    const run = (record: (change: PartialChange) => void) => {
+      const onProgress = (progress: Migration): void => {
+        if (program.isStored) record({ changed: progress.keys, revisionBefore: progress.revisionBefore })
+        options.onProgress?.(progress)
+      }
+      return cancellable({ timeoutMs, signal }, () =>
+        withSession({ timeoutMs, signal }, (session, cluster) => {
+          const background = new BackgroundSession(session, cluster && leaderCallCounter(cluster))
+          return migrate(background, prefix, program, { ...options, ...hooks, onProgress })
+        }),
+      )
+    }
+    return trackChange('migrated', run, hooks.reportOnExit)
   }
 }
 

@@ -145,6 +145,7 @@ export async function deletePrefix(
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))
     if (decodeValue(value.value) === true) largeOwners.push(key)
+    onProgress(entries + outside + largeOwners.length)
   }
   return { entries: entries + largeOwners.length, outside, largeOwners }
 }

@@ -1,10 +1,12 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid, rejectDryRun } from '../../arguments.ts'
+import type { PartialChange } from '../../errors.ts'
 import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
+import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
 import type { BulkRunner } from './programs.ts'
@@ -69,6 +71,8 @@ export interface PrefixRestored extends PrefixRestore {
   readonly time: Date
   /** The revision of the restored state, if it came from a directory of backups. */
   readonly revision?: number
+  /** The revision before an `exact` restore, if it wrote anything. */
+  readonly revisionBefore?: number
 }
 
 /**
@@ -81,6 +85,7 @@ export async function restorePrefixFrom(
   prefix: string,
   options: PrefixMode & RecoveryPoint & { readonly onProgress?: ((compared: number) => void) | undefined },
   use: (act: (programs: BulkRunner) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
+  reportOnExit?: ReportOnExit,
 ): Promise<PrefixRestored> {
   rejectDryRun(options)
   if (prefix === '' && options.exact) {
@@ -88,11 +93,19 @@ export async function restorePrefixFrom(
     throw invalid(why)
   }
   const backup = await openBackupAt(path, { ...options, prefix })
-  const act = async (programs: BulkRunner) => {
-    if (options.exact && !options.check) await confirmSuspiciousBackup(programs, backup, prefix, options)
-    return restorePrefix(programs, backup, prefix, options, options.onProgress)
-  }
-  return { ...(await use(act).finally(backup.close)), time: new Date(backup.head.timeMs), ...backup.recovered }
+  let revisionBefore: number | undefined
+  const run = (record: (change: PartialChange) => void) =>
+    use(async (programs) => {
+      if (options.check) return restorePrefix(programs, backup, prefix, options, options.onProgress)
+      if (options.exact) await confirmSuspiciousBackup(programs, backup, prefix, options)
+      revisionBefore = await readRevision(programs.request)
+      const onWritten = (changed: number) => record({ changed, revisionBefore })
+      onWritten(0)
+      return restorePrefix(programs, backup, prefix, options, options.onProgress, onWritten)
+    })
+  const found = await trackChange('restored', run, reportOnExit).finally(backup.close)
+  const undo = options.exact && found.written > 0 && revisionBefore !== undefined && { revisionBefore }
+  return { ...found, time: new Date(backup.head.timeMs), ...backup.recovered, ...undo }
 }
 
 /**
@@ -137,6 +150,7 @@ export async function restorePrefix(
   prefix: string,
   { check = false, exact = false }: PrefixMode = {},
   onProgress: (compared: number) => void = () => {},
+  onWritten: (written: number) => void = () => {},
 ): Promise<PrefixRestore> {
   const { request } = programs
   const hasOwners = await supportsOwners(request)
@@ -155,19 +169,23 @@ export async function restorePrefix(
       yield key
     }
   }
+  const addWritten = (count: number): void => {
+    found.written += count
+    onWritten(found.written)
+  }
   const undeleted: Write[] = []
   const puts = createWriteBatcher(async (writes) => {
     const { written } = await writeUnowned(request, writes)
-    found.written += written
+    addWritten(written)
   })
   const deletions = createWriteBatcher(async (writes) => {
     const { written, blocked } = await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)
-    found.written += written
+    addWritten(written)
     undeleted.push(...blocked)
   })
   const ownedPuts = createWriteBatcher(async (writes) => {
     const { written, blocked } = hasOwners ? await writeOwned(request, writes, check) : { written: 0, blocked: writes }
-    found.written += written
+    addWritten(written)
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
     for (const { key } of blocked) blockedKeys.add(key)
     for (const { revision, owner } of blocked) if (revision === 0n) missingOwners.push(owner)

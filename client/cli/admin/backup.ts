@@ -4,6 +4,7 @@ import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
 import { BackupWriter, type WriterOptions } from '../../admin/backup/writer.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { trackRestore } from '../../admin/partial-change.ts'
 import { parseValidity } from '../../admin/tokens.ts'
 import { entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
@@ -27,7 +28,7 @@ import {
   type Streams,
   timeoutOf,
 } from '../shared-options.ts'
-import { finishOnSignal, removeOnSignal } from '../signals.ts'
+import { finishOnSignal, removeOnSignal, reportOnSignal } from '../signals.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import { addBackupListings } from './backup-listings.ts'
 import { type RestoreCommandOptions, restorePrefix } from './prefix.ts'
@@ -276,7 +277,12 @@ async function restore(
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
     const onChecked = (entries: number) => progress.show(`checking ${file}: ${entriesText(entries)}`)
     const point = { ...pointOf(given, 'restore it', streams, progress), onChecked }
-    const fields = await restoreFile(file, point, target.write, onProgress, aheadMs, isPostgres)
+    const fields = await trackRestore(
+      'restored',
+      onProgress,
+      (report) => restoreFile(file, point, target.write, report, aheadMs, isPostgres),
+      reportOnSignal(streams),
+    )
     const state = fields.time === undefined ? '' : ` as of ${fields.time.toISOString()}, revision ${fields.revision}`
     const warning = fields.warning === undefined ? '' : `\nwarning: ${fields.warning}`
     return { text: `${entriesText(fields.entries)} restored from ${file}${state}${warning}`, fields }

@@ -7,6 +7,7 @@ import { NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '..
 import { readSource } from '../modules/check-file.ts'
 import { describeWrites } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
+import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 
 const BAR_COLUMNS = 24
@@ -26,6 +27,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
         const migrate = createMigrator(({ timeoutMs }, act) => withCluster(clusterOf(given), timeoutMs, act), {
           onCounted: progress === NO_PROGRESS ? undefined : onCounted,
           onWrite: (change) => changes.push(change),
+          reportOnExit: reportOnSignal(streams),
         })
         const done = await migrate(prefix, source, {
           dryRun,

@@ -1,19 +1,15 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
+import { readRevision, trackChange } from '../../admin/partial-change.ts'
 import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
 import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
+import type { PartialChange } from '../../errors.ts'
 import type { LocalData } from '../../local-data.ts'
-import {
-  type CommandResult,
-  confirm,
-  type Progress,
-  readRevision,
-  runAndReport,
-  withRevisionBefore,
-} from '../command-result.ts'
+import { type CommandResult, confirm, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
+import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { pointOf } from './recovery.ts'
@@ -43,25 +39,27 @@ export async function restorePrefix(
   progress.show(`checking ${file}`)
   const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
   const point = pointOf(given, 'restore it', streams, progress)
-  let revisionBefore: number | undefined
-  const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress, ...point }, async (act) =>
+  const use: Parameters<typeof restorePrefixFrom>[3] = async (act) =>
     directory === undefined
-      ? withBulkRunner(clusterOf(given), timeoutMs, async (runner) => {
-          if (exact) revisionBefore = await readRevision(runner.request)
-          return act(runner)
-        })
+      ? withBulkRunner(clusterOf(given), timeoutMs, act)
       : withStoredData(directory, async (data) => {
           const cluster = await clusterIdOf(data)
           const session = await data.connect()
           return act({ request: createThrottledRequest(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() =>
             session.close(),
           )
-        }),
+        })
+  const found = await restorePrefixFrom(
+    file,
+    prefix,
+    { check, exact, onProgress, ...point },
+    use,
+    reportOnSignal(streams),
   )
   const isIncomplete = !check && found.concurrent + found.kept + found.owned - found.expired > 0
   const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
   const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
-  return withRevisionBefore(result, found.written > 0 ? revisionBefore : undefined)
+  return withRevisionBefore(result, found.revisionBefore)
 }
 
 async function clusterIdOf(data: LocalData): Promise<string | undefined> {
@@ -79,7 +77,7 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
         '--yes requires a non-empty prefix: an empty prefix, such as an unset variable, matches all keys.',
       )
     }
-    return runAndReport(given, streams, (progress) =>
+    const run = (progress: Progress, record: (change: PartialChange) => void) =>
       withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async ({ request }) => {
         const count = await countPrefix(request, prefix)
         if (count.entries > 0 && !given.yes) {
@@ -88,9 +86,11 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
           await confirm(warning, 'delete them', given.json ?? false, streams)
         }
         const revisionBefore = count.entries > 0 ? await readRevision(request) : undefined
-        const { entries, ...owned } = await deletePrefix(request, prefix, count, (now) =>
-          progress.show(`${entriesText(now)} deleted`),
-        )
+        record({ changed: 0, revisionBefore })
+        const { entries, ...owned } = await deletePrefix(request, prefix, count, (changed) => {
+          record({ changed, revisionBefore })
+          progress.show(`${entriesText(changed)} deleted`)
+        })
         const left = count.entries - entries
         const rest =
           left > 0 ? `; ${entriesText(left)} written, deleted or given owned keys by other clients in the meantime` : ''
@@ -100,7 +100,9 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
           fields: { deleted: entries, ...(more !== '' && owned) },
         }
         return withRevisionBefore(result, revisionBefore)
-      }),
+      })
+    return runAndReport(given, streams, (progress) =>
+      trackChange('deleted', (record) => run(progress, record), reportOnSignal(streams)),
     )
   }).option('--yes', 'do not ask for confirmation')
 }

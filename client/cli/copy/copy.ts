@@ -10,11 +10,13 @@ import {
   restoreBackup,
   undoRestore,
 } from '../../admin/backup/restore.ts'
+import { type ReportOnExit, trackRestore } from '../../admin/partial-change.ts'
 import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
 import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
+import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
 import type { DataSource } from './data-source.ts'
 import { type CopyTarget, openCopyTarget, openSource } from './place.ts'
@@ -34,7 +36,7 @@ export function addCopyCommand(define: Define, streams: Streams): void {
   const description = 'copies all entries to an empty target, or resumes a copy, and verifies the result'
   define<CopyCommandOptions>('copy', description, async (given, places) => {
     const [from, to] = resolveSourceAndTarget(places)
-    return runAndReport(given, streams, (progress) => run(given, from, to, progress))
+    return runAndReport(given, streams, (progress) => run(given, from, to, progress, reportOnSignal(streams)))
   })
     .argument(
       '[from]',
@@ -60,7 +62,13 @@ function resolveSourceAndTarget(args: readonly string[]): readonly [from: string
   )
 }
 
-async function run(given: CopyCommandOptions, from: string, to: string, progress: Progress): Promise<CommandResult> {
+async function run(
+  given: CopyCommandOptions,
+  from: string,
+  to: string,
+  progress: Progress,
+  reportOnExit: ReportOnExit,
+): Promise<CommandResult> {
   const patienceMs = explicitTimeoutOf(given) ?? RESTORE_TIMEOUT_MS
   const { credentials } = clusterOf(given)
   const target = await openCopyTarget(to, credentials, patienceMs)
@@ -70,14 +78,24 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
       return { text: `the copy was undone, and ${target.name} has no entries`, fields: { entries: 0 } }
     }
     const source = await openSource(from, credentials, patienceMs)
-    return copy(source, target, progress).finally(source.close)
+    return copy(source, target, progress, reportOnExit).finally(source.close)
   }
   return act().finally(target.close)
 }
 
 /** Copies all entries and verifies the result. Throws a DecreeError if either step fails. */
-export async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
-  const copied = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
+export async function copy(
+  source: DataSource,
+  target: CopyTarget,
+  progress: Progress,
+  reportOnExit?: ReportOnExit,
+): Promise<CommandResult> {
+  const copied = await trackRestore(
+    'copied',
+    entryProgressReporter(progress, 'copied'),
+    (report) => copyEntries(source, target, report),
+    reportOnExit,
+  )
   const { entries, revision, timeMs } = copied
   const { changed, wrong } = await verifyCopy(source, target, copied, entryProgressReporter(progress, 'compared'))
   if (wrong !== null) {

@@ -1,16 +1,18 @@
 import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
+import { describePartialChange, readRevision } from '../../admin/partial-change.ts'
 import { systemReason } from '../../admin/words.ts'
 import { Database } from '../../database.ts'
 import { DecreeError } from '../../errors.ts'
 import { load } from '../../load/load.ts'
 import type { LoadProgress } from '../../load/options.ts'
 import { createRequester } from '../../program/requests.ts'
-import { createProgress, NO_PROGRESS, readRevision, withRevisionBefore } from '../command-result.ts'
+import { createProgress, NO_PROGRESS, withRevisionBefore } from '../command-result.ts'
 import type { Connect } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
+import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
 import { formatCount, Pace } from './pace.ts'
@@ -59,17 +61,23 @@ export async function importFiles(
     const send = createRequester(connection.session)
     const revisionBefore = await readRevision((program) => send(program, { timeoutMs: options.timeoutMs }))
     const pace = new Pace(known?.bytes ?? null, performance.now())
+    let changed = 0
+    const release = reportOnSignal({ stderr })(() =>
+      describePartialChange('imported', { changed, revisionBefore }, true),
+    )
     const result = await transfer(connection, source, progressKey, options, {
       notify,
       onStored: (entries) => {
+        changed = entries
         const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
         if (text !== null) progress.show(text)
       },
-    })
+    }).finally(release)
     progress.clear()
     const { error, rejected } = result
     const summary = { text: resultText(result), fields: resultFields(result) }
-    const { text, fields } = withRevisionBefore(summary, result.stored > 0 ? revisionBefore : undefined)
+    const mayHaveWritten = result.stored > 0 || (error instanceof DecreeError && error.outcome === 'unknown')
+    const { text, fields } = withRevisionBefore(summary, mayHaveWritten ? revisionBefore : undefined)
     if (options.json) stdout.write(`${JSON.stringify(fields)}\n`)
     else if (error === null) stdout.write(`${text}\n`)
     else notify(text)
