@@ -193,7 +193,8 @@ export function normalizeSource(text: string): string {
   return text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
 }
 
-async function compile(source: string): Promise<Module> {
+/** Compiles a module. Throws the compiler's error as a `DecreeError`. */
+export async function compile(source: string): Promise<Module> {
   // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   return convertLanguageErrors(() => compileModule(source))

@@ -9,6 +9,8 @@ export interface CellOptions {
   readonly strings: readonly string[]
   /** Whether a comma is accepted as the decimal separator, as in `12,5`. */
   readonly decimalComma: boolean
+  /** The columns that a declaration types as text. A file need not contain them. */
+  readonly textColumns?: readonly { readonly name: string; readonly isOptional: boolean }[]
 }
 
 interface Column {
@@ -38,7 +40,7 @@ const NUMBER_LIKE =
 export function createRowParser(
   names: readonly string[],
   key: string,
-  { strings, decimalComma }: CellOptions,
+  { strings, decimalComma, textColumns = [] }: CellOptions,
   place: string,
   note: FieldWarner,
 ): (cells: readonly string[]) => Entry | string {
@@ -53,14 +55,16 @@ export function createRowParser(
     throw new UsageError(`${place}: there is no column ${JSON.stringify(abbreviate(unknown))}, which --strings names.`)
   }
   const asText = new Set(strings.map((name) => indexOfName(names, name)))
-  const read = decimalComma ? readWithComma : parseCell
+  const isOptionalText = new Map(textColumns.map(({ name, isOptional }) => [indexOfName(names, name), isOptional]))
+  const readerOf = (index: number): typeof parseCell => {
+    if (isOptionalText.get(index)) return readOptionalText
+    return asText.has(index) || isOptionalText.has(index) ? readText : decimalComma ? readWithComma : parseCell
+  }
   const keyAt = indexOfName(names, key)
   /** Index of the expiry column, or -1 if there is none. */
   const expiresAt = names.indexOf(EXPIRES)
   const others = names.flatMap((name, index): readonly Column[] =>
-    name === '' || index === keyAt || index === expiresAt
-      ? []
-      : [{ name, index, read: asText.has(index) ? readText : read }],
+    name === '' || index === keyAt || index === expiresAt ? [] : [{ name, index, read: readerOf(index) }],
   )
   const [only] = others
   const hasValue = others.length === 1 && only?.name.toLowerCase() === VALUE
@@ -68,7 +72,12 @@ export function createRowParser(
   const readCell = ({ name, read }: Column, text: string): Input => {
     const warn = (what: string) => note('column', name, what)
     const value = read(text, (what) => warn(`${what}; --strings stores the column as text`))
-    if (value === text && read !== readText && (LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text))) {
+    if (
+      value === text &&
+      read !== readText &&
+      read !== readOptionalText &&
+      (LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text))
+    ) {
       const isComma = !decimalComma && DECIMAL_COMMA.test(text)
       const remedy = isComma ? 'use --decimal-comma to read such cells as numbers' : 'a number is written like -1234.5'
       warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
@@ -91,7 +100,7 @@ export function createRowParser(
     const pairs: [string, Input][] = []
     for (const column of others) {
       const text = cells[column.index] ?? ''
-      if (text !== '') pairs.push([column.name, readCell(column, text)])
+      if (text !== '' || isOptionalText.get(column.index) === false) pairs.push([column.name, readCell(column, text)])
     }
     return validateEntry(name, Object.fromEntries(pairs), expires)
   }
@@ -107,3 +116,5 @@ const readText: typeof parseCell = (text) => {
   const value = text.startsWith('"') ? parseCell(text) : text
   return typeof value === 'string' ? value : text
 }
+
+const readOptionalText: typeof parseCell = (text) => (text === 'null' ? null : readText(text))

@@ -21,9 +21,13 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     'imports entries from files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
     async (given, files) => {
       const { key, format, encoding, strings = [], decimalComma = false } = given
+      if (given.as !== undefined && given.module === undefined) throw new UsageError('--as needs --module.')
+      const { importByModule } = await import('./declared.ts')
+      const declared = given.module === undefined ? undefined : await importByModule(given.module, given)
       const options = {
         ...given,
-        reading: { key, format, encoding, strings, decimalComma },
+        reading: { key, format, encoding, strings, decimalComma, ...declared?.reading },
+        convert: declared?.convert,
         prefix: checkArgument(given.prefix ?? '', '--prefix'),
         timeoutMs: explicitTimeoutOf(given) ?? IMPORT_TIMEOUT_MS,
       }
@@ -31,8 +35,10 @@ export function addTransferCommands(define: Define, streams: Streams): void {
       return importFiles(files, options, createConnector(given, streams), streams)
     },
   )
-    .option('--key <name>', 'the column or field with the key (default: key)')
+    .option('--key <name>', 'the column or field with the key (default: key); with --as, one for each part of the key')
     .option('--prefix <text>', 'prepend this to each key')
+    .option('--module <file>', "reject the entries that do not fit this module's declared keys")
+    .option('--as <name>', 'with --module: build each key by this declaration, from the columns named like its parts')
     .addOption(
       new Option('--format <name>', 'input format (default: detected from the file name and content)').choices(
         IMPORT_FORMATS,

@@ -1,6 +1,6 @@
 import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import { type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
+import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
 import { describePartialChange, readRevision } from '../../admin/partial-change.ts'
 import { systemReason } from '../../admin/words.ts'
 import { Database } from '../../database.ts'
@@ -14,6 +14,7 @@ import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
+import { type Convert, warnOfDeployedKeys } from './declared.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
 import { formatCount, Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
@@ -22,6 +23,8 @@ import { createSource, type Origin, type Source } from './source.ts'
 interface ImportOptions extends Pick<ImportCommandOptions, 'rejects' | 'resume' | 'json'> {
   readonly reading: ReadOptions
   readonly prefix: string
+  /** Builds and checks entries by a module. By default, they are only compared with the deployed modules. */
+  readonly convert?: Convert | undefined
   /** The timeout per transaction. */
   readonly timeoutMs: number
 }
@@ -58,6 +61,7 @@ export async function importFiles(
     connection = await connect(true)
     const progressKey = known && `${PROGRESS_PREFIX}${known.hash.slice(0, 16)}`
     if (progressKey !== undefined) await beginProgress(new Database(connection.session), progressKey, options, notify)
+    const convert = options.convert ?? (await warnOfDeployedKeys(accessOf(connection), notify))
     const send = createRequester(connection.session)
     const revisionBefore = await readRevision((program) => send(program, { timeoutMs: options.timeoutMs }))
     const pace = new Pace(known?.bytes ?? null, performance.now())
@@ -65,14 +69,20 @@ export async function importFiles(
     const release = reportOnSignal({ stderr })(() =>
       describePartialChange('imported', { changed, revisionBefore }, true),
     )
-    const result = await transfer(connection, source, progressKey, options, {
-      notify,
-      onStored: (entries) => {
-        changed = entries
-        const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
-        if (text !== null) progress.show(text)
+    const result = await transfer(
+      connection,
+      source,
+      progressKey,
+      { ...options, convert },
+      {
+        notify,
+        onStored: (entries) => {
+          changed = entries
+          const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
+          if (text !== null) progress.show(text)
+        },
       },
-    }).finally(release)
+    ).finally(release)
     progress.clear()
     const { error, rejected } = result
     const summary = { text: resultText(result), fields: resultFields(result) }
@@ -129,7 +139,7 @@ async function transfer(
   connection: ClusterConnection,
   source: Source,
   progressKey: string | undefined,
-  { prefix, timeoutMs, rejects: file }: ImportOptions,
+  { prefix, convert, timeoutMs, rejects: file }: ImportOptions,
   { notify, onStored }: { readonly notify: (line: string) => void; readonly onStored: (entries: number) => void },
 ): Promise<ImportResult> {
   const rejects = createRejectLog(notify, file)
@@ -138,7 +148,7 @@ async function transfer(
   let expired = 0
   let error: Error | null = null
   try {
-    await load(createRequester(connection.session), source.entries(prefix, rejects.add, notify), {
+    await load(createRequester(connection.session), source.entries(prefix, rejects.add, notify, convert), {
       timeoutMs,
       progressKey,
       onProgress: (latest) => {

@@ -13,10 +13,14 @@ export interface ReadOptions extends CellOptions {
   readonly key?: string | undefined
   /** The text encoding to assume for files without a byte-order mark. */
   readonly encoding?: string | undefined
+  /** Identifies the key declarations in use, so that an import cannot be resumed with different ones. */
+  readonly declarations?: readonly string[]
 }
 
 export interface ImportCommandOptions extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
   readonly prefix?: string
+  readonly module?: string
+  readonly as?: string
   readonly rejects?: string
   readonly resume?: boolean
 }

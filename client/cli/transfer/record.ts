@@ -67,7 +67,7 @@ export function validateEntry(key: Input | undefined, value: Input, expires: Inp
 
 const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[-+]\d\d:\d\d)$/
 
-function isObject(value: Input): value is { readonly [key: string]: Input } {
+export function isObject(value: Input): value is { readonly [key: string]: Input } {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 }
 

@@ -1,14 +1,16 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
+import { DecreeError } from '../../errors.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { createRowParser } from './columns.ts'
+import type { Convert } from './declared.ts'
 import { readEtcd, readJson, readLines } from './json-reader.ts'
 import { layoutOf } from './layout.ts'
 import { withoutNullMarks } from './null-marks.ts'
 import type { ReadOptions } from './options.ts'
-import { createFieldWarner, type ParsedRecord } from './record.ts'
+import { createFieldWarner, type Entry, type ParsedRecord } from './record.ts'
 import { readTable } from './table-reader.ts'
 import { decodeStream } from './text-stream.ts'
 
@@ -86,7 +88,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
           return readEtcd(all, name, note)
       }
     }
-    return { name, head: layout.type === 'table' ? layout.head.raw : '', texts: all, found: reading() }
+    return { name, head: layout.type === 'table' ? layout.head.raw : '', texts: all, note, found: reading() }
   }
 
   return {
@@ -116,26 +118,37 @@ export function createSource(files: readonly string[], stdin: Readable, options:
       return { bytes, hash: hash.digest('hex') }
     },
     /**
-     * Reads the entries of all files, prepending `prefix` to each key. `onFault` receives each invalid record and the
+     * Reads the entries of all files, prepending `prefix` to each key, and applies `convert`. `onFault` receives each invalid record and the
      * reason. `onNote` receives warnings about possibly misinterpreted values.
      */
     async *entries(
       prefix: string,
       onFault: (origin: Origin, why: string) => void,
       onNote: (text: string) => void,
+      convert: Convert = (entry) => entry,
     ): AsyncGenerator<readonly [key: string, value: Input, origin: Origin, expiresMs: number | null]> {
       for (const file of files) {
-        const { name, head, found } = await open(file, onNote)
+        const { name, head, note, found } = await open(file, onNote)
         for await (const all of found) {
           for (const each of all) {
-            const { entry } = each
+            const entry = converted(each.entry, prefix, (given) => convert(given, note))
             const origin = { name, found: each, head }
             if (typeof entry === 'string') onFault(origin, entry)
-            else yield [prefix + entry[0], entry[1], origin, entry[2]]
+            else yield [entry[0], entry[1], origin, entry[2]]
           }
         }
       }
     },
+  }
+}
+
+function converted(entry: Entry | string, prefix: string, convert: (entry: Entry) => Entry | string): Entry | string {
+  try {
+    return typeof entry === 'string' ? entry : convert([prefix + entry[0], entry[1], entry[2]])
+  } catch (error) {
+    // The value cannot be encoded.
+    if (error instanceof DecreeError) return error.message
+    throw error
   }
 }
 

@@ -1,0 +1,128 @@
+import type { DeclaredKey, Field } from '../../../lang/ast.ts'
+import { abbreviate, formatNames } from '../../../lang/diagnostics/abbreviate.ts'
+import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../../../lang/key-parts.ts'
+import { partType, required } from '../../../lang/module/conform.ts'
+import { matchRecord, typeProblem } from '../../../lang/module/stored-records.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
+import type { Value } from '../../../lang/value.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { compile, deployedKeys } from '../../admin/modules/modules.ts'
+import { modulesOf } from '../../admin/modules/transports.ts'
+import { keyFingerprint, toLanguageValue } from '../../admin/modules/verify.ts'
+import { DecreeError } from '../../errors.ts'
+import { encodeValue, type Input } from '../../value.ts'
+import { readSource } from '../modules/check-file.ts'
+import { UsageError } from '../usage.ts'
+import { parseCell } from './cell.ts'
+import type { ImportCommandOptions, ReadOptions } from './options.ts'
+import { type Entry, type FieldWarner, indexOfName, isObject, VALUE } from './record.ts'
+
+/** Returns the entry to store, or the reason for rejecting it. `warn` concerns the file that contains the entry. */
+export type Convert = (entry: Entry, warn: FieldWarner) => Entry | string
+
+/** Implements `--module` and `--as`. Returns how the files are read, and how their entries are converted. */
+export async function importByModule(
+  file: string,
+  { as: name, key: columnList, prefix }: ImportCommandOptions,
+): Promise<{ readonly reading: Partial<ReadOptions>; readonly convert: Convert }> {
+  const { keys } = await compile(readSource(file))
+  if (keys.length === 0) throw new UsageError(`${file} declares no keys.`)
+  const declarations = keys.map(keyFingerprint)
+  if (name === undefined)
+    return { reading: { declarations }, convert: (entry) => matchEntry(keys, entry)?.problem ?? entry }
+  if (prefix !== undefined) throw new UsageError('--as and --prefix cannot be used together.')
+  const declared = keys.find((each) => each.name === name && each.parameters.length > 0)
+  if (declared === undefined) {
+    const known = formatNames(keys.flatMap((each) => (each.parameters.length > 0 ? each.name : [])))
+    throw new UsageError(`--as must name a key with parameters in ${file}: ${known}.`)
+  }
+  const names = declared.parameters.map((part) => part.name)
+  const columns = columnList?.split(',').map((column) => column.trim()) ?? names
+  if (columns.length !== names.length)
+    throw new UsageError(`--key must name one column for each part of ${name}: ${formatNames(names)}.`)
+  const { value } = declared
+  const fields = [...(value.kind === 'record' ? value.fields : [{ name: VALUE, type: value }])]
+  const texts = fields.filter(({ type }) => ['string', 'union'].includes(required(type).kind))
+  const textColumns = [
+    ...columns.map((column) => ({ name: column, isOptional: false })),
+    ...texts.map((field) => ({ name: field.name, isOptional: field.type.kind === 'optional' })),
+  ]
+  const reading = { key: columns[0], textColumns, declarations: [keyFingerprint(declared)] }
+  return { reading, convert: (entry, warn) => buildEntry(declared, columns, entry, warn) }
+}
+
+/** The readers have taken the first part from the row. The other parts are still among the fields. */
+function buildEntry(
+  declared: DeclaredKey,
+  columns: readonly string[],
+  [first, given, expiresMs]: Entry,
+  warn: FieldWarner,
+): Entry | string {
+  const { name, parameters, value: type } = declared
+  const declaredFields = type.kind === 'record' ? type.fields.map((field) => field.name) : []
+  const isRow = isObject(given) || declaredFields.includes(VALUE)
+  const fields = new Map(Object.entries(isObject(given) ? given : { [VALUE]: given }))
+  const args: KeyPart[] = []
+  for (const [index, part] of parameters.entries()) {
+    const present = [...fields.keys()]
+    const column = present[indexOfName(present, columns[index] ?? '')] ?? ''
+    const found = index === 0 ? first : (fields.get(column) ?? '')
+    if (found === '') return `the part ${part.name} of the key is missing`
+    const arg = partOf(found, part)
+    const problem = typeProblem(arg, part.type, `the part ${part.name} of the key`)
+    if (problem !== undefined) return problem
+    if (keyPartProblem(arg) !== undefined) return `the part ${part.name} of the key is ${keyPartProblem(arg)}`
+    args.push(arg as KeyPart)
+    if (index > 0) fields.delete(column)
+    // A record often repeats the parts of its key.
+    for (const field of [part.name, columns[index] ?? ''])
+      if (declaredFields.includes(field) && !fields.has(field))
+        fields.set(field, partOf(found, { type: required(partType(type, field)) }) as Input)
+  }
+  const isWrapped = columns.length > 1 && fields.size === 1 && fields.has(VALUE) && !declaredFields.includes(VALUE)
+  const value = isWrapped ? (fields.get(VALUE) ?? null) : isRow ? Object.fromEntries(fields) : given
+  const problem = typeProblem(languageValueOf(value), type, 'the value')
+  if (problem !== undefined) return problem
+  for (const field of type.kind === 'record' && isObject(value) ? Object.keys(value) : [])
+    if (!declaredFields.includes(field)) warn('field', field, `is stored, but ${abbreviate(name)} does not declare it`)
+  return value === null ? 'the value is null' : [joinKey(fillParts(declared.parts, args)), value, expiresMs]
+}
+
+/** Tables contain numbers as text, and JSON may contain numeric names as numbers. */
+function partOf(found: Input, { type }: Pick<Field, 'type'>): Value {
+  if (type.kind === 'int' || type.kind === 'float')
+    return languageValueOf(typeof found === 'string' ? parseCell(found) : found)
+  return typeof found === 'bigint' ? String(found) : languageValueOf(found)
+}
+
+function languageValueOf(value: Input): Value {
+  return toLanguageValue(encodeValue(value, 'the value'))
+}
+
+function matchEntry<K extends DeclaredKey>(keys: readonly K[], [key, value]: Entry) {
+  return keys.length === 0 ? undefined : matchRecord(keys, key, () => languageValueOf(value))
+}
+
+/** Returns a conversion that changes nothing, but warns once per declaration if a deployed module cannot read an entry. */
+export async function warnOfDeployedKeys(access: ClusterAccess, notify: (line: string) => void): Promise<Convert> {
+  const keys: (DeclaredKey & { readonly module: string })[] = []
+  try {
+    const modules = modulesOf(access)
+    for (const { name: module } of await modules.list())
+      for (const key of await deployedKeys((await modules.get(module))?.source ?? '')) keys.push({ ...key, module })
+  } catch (error) {
+    const { code, message } = DecreeError.from(error)
+    // Only administrators can read modules, and version 0.1.0 has none.
+    if (code !== 'not_allowed' && code !== 'version_mismatch')
+      notify(`warning: the entries are not compared with the deployed modules: ${message}`)
+  }
+  const warned = new Set<DeclaredKey>()
+  return (entry) => {
+    const { declared, problem } = matchEntry(keys, entry) ?? {}
+    if (declared === undefined || problem === undefined || warned.has(declared)) return entry
+    warned.add(declared)
+    notify(`warning: the deployed module ${declared.module} cannot read ${quoted(entry[0])}: ${problem}`)
+    notify(`To build and check the entries by the declaration, import with --module FILE --as ${declared.name}.`)
+    return entry
+  }
+}
