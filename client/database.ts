@@ -14,9 +14,9 @@ import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import { type ReadOptions, rejectAt } from './history/options.ts'
 import { InProgress } from './in-progress.ts'
-import type { TypedKey, UntypedKey } from './key.ts'
+import type { DeclaredChange, GeneratedKey, OtherKey, TypedKey, TypedPrefix, UntypedKey, Writable } from './key.ts'
 import { load } from './load/load.ts'
-import type { LoadEntries, LoadOptions, LoadProgress } from './load/options.ts'
+import type { LiteralEntry, LoadEntries, LoadOptions, LoadProgress, TypedEntries } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
 import { type Lock, lock, tryLock } from './lock/lock.ts'
 import { OpenLocks } from './lock/open-locks.ts'
@@ -209,6 +209,7 @@ export class Database implements AsyncDisposable {
    * Reads up to 3,000 keys from one consistent snapshot, and returns their values as a `Map` in key order. Missing keys
    * are omitted. `getMany<User>(keys)` types the values as `User` without checking them. Throws `DecreeError`.
    */
+  getMany<T = Value>(keys: Iterable<GeneratedKey<T>>, options?: CallOptions): Promise<ReadonlyMap<string, T>>
   getMany(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, Value>>
   getMany<T extends Value>(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, T>>
   async getMany(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
@@ -231,7 +232,7 @@ export class Database implements AsyncDisposable {
    */
   put<K extends TypedKey<unknown>>(
     key: K,
-    value: K['~value'] | null,
+    value: Writable<K['~value']>,
     options?: PutOptions,
   ): Promise<{ readonly revision: bigint }>
   put<T>(key: UntypedKey, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
@@ -266,6 +267,7 @@ export class Database implements AsyncDisposable {
    *
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
+  scan<T = Value>(prefix: TypedPrefix<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
   scan<T = Value>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
   scan(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry, void, undefined>
   scan(prefix: string, options: KeysOptions): AsyncGenerator<ScanKey, void, undefined>
@@ -327,6 +329,7 @@ export class Database implements AsyncDisposable {
    * - `closed` if the database is closed.
    * - `version_mismatch` if no server supports watches.
    */
+  watch<T = Value>(prefix: TypedPrefix<T>, options?: WatchOptions): AsyncIterable<WatchBatch<T>>
   watch(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch>
   watch<T extends Value>(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch<T>>
   watch(prefix: string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
@@ -350,8 +353,9 @@ export class Database implements AsyncDisposable {
    * attempts share one deadline, after which the call fails with `timeout`. That error has `outcome: 'unknown'` if a
    * write was still in flight.
    */
-  change(key: string, next: Change, options?: ChangeOptions): Promise<Value>
-  change<T extends Value>(key: string, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
+  change<T = Value>(key: GeneratedKey<T>, next: DeclaredChange<T>, options?: ChangeOptions): Promise<T | null>
+  change(key: OtherKey, next: Change, options?: ChangeOptions): Promise<Value>
+  change<T extends Value>(key: OtherKey, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
   async change(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
     validateCallOptions(options, OPTIONS)
     checkFunction(next)
@@ -397,8 +401,9 @@ export class Database implements AsyncDisposable {
    *
    * If any transaction has already been sent, the `DecreeError` has `outcome: 'unknown'` and no `requestId`.
    */
-  load<T>(entries: LoadEntries<Storable<T>>, options?: LoadOptions): Promise<LoadProgress>
-  load(entries: LoadEntries, options?: LoadOptions): Promise<LoadProgress>
+  load<Entry extends LiteralEntry>(entries: TypedEntries<Entry>, options?: LoadOptions): Promise<LoadProgress>
+  load<T>(entries: LoadEntries<Storable<T>, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
+  load(entries: LoadEntries<Input, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
     validateCallOptions(options, OPTIONS)
     return this.#write('load', options, () => load(createRequester(this.#session), entries, options))

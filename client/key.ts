@@ -1,6 +1,7 @@
 import { joinKey, type KeyPart, keyPartProblem } from '../lang/key-parts.ts'
 import { keyProblem } from '../lang/keys.ts'
 import { DecreeError } from './errors.ts'
+import type { Float, Input, Value } from './value.ts'
 
 export { type KeyPart, parseKey } from '../lang/key-parts.ts'
 
@@ -37,6 +38,34 @@ export type TypedKey<T> = string & { readonly '~value': T }
 
 /** Any string except a `TypedKey`. */
 export type UntypedKey = string & { readonly '~value'?: never }
+
+/** A string from a generated file, used as a prefix. `T` covers all declared keys that can begin with the string. */
+export type TypedPrefix<T> = string & { readonly '~prefixed': T }
+
+/**
+ * A key from a file that a version after 0.4.0 generated. Only such a key is typed in methods other than `get`, `put`
+ * and `scan`, so that an application keeps compiling until it regenerates its files.
+ */
+export type GeneratedKey<T> = TypedKey<T> & TypedPrefix<unknown>
+
+/** Any string except a `GeneratedKey`. */
+export type OtherKey = string & { readonly '~prefixed'?: never }
+
+/** What can be written to a key of the declared type `T`. Null deletes the key. */
+export type Writable<T> = T | WithFloats<T> | null
+
+/** Like `ChangeOf`. The index keeps TypeScript from inferring `T` from the function, as `NoInfer` does since 5.4. */
+export type DeclaredChange<T, Next = Writable<[T][T extends unknown ? 0 : never]>> = (
+  old: T | null,
+) => Next | Promise<Next>
+
+type WithFloats<T> = Value extends T
+  ? Input
+  : T extends number
+    ? T | Float
+    : T extends Uint8Array
+      ? T
+      : { readonly [Name in keyof T]: WithFloats<T[Name]> }
 
 function invalid(index: number, what: string): DecreeError {
   const message = `part ${index + 1} of the key is ${what}; it must be a string, or a number of at most 64 bits`

@@ -1,15 +1,32 @@
 import type { DecreeError } from '../errors.ts'
+import type { GeneratedKey, OtherKey, Writable } from '../key.ts'
 import type { CallOptions } from '../session/call.ts'
-import type { Input } from '../value.ts'
+import type { Input, Storable } from '../value.ts'
 
 /**
  * A `[key, value]` pair to load. You can append extra elements, such as a line number, to identify the entry in
  * `onRejected`. They are not stored.
  */
-export type LoadEntry<T = Input> = readonly [key: string, value: T, ...rest: unknown[]]
+export type LoadEntry<T = Input, Key = string> = readonly [key: Key, value: T, ...rest: unknown[]]
 
 /** The input of `Database.load`: a list, a Map, a generator or a stream of entries. */
-export type LoadEntries<T = Input> = Iterable<LoadEntry<T>> | AsyncIterable<LoadEntry<T>>
+export type LoadEntries<T = Input, Key = string> = Iterable<LoadEntry<T, Key>> | AsyncIterable<LoadEntry<T, Key>>
+
+/** Entries of the type `Entry`, provided that each value has the type of its key. */
+export type TypedEntries<Entry> =
+  | (Iterable<Entry> & Iterable<Checked<Entry>>)
+  | (AsyncIterable<Entry> & AsyncIterable<Checked<Entry>>)
+
+/** Any entry. The `''` makes TypeScript infer `'open'` instead of `string` for the strings in its value. */
+export type LiteralEntry = LoadEntry<Literal>
+type Literal = '' | { readonly [name: string]: Literal } | readonly Literal[] | NonNullable<unknown> | null
+
+type Checked<Entry> =
+  Entry extends LoadEntry<infer T, infer Key>
+    ? Key extends GeneratedKey<unknown>
+      ? LoadEntry<Writable<Key['~value']>, Key>
+      : LoadEntry<Storable<T>, OtherKey>
+    : never
 
 /** The progress of a load. */
 export interface LoadProgress {

@@ -9,6 +9,7 @@ import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
 import { scanPages } from '../history/entries.ts'
 import { rejectAt } from '../history/options.ts'
+import type { GeneratedKey, OtherKey, TypedPrefix, Writable } from '../key.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
   checkRange,
@@ -310,6 +311,7 @@ export interface Transaction {
    * Returns the value of a key, or null if the key does not exist. Repeated reads of a key are served from a cache.
    * `get<User>(key)` casts the value to `User` without a runtime check. Rejects with `DecreeError` if the read fails.
    */
+  get<T = Value>(key: GeneratedKey<T>): Promise<T | null>
   get(key: string): Promise<Value>
   get<T extends Value>(key: string): Promise<T | null>
   /**
@@ -317,8 +319,9 @@ export interface Transaction {
    * float from the key, a numeric `value` is stored as a float. The key keeps its expiry time unless `ttlMs` is given.
    * Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
    */
-  put<T>(key: string, value: Storable<T>, options?: TtlOption): void
-  put(key: string, value: Input, options?: TtlOption): void
+  put<K extends GeneratedKey<unknown>>(key: K, value: Writable<K['~value']>, options?: TtlOption): void
+  put<T>(key: OtherKey, value: Storable<T>, options?: TtlOption): void
+  put(key: OtherKey, value: Input, options?: TtlOption): void
   /**
    * Deletes the key, and the keys that it owns, when the transaction commits. Later reads in this transaction see none
    * of them. Deleting a missing key is not an error.
@@ -329,6 +332,7 @@ export interface Transaction {
    * transaction made before the iteration began; those entries have revision 0. The range fetched so far is checked for
    * conflicts: the transaction commits only if no entry in that range was concurrently added, changed or deleted.
    */
+  scan<T = Value>(prefix: TypedPrefix<T>, range?: ScanRange): AsyncIterable<ScanEntry<T>>
   scan(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry>
   scan(prefix: string, range: KeysRange): AsyncIterable<ScanKey>
   scan<T extends Value>(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry<T>>

@@ -58,10 +58,18 @@ export function safeIntsCode(prefix: string): string {
 }`
 }
 
-/** Supports the functions for declared keys. `$Key` is the library's `TypedKey`. */
+const KEY_TYPE = `type $Key<T, Prefixed = T> = string & { readonly '~value': T; readonly '~prefixed': Prefixed }`
+const KEY_TYPE_OF_0_4 = `type $Key<T> = string & { readonly '~value': T }`
+
+/** Lets a file that 0.4.0 generated count as up to date, unless one of its prefixes has the wrong type. */
+export function withCurrentKeyType(generated: string): string {
+  return generated.replace(KEY_TYPE_OF_0_4, () => KEY_TYPE)
+}
+
+/** Supports the functions for declared keys. `$Key` is the library's `TypedKey` and `TypedPrefix`. */
 export const KEYS_CODE = `import { key as $key, keyPrefix as $keyPrefix } from 'decree'
 
-type $Key<T> = string & { readonly '~value': T }
+${KEY_TYPE}
 
 const $keys = { key: $key, prefix: $keyPrefix }`
 

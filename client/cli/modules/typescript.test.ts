@@ -186,6 +186,72 @@ if (paid.complete) paid.value satisfies number
 if (found.complete && found.value) found.value.photo satisfies Uint8Array | null
 `
 
+const ORDERS = `module orders;
+type Order = {status: "open" | "paid", weight: float};
+type Line = {item: string};
+key order("order", org: string, id: int): Order;
+key line("order", org: string, id: int, "line", n: int): Line;
+key user("user", org: string, id: int): {name: string};
+key users("user", "count"): int;
+key use("use"): bool;
+key blob("blob", id: int): any;
+export program p() {}`
+
+const TYPED_KEYS = `import { connect, float, type Value } from 'decree'
+import * as keys from './orders.mts'
+import type { Line, Order } from './orders.mts'
+type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
+declare function typeOf<T>(value: T): { is<U>(...proof: Same<T, U> extends true ? [] : [never]): void }
+type User = { readonly name: string }
+const db = await connect()
+const [order, line] = [keys.orderKey('a', 1), keys.lineKey('a', 1, 1)]
+const open: Order = { status: 'open', weight: 1 }
+
+typeOf((await db.getMany([order])).get(order)).is<Order | undefined>()
+typeOf(await db.change(order, (old) => old && { ...old, status: 'paid' })).is<Order | null>()
+await db.change(order, async () => ({ status: 'paid', weight: float(2) }))
+await db.change(keys.blobKey(1), () => ({ a: [float(1)] }))
+// @ts-expect-error: not an Order
+await db.change(order, () => ({ status: 'payed', weight: 1 }))
+await db.load([[order, { status: 'open', weight: 1 }], [line, { item: 'x' }], [line, null], ['other', 1]])
+await db.load([1, 2].map((id) => [keys.orderKey('a', id), { status: 'open', weight: id }]))
+await db.load(new Map([[order, open]]))
+await db.load((async function* () { yield [order, open] as const })())
+// @ts-expect-error: not a Line
+await db.load([[order, open], [line, open]])
+// @ts-expect-error: not a Line
+await db.load(new Map([[line, open]]))
+await db.transact(async (tx) => {
+  typeOf(await tx.get(order)).is<Order | null>()
+  tx.put(order, { status: 'open', weight: float(1) })
+  // @ts-expect-error: not an Order
+  tx.put(order, { item: 'x' })
+  for await (const { value } of tx.scan(keys.linePrefix('a', 1))) typeOf(value).is<Line>()
+})
+for await (const { changes } of db.watch(line)) typeOf(changes[0]!.value).is<Line | null>()
+
+for await (const { value } of db.scan(keys.orderPrefix('a'))) typeOf(value).is<Order | Line>()
+for await (const { changes } of db.watch(order)) typeOf(changes[0]!.value).is<Order | Line | null>()
+for await (const { value } of db.scan(keys.userPrefix())) typeOf(value).is<User | number | bigint>()
+for await (const { value } of db.scan(keys.userPrefix('a'))) typeOf(value).is<User>()
+for await (const { value } of db.scan(keys.useKey())) typeOf(value).is<boolean | User | number | bigint>()
+
+declare const untyped: any
+typeOf(await db.change(untyped, (old) => old)).is<Value>()
+typeOf((await db.getMany([])).get('')).is<Value | undefined>()
+`
+
+/** With a file that 0.4.0 generated, only `get`, `put` and `scan` use the types. */
+const KEYS_OF_0_4 = `import { connect, type TypedKey } from 'decree'
+declare const count: TypedKey<number>
+const db = await connect()
+await db.change(count, (old) => (old as string) + 'x')
+await db.change<number>(count, (old) => (old ?? 0) + 1)
+await db.load([[count, 'x']])
+await db.transact(async (tx) => tx.put(count, (await tx.get(count)) as string))
+for await (const { value } of db.scan(count)) value satisfies number
+`
+
 test('the compiler accepts generated code and correct calls, and rejects wrong ones', () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-types-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
@@ -194,7 +260,10 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     odd: typeScriptOf(compileModule(ODD_NAMES)),
     plans: typeScriptOf(compileModule(PLANS), { int: 'number' }),
     seats: typeScriptOf(compileModule(SEATS)),
+    orders: typeScriptOf(compileModule(ORDERS)),
     APPLICATION,
+    TYPED_KEYS,
+    KEYS_OF_0_4,
   }
   const files = Object.entries(texts).map(([name, text]) => {
     const file = join(directory, `${name}.mts`)

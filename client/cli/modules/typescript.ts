@@ -2,6 +2,7 @@ import type { Field, Type } from '../../../lang/ast.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import type { ModulePart } from '../../../lang/module/outline.ts'
 import { isWord, shortestPrefix } from '../../../lang/module/signature.ts'
+import { keysUnder } from '../../../lang/module/stored-records.ts'
 import { renaming } from './names.ts'
 import { DRY_RUN_CHECK, errorsCode, KEYS_CODE, PROGRAM_CODE, safeIntsCode } from './typescript-support.ts'
 
@@ -57,7 +58,7 @@ export function typeScriptOrigin(
  * Generates TypeScript wrappers for a module's exported programs. Only declared keys need a run-time import.
  *
  * Each generated line depends on at most one declaration, and constant lines separate the declarations. Changes to
- * different declarations therefore merge without a conflict.
+ * different declarations therefore merge without a conflict. The exception is a prefix that covers several keys.
  */
 export function typeScriptOf(
   { name, doc, types, keys, programs, parts }: Module,
@@ -79,7 +80,7 @@ export function typeScriptOf(
     ...types
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((each) => `${docComment(each.doc)}export type ${typeName(each.name)} = ${typeOf(each.type, context)}`),
-    ...keys.flatMap((key) => keyFunctions(key, name, context)),
+    ...keys.flatMap((key) => keyFunctions(key, keys, name, context)),
     `${docComment(clientDoc.trimStart())}export function ${name}Client($db: Pick<decree.Database, 'call'>, $options?: decree.ModuleOptions) {
   const $calls = ${functionName}($db, $options)
 ${object(methods.map(({ forValue }) => forValue))}
@@ -100,25 +101,36 @@ ${parts.map(partProperty).join('\n')}
 }
 
 /** The functions that build a declared key and its prefixes. */
-function keyFunctions(
-  { name, doc, parts, parameters, value }: Module['keys'][number],
-  module: string,
-  context: Context,
-) {
+function keyFunctions(declared: Module['keys'][number], keys: Module['keys'], module: string, context: Context) {
+  const { name, doc, parts, parameters } = declared
   const nameOf = renaming(parameters, RESERVED_EXPORTS)
   const typed = parameters.map((part) => `${nameOf(part.name)}: ${typeOf(part.type, context)}`)
   const args = parts.map((part) => (typeof part === 'string' ? quote(part) : nameOf(part.name)))
-  const declare = (suffix: string, signature: string, body: string) =>
-    `${docComment(doc)}export function ${name}${suffix}${name + suffix === module ? '_' : ''}(${signature}) {
-${indent(`return ${body} as $Key<${typeOf(value, { ...context, undeclared: 'decree.Value' })}>`)}
-}`
-  const whole = declare('Key', typed.join(', '), `$keys.key(${args.join(', ')})`)
+  const valueType = ({ value }: typeof declared) => typeOf(value, { ...context, undeclared: 'decree.Value' })
+  /** The values of all keys that can begin with the first `count` parts. */
+  const typeUnder = (count: number) =>
+    [...new Set([declared, ...keysUnder(keys, declared, count)].map(valueType))].join(' | ')
+  const head = (suffix: string, signature: readonly string[]) =>
+    `export function ${name}${suffix}${name + suffix === module ? '_' : ''}(${signature.join(', ')})`
+  const declare = (suffix: string, signature: readonly string[], body: string, types: readonly string[]) =>
+    `${head(suffix, signature)} {\n${indent(`return ${body} as $Key<${[...new Set(types)].join(', ')}>`)}\n}`
+  const whole =
+    docComment(doc) +
+    declare('Key', typed, `$keys.key(${args.join(', ')})`, [valueType(declared), typeUnder(parts.length)])
   const least = shortestPrefix({ parts })
   const further = typed.slice(least.parameters)
   if (further.length === 0) return [whole]
   const choices = further.map((_, count) => `[${further.slice(0, count).join(', ')}]`).join(' | ')
-  const signature = [...typed.slice(0, least.parameters), `...$parts: ${choices}`].join(', ')
-  return [whole, declare('Prefix', signature, `$keys.prefix(${args.slice(0, least.parts).join(', ')}, ...$parts)`)]
+  const signature = [...typed.slice(0, least.parameters), `...$parts: ${choices}`]
+  // A longer prefix can exclude other declarations. Each length then gets an overload.
+  const types = further.map((_, count) => typeUnder(least.parts + count))
+  const overloads = types.map(
+    (type, count) => `${docComment(doc)}${head('Prefix', typed.slice(0, least.parameters + count))}: $Key<${type}>\n`,
+  )
+  const isOverloaded = new Set(types).size > 1
+  const body = `$keys.prefix(${args.slice(0, least.parts).join(', ')}, ...$parts)`
+  const prefix = declare('Prefix', signature, body, isOverloaded ? ['unknown'] : types)
+  return [whole, (isOverloaded ? overloads.join('') : docComment(doc)) + prefix]
 }
 
 function methodsOf(module: string, method: string, program: ExportedProgram, context: Context) {

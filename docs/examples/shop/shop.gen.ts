@@ -4,7 +4,7 @@ import type * as decree from 'decree'
 
 import { key as $key, keyPrefix as $keyPrefix } from 'decree'
 
-type $Key<T> = string & { readonly '~value': T }
+type $Key<T, Prefixed = T> = string & { readonly '~value': T; readonly '~prefixed': Prefixed }
 
 const $keys = { key: $key, prefix: $keyPrefix }
 
