@@ -147,6 +147,12 @@ export class LeaderClient {
   }
 
   async attempt<R extends Response>(call: AdminRpc<R>): Promise<R | Failure> {
+    // A request only notices a signal that fires while it is in flight.
+    if (this.#access.signal?.aborted)
+      return {
+        error: new DecreeError('cancelled', 'the call was cancelled', { outcome: 'unknown' }),
+        isTemporary: false,
+      }
     if (this.#address === '') {
       const servers = await fetchClusterStatus({ ...this.#access, servers: [...this.#known] })
       for (const { address } of servers) this.#known.add(address)
