@@ -136,6 +136,19 @@ test('format keeps CRLF line endings, including those in strings', async () => {
   expect((await runClient(['format'], 'return "a\nb";\r\n')).stdout).toBe('return "a\nb";\n')
 })
 
+test.each([
+  ['', 0],
+  ['key line("order", id: int, "line"): bool;', 1],
+])('a file that 0.4.0 generated is outdated only if a prefix has the wrong type: %j', async (line, status) => {
+  const file = save('old.decree', `module old; key order("order", id: int): int; ${line} export program p() {}`)
+  await runClient(['types', file])
+  const old = readFileSync(`${file}.ts`, 'utf8')
+    .replace(/^type \$Key<.*/m, () => "type $Key<T> = string & { readonly '~value': T }")
+    .replace(/(number \| bigint)(, number \| bigint)? \| boolean>/g, '$1>')
+  save('old.decree.ts', old)
+  expect(await runClient(['check', file])).toMatchObject({ status })
+})
+
 test('the shop example is formatted, and its generated code is up to date', async () => {
   const shop = fileURLToPath(new URL('../../../docs/examples/shop/shop.decree', import.meta.url))
   expect(await runClient(['check', shop])).toEqual(PASSED)
