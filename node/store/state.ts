@@ -1,5 +1,5 @@
 import { type Accepted as AcceptedMark, State as WireState } from '../../proto/gen/decree/v1/record.ts'
-import { FEATURES, featuresWhere, LATEST, newestOf } from '../../proto/wire/features.ts'
+import { FEATURES, featuresWhere, newestOf } from '../../proto/wire/features.ts'
 import { asBuffer, decodeBallot, decodeConfig, decodeNodeId, encodeConfig } from '../codec/records.ts'
 import type { Accepted } from '../core/index.ts'
 import { NO_BALLOT, NO_MARKS } from '../core/types.ts'
@@ -38,6 +38,9 @@ const EMPTY_STATE: NodeState = {
   damaged: [],
   newestSlot: 0,
 }
+
+/** The format of a data file with padded keys (see `FormatMark`). It is the newest disk format. */
+export const PADDED_FORMAT = 11
 
 /** The key of the node's state record in the table `state`. */
 export const STATE_KEY = Buffer.from('state')
@@ -89,10 +92,10 @@ export function readState(
   if (bytes === undefined) return { state: EMPTY_STATE, accepted: undefined, log: null }
   const record = WireState.decode(bytes)
   const { format, identity, pledge, config, promised, accepted, sync } = record
-  if (format > LATEST.disk) {
+  if (format > PADDED_FORMAT) {
     throw new StoreError(
       'newer_format',
-      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST.disk}.`,
+      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${PADDED_FORMAT}.`,
     )
   }
   if (format < FEATURES.base.disk) throw new Error(`the state has the unexpected format ${format}`)

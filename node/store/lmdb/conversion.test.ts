@@ -11,6 +11,7 @@ import { TABLES } from '../tables.ts'
 import { hashOf, marks, merge } from '../testing/conformance.ts'
 import { removeManifest } from '../testing/damage.ts'
 import { checkSpaceForCopy } from './conversion.ts'
+import { unmarked, unpaddedKey } from './padding.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -56,8 +57,10 @@ describe('a data directory in an older format', () => {
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, maxDbs: 10, ...BINARY })
     const table: Table = (name) => root.openDB(name, BINARY)
     for (const name of TABLES) {
-      for (const { key, value } of [...table(name).getRange()] as { key: Uint8Array; value: Uint8Array }[]) {
-        const bytes = verifyChecksum(name, key, value) ?? expect.unreachable()
+      for (const row of [...table(name).getRange()] as { key: Uint8Array; value: Uint8Array }[]) {
+        await table(name).remove(row.key)
+        const key = unpaddedKey(row.key)
+        const bytes = verifyChecksum(name, key, unmarked(key, row.value)) ?? expect.unreachable()
         const isState = name === 'state'
         await table(name).put(key, isState ? State.encode({ ...State.decode(bytes), format: 2 }).finish() : bytes)
       }

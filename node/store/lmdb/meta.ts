@@ -9,8 +9,8 @@ import { isBadSector } from '../errors.ts'
 /**
  * The page size of new data files. An existing file keeps its page size until it is copied.
  *
- * lmdb would use the machine's page size, but often fails to split larger pages. With this size, only a rare kind of
- * branch page is affected, and `rewrite` recovers from that. See "Page size" in docs/internals/formats.md.
+ * lmdb would use the machine's page size, but often fails to split larger pages. With this size and `paddedKey`, a
+ * split cannot fail. See "Page splits" in docs/internals/formats.md.
  */
 export const PAGE_BYTES = 4096
 

@@ -88,7 +88,7 @@ it.each([
   },
 )
 
-it('survives the one kind of split that also fails with 4 KiB pages', async () => {
+it('splits a branch page in which tiny keys lie next to long ones', async () => {
   await open()
   // Each row gets its own leaf, so the branch page holds 18 tiny keys, followed by 16 keys that nearly fill it.
   const value = 'x'.repeat(1_600)
@@ -97,7 +97,41 @@ it('survives the one kind of split that also fails with 4 KiB pages', async () =
   await write(Array.from({ length: 17 }, (_, number) => long(10 * number)))
   await write([long(51), long(52)])
   await verifyAfterRestart()
-  expect(rewrites).toEqual([['makes lmdb fail', false]])
+  expect(rewrites).toEqual([])
+})
+
+it.each([1, 4, 5, 6])(
+  'splits branch pages with keys of %i bytes next to keys of any critical length',
+  async (short) => {
+    await open()
+    const value = 'x'.repeat(1_600)
+    // The longest key for which lmdb splits by count has 244 bytes.
+    for (const length of [184, 200, 220, 230, 238, 240, 242, 244]) {
+      const long = (number: number) => [`z${1_000 + number}`.padEnd(length, '.'), value] as const
+      await write([...'abcdefghijklmnopqr'].map((key) => [key.repeat(short), value]))
+      await write(Array.from({ length: Math.floor(3_800 / (length + 10)) + 2 }, (_, number) => long(10 * number)))
+      await write([51, 52, 53, 54].map(long))
+      await verifyAfterRestart()
+      await write([...model.keys()].map((key) => [key, null]))
+    }
+    expect(rewrites).toEqual([])
+  },
+)
+
+it('splits a branch page of sessions, whose names clients can choose', async () => {
+  await open()
+  const results = new Map([[1, Buffer.alloc(1_600)]])
+  const long = (number: number) => `z${100 + number}`.padEnd(230, '.')
+  const groups = [[...'abcdefghijklmnopqr'], Array.from({ length: 17 }, (_, n) => long(10 * n)), [long(51), long(52)]]
+  for (const names of groups) {
+    slot += 1
+    const sessions = Object.fromEntries(names.map((name) => [name, { results }]))
+    await store.write([merge(slot, { sessions }), marks(slot, slot)])
+    await store.measure(true)
+  }
+  await verifyAfterRestart()
+  expect(groups.flat().filter((name) => store.view.session(name) === undefined)).toEqual([])
+  expect(rewrites).toEqual([])
 })
 
 it('opens a directory that 0.3.0 marked as damaged after a failed split', async () => {

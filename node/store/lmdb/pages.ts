@@ -15,6 +15,7 @@ import {
   pageBytesOf,
   read,
 } from './meta.ts'
+import { unmarked, unpaddedKey } from './padding.ts'
 
 // lmdb trusts its pages, so a damaged page can make it crash, or overwrite pages that are in use. This file reads the
 // pages without lmdb, and checks every offset and page number before using it.
@@ -292,8 +293,8 @@ export class PageFile {
   }
 
   #rowOf(page: Page, node: number): PlacedRow | null {
-    const value = this.#valueOf(page, node)
-    return value && { key: keyOf(page.bytes, node), value, position: page.number * this.pageBytes + node }
+    const [key, value] = [unpaddedKey(keyOf(page.bytes, node)), this.#valueOf(page, node)]
+    return value && { key, value: unmarked(key, value), position: page.number * this.pageBytes + node }
   }
 
   #valueOf({ bytes }: Page, node: number): Buffer | null {

@@ -18,8 +18,6 @@ type Sources = Readonly<Record<Table, (number | Row)[][]>>
 /**
  * Writes a new data file into `directory`, with every row in `pages` or `unwritten` that the manifest lists. The old
  * trees are not needed, so a damaged branch page loses nothing, and even a copy in a free page can supply a row.
- *
- * The rows are appended in key order, because lmdb can fail to split a page for any other insertion (see `PAGE_BYTES`).
  */
 export async function rewrite(
   directory: string,

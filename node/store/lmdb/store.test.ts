@@ -22,6 +22,7 @@ import { encodePatch, hashState, openLmdbStore, StoreError } from '../index.ts'
 import type { Table } from '../tables.ts'
 import { changeFile, removeManifest } from '../testing/damage.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
+import { paddedKey } from './padding.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -57,7 +58,7 @@ describe('a data directory', () => {
   /** Changes a row while the store is closed. */
   async function tamper(table: Table, key: Uint8Array, value: Uint8Array, sealed = appendChecksum(table, key, value)) {
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
-    await root.openDB<Uint8Array, Uint8Array>(table, BINARY).put(key, sealed)
+    await root.openDB<Uint8Array, Uint8Array>(table, BINARY).put(paddedKey(table, key), sealed)
     await root.close()
   }
 
@@ -122,7 +123,7 @@ describe('a data directory', () => {
       await root.close()
       return State.decode(row ?? new Uint8Array()).format
     }
-    await fill()
+    await (await openLmdbStore(directory)).close()
     expect(await format()).toBe(4)
     const store = await openLmdbStore(directory)
     expect(store.view.features.has('tokens')).toBe(false)
@@ -143,11 +144,11 @@ describe('a data directory', () => {
     await tamper(
       'state',
       Buffer.from('state'),
-      State.encode({ ...State.decode(new Uint8Array()), format: 11 }).finish(),
+      State.encode({ ...State.decode(new Uint8Array()), format: 12 }).finish(),
     )
     const error = await rejection()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 11.* formats up to 10/)
+    expect(error.message).toMatch(/format 12.* formats up to 11/)
   })
 
   it('is rejected if the state record is corrupt', async () => {
@@ -201,9 +202,9 @@ describe('a data directory', () => {
     await fill()
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     const entries = root.openDB<Uint8Array, Uint8Array>('entries', BINARY)
-    const row = Buffer.from(entries.get(Buffer.from('a')) ?? [])
+    const row = Buffer.from(entries.get(paddedKey('entries', Buffer.from('a'))) ?? [])
     await entries.put(Buffer.from('b'), row)
-    await entries.put(Buffer.from('a'), Buffer.from(row).fill('B', 100, 101))
+    await entries.put(paddedKey('entries', Buffer.from('a')), Buffer.from(row).fill('B', 100, 101))
     await entries.put(Buffer.from('c'), Buffer.from([1, 2, 3]))
     await root.close()
     const store = await openLmdbStore(directory)

@@ -5,7 +5,9 @@ import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../c
 import type { RowReader } from '../checked/tables.ts'
 import { diskFullHint } from '../directory.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
+import { STATE_KEY } from '../state.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
+import { FormatMark, paddedKey, unmarked } from './padding.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
@@ -35,6 +37,7 @@ export class LmdbTables {
   readonly #tables: Readonly<Record<FileTable, StoredRows>>
   /** The read transactions of the snapshots that are still valid. */
   readonly #readers = new Set<{ readonly transaction: Transaction }>()
+  readonly #mark = new FormatMark()
 
   constructor(directory: string, root: Root, tables: Readonly<Record<FileTable, StoredRows>>) {
     this.place = directory
@@ -45,6 +48,14 @@ export class LmdbTables {
 
   /** See `RowReader.get`. */
   get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
+    const padded = paddedKey(table, key)
+    const stored = this.#get(table, padded, reader) ?? (padded === key ? undefined : this.#get(table, key, reader))
+    return table === 'state' && stored !== undefined ? unmarked(key, stored) : stored
+  }
+
+  #get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
+    // lmdb has already closed the transaction of a snapshot that damage has invalidated.
+    if (reader !== undefined && !this.#readers.has(reader)) return undefined
     // lmdb's type declarations omit the second parameter.
     const rows: { getBinaryFast(key: Uint8Array, options: unknown): Buffer | undefined } = this.#tables[table]
     return this.#attempt(() => rows.getBinaryFast(key, reader))
@@ -100,10 +111,13 @@ export class LmdbTables {
    */
   async commit(changes: readonly FileChange[]): Promise<void> {
     try {
+      const marked = this.#marked(changes)
       await this.#root.batch(() => {
-        for (const { table, key, value } of changes) {
-          if (value === null) this.#tables[table].remove(key)
-          else this.#tables[table].put(key, value)
+        for (const { table, key, value } of marked) {
+          const padded = paddedKey(table, key)
+          if (padded !== key) this.#tables[table].remove(key)
+          if (value === null) this.#tables[table].remove(padded)
+          else this.#tables[table].put(padded, value)
         }
       })
     } catch (thrown) {
@@ -120,12 +134,15 @@ export class LmdbTables {
     }
   }
 
+  #marked(changes: readonly FileChange[]): readonly FileChange[] {
+    return this.#mark.addTo(changes, this.stored('state', STATE_KEY))
+  }
+
   snapshot(): LmdbSnapshot {
     const reader = this.#attempt(() => ({ transaction: this.#root.useReadTransaction() }))
     if (reader !== undefined) this.#readers.add(reader)
     return {
-      get: (table, key) =>
-        reader !== undefined && this.#readers.has(reader) ? this.get(table, key, reader) : undefined,
+      get: (table, key) => (reader === undefined ? undefined : this.get(table, key, reader)),
       rows: (table, after) => {
         if (reader === undefined || !this.#readers.has(reader))
           throw new StoreError('corrupt', `the data file in ${this.place} is damaged.`)
@@ -151,13 +168,16 @@ export class LmdbTables {
   }
 
   /**
-   * Writes rows in one transaction, using lmdb's append mode. Each row must sort after all existing rows of its table.
-   * Tombstones are exempt, because converting from an older format produces them out of order.
+   * Writes rows in one transaction. A row that sorts after all existing rows of its table is written in lmdb's append
+   * mode, which fills the pages.
    */
   append(rows: readonly FileRow[]): void {
     this.#root.transactionSync(() => {
-      for (const { table, key, value } of rows) {
-        this.#tables[table].putSync(key, value, { append: !UNORDERED.has(table) })
+      for (const { table, key, value } of this.#marked(rows)) {
+        // lmdb's type declarations omit the result, which is false if the row is out of order.
+        const stored: { putSync(key: Uint8Array, value: unknown, options: object): unknown } = this.#tables[table]
+        const padded = paddedKey(table, key)
+        if (stored.putSync(padded, value, { append: true }) === false) stored.putSync(padded, value, {})
       }
     })
   }
@@ -177,8 +197,6 @@ export interface LmdbSnapshot extends RowReader {
 
 /** Converts rows from an older format to the current one, possibly moving them to other tables. */
 export type Convert = (table: FileTable, rows: readonly Row[]) => readonly FileRow[]
-
-const UNORDERED: ReadonlySet<FileTable> = new Set(['deletedEntries', 'deletedSessions'])
 
 function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
   return { transaction, ...(after.length === 0 ? {} : { start: after, exclusiveStart: true }) }

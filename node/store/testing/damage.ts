@@ -3,6 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import type { FileTable } from '../checked/checksum.ts'
+import { paddedKey } from '../lmdb/padding.ts'
 import type { StoredRows } from '../lmdb/tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
@@ -37,7 +38,7 @@ export async function changeTable(
 /** Garbles or removes a key's row in the data file of a closed store. */
 export function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
   return changeTable(directory, 'entries', (entries) => {
-    const name = Buffer.from(key)
+    const name = paddedKey('entries', Buffer.from(key))
     if (entries.get(name) === undefined) throw new Error(`the data file in ${directory} has no ${JSON.stringify(key)}`)
     if (how === 'garble') entries.putSync(name, Buffer.alloc(20, 0xff))
     else entries.removeSync(name)
