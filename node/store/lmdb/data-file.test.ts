@@ -1,4 +1,4 @@
-import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, rmSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -256,10 +256,61 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (size) => {
     ],
   ])('is rewritten at startup if %s', async (_, damage) => {
     await store.close()
-    changeFile(directory, (file) => damage(file, file.readUInt32LE(152) > file.readUInt32LE(size + 152) ? 0 : size))
+    changeFile(directory, (file) => damage(file, currentMeta(file)))
     await open()
     expect(rewrites).toHaveLength(1)
     expect(damagedKeys()).toEqual([])
+  })
+
+  const currentMeta = (file: Buffer): number => (file.readUInt32LE(152) > file.readUInt32LE(size + 152) ? 0 : size)
+  const fileBytes = (): number => statSync(join(directory, 'data.mdb')).size
+  /** Flips a bit in the current meta page. */
+  const flipInHeader = (offset: number, bit: number) =>
+    changeFile(directory, (file) => {
+      const at = currentMeta(file) + offset
+      file.writeUInt8(file.readUInt8(at) ^ bit, at)
+    })
+
+  it.each([
+    ['a high bit of the last page', 146, 16],
+    ['a low bit of the last page', 144, 8],
+    ['the commit number', 153, 1],
+    ['the root of the catalog', 136, 1],
+  ])('is rewritten before the next commit if %s flips in its header', async (_, offset, bit) => {
+    flipInHeader(offset, bit)
+    await write({ other: 1n })
+    expect(rewrites).toEqual(['has a damaged header'])
+    await store.close()
+    await open()
+    expect(rewrites).toHaveLength(1)
+    expect(damagedKeys()).toEqual([])
+    expect(store.view.get('other')?.value).toBe(1n)
+    expect(fileBytes()).toBeLessThan(2 ** 22)
+  })
+
+  it('is rewritten if its header is damaged while it is idle', async () => {
+    flipInHeader(153, 1)
+    await store.measure(false)
+    await store.close()
+    expect(rewrites).toEqual(['has a damaged header'])
+    await open()
+    expect(damagedKeys()).toEqual([])
+  })
+
+  it('finds a page that was written a terabyte beyond its end, without reading the hole', async () => {
+    await store.close()
+    const leaf = changeFile(directory, (file) => {
+      const copy = Buffer.from(pageWith(file, 'value-1200'))
+      pageWith(file, 'value-1200').fill(0)
+      return copy
+    })
+    const descriptor = openSync(join(directory, 'data.mdb'), 'r+')
+    writeSync(descriptor, leaf, 0, size, 2 ** 40)
+    closeSync(descriptor)
+    await open()
+    expect(rewrites).toHaveLength(1)
+    expect(damagedKeys()).toEqual([])
+    expect(fileBytes()).toBeLessThan(2 ** 22)
   })
 
   it.each([1, 2])('can be salvaged without its first %i pages', async (count) => {

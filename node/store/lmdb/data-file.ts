@@ -1,6 +1,5 @@
-import { closeSync, createReadStream, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { finished } from 'node:stream/promises'
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { reasonOf } from '../../shared/reason.ts'
@@ -8,11 +7,12 @@ import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../checked/tables.ts'
-import { isBadSector, isOutOfMemory, StoreError, unreadable } from '../errors.ts'
+import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import { runInTurns, type TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
+import { checkMetaPages, readHeader } from './meta.ts'
 import { openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
@@ -60,7 +60,10 @@ export async function openDataFile(
     const lmdb = await crashes.write(() => openLmdbTables(directory, events.onCompaction, events.onConversion))
     file = new DataFile(lmdb, crashes, events)
     const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor)))
-    return { file, tables: new CheckedTables(file, loaded, failed, wasRewritten) }
+    const tables = new CheckedTables(file, loaded, failed, wasRewritten)
+    // The commit fails, which has the file mended.
+    file.onDamagedHeader = () => tables.commit([], (failure) => failure !== null && failed(failure))
+    return { file, tables }
   } catch (thrown) {
     await (file ?? crashes).close()
     throw thrown
@@ -87,11 +90,10 @@ async function mendAtStartup(
   // Without a log, the file is new or belongs to another application.
   if (!readdirSync(directory).some(isSegmentFile)) return false
   const path = join(directory, DATA_FILE)
-  const isReadable = await fillPageCache(path)
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
-    const fault = await findFault(pages, !isReadable)
+    const fault = await findFault(pages, !(await fillPageCache(path, pages)))
     if (fault === null && !isCrashing) return false
     try {
       const { manifest, isNew } = await manifestOf(directory, pages)
@@ -121,12 +123,14 @@ function unmendable(message: string, thrown: unknown): StoreError {
  * Reads the file sequentially, because the check visits the pages in random order. Returns false if a sector is
  * unreadable.
  */
-async function fillPageCache(path: string): Promise<boolean> {
+async function fillPageCache(path: string, pages: PageFile): Promise<boolean> {
   try {
-    await finished(createReadStream(path, { highWaterMark: 2 ** 20 }).resume())
+    for (const { isReadable } of pages.chunks()) {
+      if (!isReadable) return false
+      await nextTurn()
+    }
     return true
   } catch (thrown) {
-    if (isBadSector(thrown)) return false
     throw unreadable(path, thrown)
   }
 }
@@ -148,6 +152,8 @@ export class DataFile implements RowFile {
   descriptor: number
   /** Whether the file's path may already refer to its replacement. */
   isBeingReplaced = false
+  /** Called if the header is found damaged between commits. */
+  onDamagedHeader = (): void => undefined
   readonly #crashes: CrashRecord
   readonly #events: Partial<DataFileEvents>
   #bytes: TableBytes = { used: 0, reusable: 0 }
@@ -155,6 +161,8 @@ export class DataFile implements RowFile {
   #rewritten = new WeakSet<FileChange>()
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
+  /** The header as lmdb last wrote it, or null during a commit. */
+  #header: Buffer | null
 
   constructor(lmdb: LmdbTables, crashes: CrashRecord, events: Partial<DataFileEvents>) {
     this.place = lmdb.place
@@ -162,13 +170,29 @@ export class DataFile implements RowFile {
     this.#crashes = crashes
     this.#events = events
     this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
+    this.#header = this.#readHeader()
+  }
+
+  #readHeader(): Buffer {
+    return readHeader(this.descriptor, this.lmdb.pageBytes)
+  }
+
+  /** lmdb reads the header for every commit, and would overwrite or extend the file according to a damaged one. */
+  #headerFault(): string | null {
+    if (this.#header === null) return null
+    return this.#header.equals(this.#readHeader()) ? checkMetaPages(this.descriptor) : 'has a damaged header'
   }
 
   get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
     return this.#crashes.read(() => this.lmdb.get(table, key))
   }
 
+  /** A node measures its store every second, so this also checks the header of an idle file. */
   bytes(): TableBytes {
+    if (!this.isBeingReplaced && this.#headerFault() !== null) {
+      this.onDamagedHeader()
+      return this.#bytes
+    }
     const bytes = this.#crashes.read(() => this.lmdb.bytes())
     // lmdb's statistics can be damaged too, and an absurd size would make the cluster reject writes.
     if (bytes.used >= 0 && bytes.used <= fstatSync(this.descriptor).size) this.#bytes = bytes
@@ -181,13 +205,22 @@ export class DataFile implements RowFile {
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
-    this.#run(() => this.lmdb.commit(changes.filter((change) => !this.#rewritten.has(change))), done)
+    this.#run(async () => {
+      const fault = this.#headerFault()
+      if (fault !== null) throw new StoreError('corrupt', `the data file in ${this.place} ${fault}.`)
+      this.#header = null
+      try {
+        await this.lmdb.commit(changes.filter((change) => !this.#rewritten.has(change)))
+      } finally {
+        this.#header = this.#readHeader()
+      }
+    }, done)
   }
 
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = await findFault(pages)
+      const fault = this.#headerFault() ?? (await findFault(pages))
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
@@ -198,6 +231,7 @@ export class DataFile implements RowFile {
       this.lmdb = await openTables(this.place)
       closeSync(this.descriptor)
       this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
+      this.#header = this.#readHeader()
       this.isBeingReplaced = false
       this.#rewritten = new WeakSet(unwritten)
       await old.close()

@@ -74,6 +74,11 @@ export function checkMetaPages(descriptor: number): string | null {
   return null
 }
 
+/** Returns the bytes of both meta pages that lmdb uses. An unreadable page is omitted. */
+export function readHeader(descriptor: number, pageBytes: number): Buffer {
+  return Buffer.concat([0, pageBytes].flatMap((at) => read(descriptor, at, HEADER_BYTES + META_BYTES) ?? []))
+}
+
 /** Returns the current meta page, or the other one if only that page is recognizable. */
 export function newestMeta(descriptor: number, pageBytes: number): Meta | null {
   const recognize = (meta: Meta | null) => (meta?.mark === MAGIC && meta.pageBytes === pageBytes ? meta : null)

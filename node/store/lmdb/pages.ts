@@ -34,6 +34,9 @@ const TREE_BYTES = 48
 const PAGE_COUNTS = [8, 16, 24]
 const DEPTH_MAX = 32
 const BAD_SECTORS_MAX = 64
+const CHUNK_BYTES = 2 ** 20
+/** A run of zeros that is longer than any commit, so that lmdb cannot have left it between pages that are in use. */
+const HOLE_BYTES = 128 * CHUNK_BYTES
 
 interface Page {
   readonly number: number
@@ -167,10 +170,31 @@ export class PageFile {
 
   /** Yields the rows of each page that looks like a leaf, even if the page is free or unreachable. */
   *allRows(): Generator<Iterable<PlacedRow>> {
-    const walk = this.#newWalk()
-    for (let number = META_PAGES; number < this.#pages; number += 1) {
-      const page = this.#page(number, walk, true)
-      yield page === null ? [] : this.#rowsOf(page)
+    for (const { position, isBlank } of this.chunks()) {
+      const end = Math.min(this.#pages, (position + CHUNK_BYTES) / this.pageBytes)
+      for (let number = Math.max(META_PAGES, position / this.pageBytes); number < end; number += 1) {
+        const page = isBlank ? null : this.#page(number, { damaged: null }, true)
+        yield page === null ? [] : this.#rowsOf(page)
+      }
+    }
+  }
+
+  /**
+   * Reads the whole file in large chunks. A damaged page number can make lmdb write terabytes beyond the end of the
+   * file. If the file has such a hole, reading stops there, and continues backwards from the end.
+   */
+  *chunks(): Generator<{ readonly position: number; readonly isReadable: boolean; readonly isBlank: boolean }> {
+    const { size, blocks } = fstatSync(this.#descriptor)
+    const zeros = size - 512 * blocks >= HOLE_BYTES ? Buffer.alloc(CHUNK_BYTES) : null
+    let [first, last] = [0, Math.ceil(size / CHUNK_BYTES) - 1]
+    for (const isForward of [true, false]) {
+      for (let blankBytes = 0; first <= last && blankBytes < HOLE_BYTES; ) {
+        const position = (isForward ? first++ : last--) * CHUNK_BYTES
+        const bytes = read(this.#descriptor, position, Math.min(CHUNK_BYTES, size - position))
+        const isBlank = zeros !== null && bytes?.equals(zeros) === true
+        blankBytes = isBlank ? blankBytes + CHUNK_BYTES : 0
+        yield { position, isReadable: bytes !== null, isBlank }
+      }
     }
   }
 
@@ -187,7 +211,7 @@ export class PageFile {
   }
 
   #newWalk(): Walk {
-    return { seen: new Uint8Array(this.#pages), damaged: null }
+    return { seen: new Uint8Array(Math.min(this.#pages, Number(this.#meta?.lastPage ?? 0) + 1)), damaged: null }
   }
 
   #tables(walk: Walk): ReadonlyMap<string, Buffer> {
