@@ -150,8 +150,9 @@ export async function restoreFile(
 ): Promise<Restored> {
   const backup = await openBackupAt(path, point)
   try {
-    const warning = await warnOfRevokedTokens(path, backup)
-    if (isPostgres && backup.head.tracked) await checkFitsPostgres(backup.read())
+    const isLatest = backup.recovered !== undefined && point.at === undefined
+    const warning = isLatest ? undefined : await warnOfRevokedTokens(path, backup)
+    if (isPostgres && backup.head.tracked && backup.mayHaveOwners) await checkFitsPostgres(backup.read())
     await restoreBackup(backup, send, onProgress, aheadMs)
     return { entries: backup.trailer.entries, ...backup.recovered, ...(warning && { warning }) }
   } finally {

@@ -4,7 +4,7 @@ import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 import { type ChangeFile, type Coverage, compareCoverage, type Neighbours, readTitle } from './change-file.ts'
-import { openBackup, readBackupHead } from './reader.ts'
+import { openValidBackup, readBackupHead } from './reader.ts'
 import { OPEN, parseName } from './series.ts'
 
 // The files' headers determine their order and what they can restore. The time in a name comes from the clock of the
@@ -97,7 +97,7 @@ export async function listFiles(directory: string): Promise<readonly Named[]> {
 }
 
 async function readBackup({ path, namedMs }: Named, shouldVerify: boolean): Promise<Pick<ChangeFile, 'origin'>> {
-  if (shouldVerify) await (await openBackup(path)).close()
+  if (shouldVerify) await (await openValidBackup(path)).close()
   const { cluster, revision, timeMs } = await readBackupHead(path)
   // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
   return { origin: { cluster, revision, timeMs: timeMs || namedMs } }

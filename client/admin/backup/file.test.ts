@@ -19,7 +19,7 @@ import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/d
 import { encodeValue, float, type Input } from '../../value.ts'
 import { writeBackup } from './backup.ts'
 import { formatHead, parseHead } from './format.ts'
-import { openBackup } from './reader.ts'
+import { openBackup, openValidBackup } from './reader.ts'
 import { writeWholeFile } from './whole-file.ts'
 
 const VALUES: Readonly<Record<string, Input>> = {
@@ -189,7 +189,22 @@ describe('a backup file', () => {
     ['a wrong checksum', [HEAD, '{"entries":0,"sha256":""}'], 'its checksum does not match'],
   ])('is rejected if it has %s', async (_, lines, why) => {
     forge(lines, !lines.some((line) => line.startsWith('{"entries"')))
-    await expect(openBackup(file)).rejects.toThrow(why)
+    await expect(openValidBackup(file)).rejects.toThrow(why)
+  })
+
+  test('is rejected without parsing if an entry was changed', async () => {
+    forge([HEAD, A])
+    writeFileSync(file, gzipSync(gunzipSync(readFileSync(file)).toString().replace('"value":1', '"value":2')))
+    await expect(openBackup(file)).rejects.toThrow('its checksum does not match')
+  })
+
+  test('reports its keys, and whether it has owners, while it is verified', async () => {
+    await write()
+    const keys: string[] = []
+    const backup = await openBackup(file, { onKey: (key) => keys.push(key) })
+    await backup.close()
+    expect(keys).toEqual(Object.keys(VALUES))
+    expect(backup.mayHaveOwners).toBe(true)
   })
 
   test.each([

@@ -9,6 +9,8 @@ import { encodeValue } from '../../value.ts'
 
 // A backup is a gzipped file of JSON lines: a header, the entries in key order, and a trailer.
 
+const PLAIN_KEY = /^\{"key":"([^"\\]*)"/
+
 /** The header of a backup: metadata about the snapshot. */
 export type BackupHead = Omit<BackupState, 'entries'>
 
@@ -96,6 +98,13 @@ export function parseEntry(line: string, previousKey: string): PatchEntry {
     created: countOf(created, 'valid revision in "created"'),
     owner,
   }
+}
+
+/** Returns only the key of an entry line. Throws a LineError if the line has no key. */
+export function parseKey(line: string): string {
+  const key = PLAIN_KEY.exec(line)?.[1] ?? parsedObject(line)?.key
+  if (typeof key !== 'string') throw new LineError('is not a valid entry')
+  return key
 }
 
 /**

@@ -6,7 +6,15 @@ import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
-import { type BackupHead, type BackupTrailer, LineError, parseEntry, parseHead, parseTrailer } from './format.ts'
+import {
+  type BackupHead,
+  type BackupTrailer,
+  LineError,
+  parseEntry,
+  parseHead,
+  parseKey,
+  parseTrailer,
+} from './format.ts'
 
 const MiB = 2 ** 20
 
@@ -15,34 +23,61 @@ const LINE_BYTES_MAX = 16 * MiB
 /** How much text is decompressed and parsed at a time. */
 const CHUNK_BYTES = 256 * 1024
 const LINE_BREAK = 10
+/** The third character of the trailer. Only lines that have it are worth parsing as a trailer. */
+const TRAILER_LETTER = 'e'.charCodeAt(0)
 
-/** An open backup file that has been fully validated. */
+/** An open backup file whose checksum has been verified. */
 export interface BackupFile {
   readonly head: BackupHead
   readonly trailer: BackupTrailer
+  /** False if no entry has an owner. */
+  readonly mayHaveOwners: boolean
   /** Identifies the state if it was selected from a directory of backups. */
   readonly recovered?: { readonly revision: number; readonly time: Date }
-  /** Rereads and revalidates the entries, in key order. Throws the same errors as `openBackup`. */
+  /**
+   * Rereads the file, and parses its entries in key order. Throws the same errors as `openBackup`, and a DecreeError
+   * for an invalid entry.
+   */
   read(): AsyncIterable<readonly PatchEntry[]>
   close(): Promise<void>
 }
 
+/** Callbacks for the pass that verifies a backup. */
+export interface BackupCheck {
+  readonly onChecked?: ((entries: number) => void) | undefined
+  readonly onKey?: ((key: string) => void) | undefined
+}
+
 /**
- * Opens a backup and validates the whole file. Throws a DecreeError with a one-sentence message if the file cannot be
- * read or is not an intact backup in a supported format.
+ * Opens a backup and verifies its checksum, without parsing the entries. Throws a DecreeError with a one-sentence
+ * message if the file cannot be read or is not an intact backup in a supported format.
  */
-export async function openBackup(path: string, onChecked?: (entries: number) => void): Promise<BackupFile> {
+export async function openBackup(path: string, { onChecked, onKey }: BackupCheck = {}): Promise<BackupFile> {
   const file = await openFile(path)
   try {
-    const entries = read(path, file)
-    let next = await entries.next()
-    for (let count = 0; next.done !== true; next = await entries.next()) {
-      count += next.value.length
-      onChecked?.(count)
+    const blocks = checkedBlocks(path, file)
+    let mayHaveOwners = false
+    let next = await blocks.next()
+    for (; next.done !== true; next = await blocks.next()) {
+      mayHaveOwners ||= next.value.text.includes('"owner"')
+      if (onKey !== undefined) parseLines(path, next.value, (line) => onKey(parseKey(line)))
+      onChecked?.(next.value.entries)
     }
-    return { ...next.value, read: () => read(path, file), close: () => file.close() }
+    return { ...next.value, mayHaveOwners, read: () => read(path, file), close: () => file.close() }
   } catch (error) {
     await file.close()
+    throw error
+  }
+}
+
+/** Like `openBackup`, but also checks that every entry is valid. */
+export async function openValidBackup(path: string): Promise<BackupFile> {
+  const backup = await openBackup(path)
+  try {
+    for await (const _ of backup.read());
+    return backup
+  } catch (error) {
+    await backup.close()
     throw error
   }
 }
@@ -51,7 +86,8 @@ export async function openBackup(path: string, onChecked?: (entries: number) => 
 export async function readBackupHead(path: string): Promise<BackupHead> {
   const file = await openFile(path)
   try {
-    for await (const [line] of linesOf(path, file)) if (line !== undefined) return headOf(path, line.toString())
+    for await (const text of blocksOf(path, file))
+      return headOf(path, text.toString('utf8', 0, text.indexOf(LINE_BREAK)))
     throw unusableBackupError(path, TRUNCATED)
   } finally {
     await file.close()
@@ -66,31 +102,51 @@ function openFile(path: string): Promise<FileHandle> {
 
 type Checked = Pick<BackupFile, 'head' | 'trailer'>
 
-async function* read(path: string, file: FileHandle): AsyncGenerator<readonly PatchEntry[], Checked> {
+/** Consecutive entry lines, with their line breaks. */
+interface Block {
+  readonly text: Buffer
+  /** The number of the first line in the file, counted from 1. */
+  readonly firstLine: number
+  /** The number of entries up to the end of the block. */
+  readonly entries: number
+}
+
+async function* read(path: string, file: FileHandle): AsyncGenerator<readonly PatchEntry[]> {
+  let lastKey = ''
+  for await (const block of checkedBlocks(path, file)) {
+    yield parseLines(path, block, (line) => {
+      const entry = parseEntry(line, lastKey)
+      lastKey = entry.key
+      return entry
+    })
+  }
+}
+
+/** Yields the lines between the header and the trailer. Throws at the end if they do not match the trailer. */
+async function* checkedBlocks(path: string, file: FileHandle): AsyncGenerator<Block, Checked> {
   const hash = createHash('sha256')
   let head: BackupHead | undefined
   let trailer: BackupTrailer | undefined
-  let [lines, count, lastKey] = [0, 0, '']
-  for await (const chunk of linesOf(path, file)) {
-    const entries: PatchEntry[] = []
-    for (const bytes of chunk) {
-      lines += 1
-      if (trailer !== undefined) throw corruptBackupError(path, `line ${lines} follows the end marker`)
-      const line = bytes.toString()
-      if (head === undefined) head = headOf(path, line)
-      else trailer = parseTrailer(line) ?? undefined
+  let entries = 0
+  for await (const text of blocksOf(path, file)) {
+    const start = head === undefined ? text.indexOf(LINE_BREAK) + 1 : 0
+    head ??= headOf(path, text.toString('utf8', 0, start))
+    const firstLine = entries + 2
+    let end = start
+    for (let at = start; at < text.length; ) {
+      if (trailer !== undefined) throw corruptBackupError(path, `line ${entries + 3} follows the end marker`)
+      const next = text.indexOf(LINE_BREAK, at) + 1
+      if (text[at + 2] === TRAILER_LETTER) trailer = parseTrailer(text.toString('utf8', at, next)) ?? undefined
+      at = next
       if (trailer !== undefined) continue
-      hash.update(bytes)
-      if (lines === 1) continue
-      const entry = entryOf(path, line, lines, lastKey)
-      entries.push(entry)
-      lastKey = entry.key
+      entries += 1
+      end = next
     }
-    count += entries.length
-    if (entries.length > 0) yield entries
+    hash.update(text.subarray(0, end))
+    if (end > start) yield { text: text.subarray(start, end), firstLine, entries }
   }
   if (head === undefined || trailer === undefined) throw unusableBackupError(path, TRUNCATED)
-  if (trailer.entries !== count) throw corruptBackupError(path, `it has ${count} of ${trailer.entries} entries`)
+  if (trailer.entries !== entries) throw corruptBackupError(path, `it has ${entries} of ${trailer.entries} entries`)
   if (trailer.sha256 !== hash.digest('hex')) throw corruptBackupError(path, 'its checksum does not match')
   return { head, trailer }
 }
@@ -105,44 +161,41 @@ function headOf(path: string, line: string): BackupHead {
   )
 }
 
-function entryOf(path: string, line: string, number: number, before: string): PatchEntry {
+/** Calls `parse` for each line, and adds the line's number to an error. */
+function parseLines<T>(path: string, { text, firstLine }: Block, parse: (line: string) => T): T[] {
+  const parsed: T[] = []
   try {
-    return parseEntry(line, before)
-  } catch (error) {
-    if (error instanceof LineError || error instanceof DecreeError) {
-      throw corruptBackupError(
-        path,
-        `line ${number} ${error instanceof LineError ? error.message : `is invalid: ${error.message}`}`,
-      )
+    // A string for the whole block would stay in memory for as long as any of its keys.
+    for (let at = 0; at < text.length; ) {
+      const end = text.indexOf(LINE_BREAK, at)
+      parsed.push(parse(text.toString('utf8', at, end)))
+      at = end + 1
     }
-    throw error
+    return parsed
+  } catch (error) {
+    if (!(error instanceof LineError || error instanceof DecreeError)) throw error
+    const why = error instanceof LineError ? error.message : `is invalid: ${error.message}`
+    throw corruptBackupError(path, `line ${firstLine + parsed.length} ${why}`)
   }
 }
 
-/**
- * Yields the lines of the decompressed file, including their line breaks. Lines come in batches, because yielding them
- * one by one is much slower.
- */
-async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly Buffer[]> {
+/** Yields the decompressed file in blocks of one or more whole lines. */
+async function* blocksOf(path: string, file: FileHandle): AsyncGenerator<Buffer> {
   // Pipeline errors surface in the loop below.
   const text = pipeline(bytesOf(file), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
   let rest: Buffer[] = []
   let restBytes = 0
   try {
     for await (const chunk of text as AsyncIterable<Buffer>) {
-      const lines: Buffer[] = []
-      let from = 0
-      for (let at = chunk.indexOf(LINE_BREAK); at >= 0; at = chunk.indexOf(LINE_BREAK, from)) {
-        const end = chunk.subarray(from, at + 1)
-        lines.push(rest.length === 0 ? end : Buffer.concat([...rest, end]))
+      const end = chunk.lastIndexOf(LINE_BREAK) + 1
+      if (end > 0) {
+        yield Buffer.concat([...rest, chunk.subarray(0, end)])
         rest = []
         restBytes = 0
-        from = at + 1
       }
-      rest.push(chunk.subarray(from))
-      restBytes += chunk.length - from
+      rest.push(chunk.subarray(end))
+      restBytes += chunk.length - end
       if (restBytes > LINE_BYTES_MAX) throw unusableBackupError(path, NOT_A_BACKUP)
-      yield lines
     }
   } catch (error) {
     throw error instanceof DecreeError ? error : translateReadError(path, error)

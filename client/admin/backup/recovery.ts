@@ -49,7 +49,7 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   // `openBackup` explains why a path cannot be read.
   const found = await stat(path).catch(() => undefined)
   if (found?.isDirectory()) return at === undefined ? recoverLatest(path, point) : recover(path, point)
-  if (at === undefined) return openBackup(path, point.onChecked)
+  if (at === undefined) return openBackup(path, { onChecked: point.onChecked })
   if (found === undefined) throw invalid(`${path} does not exist`)
   const name = parseName(basename(path))
   if (name?.number === 0) return recover(dirname(path), point, ({ namedMs }) => namedMs === name.namedMs)
@@ -122,7 +122,11 @@ export async function recover(
       wanted,
     )
     if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
-    const base = await openBackup(chain.path, onChecked).catch(DecreeError.from)
+    let replaced = 0
+    const onKey = (key: string): void => {
+      if (changes.has(key)) replaced += 1
+    }
+    const base = await openBackup(chain.path, { onChecked, ...(changes.size > 0 && { onKey }) }).catch(DecreeError.from)
     if (base instanceof DecreeError) {
       if (suspects.has(chain.path)) throw base
       // The change files can also lead from an earlier backup to the point.
@@ -135,7 +139,7 @@ export async function recover(
         const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
         if (!(await confirm?.(warning))) throw invalid(warning)
       }
-      return await withChanges(base, changes, reached)
+      return withChanges(base, changes, replaced, reached)
     } catch (error) {
       await base.close()
       throw error
@@ -206,12 +210,16 @@ async function replayBest(chains: readonly Chain[], at: Point): Promise<Replay |
   return best
 }
 
-/** Presents a backup and the changes after it as the backup that would have been made at `reached`. */
-async function withChanges(
+/**
+ * Presents a backup and the changes after it as the backup that would have been made at `reached`. `replaced` is the
+ * number of the backup's entries that have a change.
+ */
+function withChanges(
   base: BackupFile,
   changes: ReadonlyMap<string, KeyChange>,
+  replaced: number,
   reached: Coverage,
-): Promise<BackupFile> {
+): BackupFile {
   const byKey = (a: PatchEntry, b: PatchEntry): number => compareKeys(a.key, b.key)
   const written = [...changes.values()].filter(({ value }) => value !== undefined).sort(byKey)
   const read = async function* (): AsyncGenerator<readonly PatchEntry[]> {
@@ -227,8 +235,7 @@ async function withChanges(
     }
     yield* pagesOf(written.slice(next))
   }
-  let entries = 0
-  for await (const page of read()) entries += page.length
+  const entries = base.trailer.entries - replaced + written.length
   // The hash identifies the state, so that an interrupted restore resumes only with the same one.
   const trailer = { entries, sha256: hash('sha256', `${base.head.cluster} ${reached.revision}`) }
   const recovered = { revision: reached.revision, time: new Date(reached.timeMs) }
@@ -236,6 +243,7 @@ async function withChanges(
     recovered,
     head: { ...base.head, ...reached, expires: true, tracked: true },
     trailer,
+    mayHaveOwners: base.mayHaveOwners || written.some(({ owner }) => owner !== ''),
     read,
     close: base.close,
   }

@@ -14,7 +14,7 @@ import { listFiles, readDirectory } from './directory.ts'
 import { latestBackupMs, writeMetricsFile } from './freshness.ts'
 import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
 import { findEnd } from './periods.ts'
-import { openBackup } from './reader.ts'
+import { openValidBackup } from './reader.ts'
 import { countKeysAndClose } from './recovery.ts'
 import { Retention } from './retention.ts'
 import { backupName, OPEN, removePartial } from './series.ts'
@@ -352,7 +352,7 @@ export class BackupWriter {
     const unverified = `${file}.partial-unverified`
     try {
       const made = await backUp({ ...(await this.#access()), signal }, unverified)
-      const keys = await countKeysAndClose(await openBackup(unverified))
+      const keys = await countKeysAndClose(await openValidBackup(unverified))
       // After a disaster, such backups would displace the real ones while the alerts stay quiet.
       const earlier = keys > 0 ? [] : (await readDirectory(this.#directory)).chains
       if (earlier.length > 0 && earlier.every(({ origin }) => origin.cluster !== made.cluster))
