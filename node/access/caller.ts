@@ -75,6 +75,8 @@ export const UNRESTRICTED_HOLDER: Holder = { name: '', isAdmin: true, guard: und
 export interface Gatekeeper {
   /** If true, this node may be unable to read a valid token. */
   readonly isDamaged?: boolean
+  /** If true, this node has not received the cluster's tokens yet. */
+  readonly isCopying?: boolean
   /**
    * Returns the caller's identity and rights, or null if its token is invalid or has not been replicated to this node
    * yet.

@@ -175,7 +175,7 @@ export class Gate {
   #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
     if (gatekeeper.authenticate(ANONYMOUS) !== null) {
-      if (this.#needsTokens && gatekeeper.leader !== null) {
+      if (this.#needsTokens && gatekeeper.leader !== null && gatekeeper.isCopying !== true) {
         this.#needsTokens = false
         this.#log.warn(
           {},

@@ -221,6 +221,11 @@ export class Engine {
     return this.#options.merged.damage.isPresent || this.#life.type === 'forked'
   }
 
+  /** Whether this node is still fetching a data file, and therefore has no data. */
+  get isCopying(): boolean {
+    return this.#replica?.fileReceiver.isActive === true
+  }
+
   /** While this node copies a data file, an estimate of the number of keys that it has copied. Otherwise 0. */
   get copiedKeys(): number {
     return this.#replica?.fileReceiver.keys ?? 0

@@ -10,10 +10,10 @@ type Options = Pick<EngineOptions, 'id' | 'log' | 'core' | 'seed' | 'receivesFil
 
 /** The number of parts that may be requested but not yet written. It hides the round trips of a distant link. */
 const WINDOW_PARTS = 32
-/** Requests for parts are repeated after this many election timeouts without a response. */
-const REPEAT_TIMEOUTS = 3
-/** A source is given up after this many periods without a response. A source that has never responded gets one. */
-const SILENT_PERIODS_MAX = 5
+/** The limits on a source's silence, in election timeouts. */
+const TIMEOUTS = { firstResponse: 3, repeatRequests: 9, giveUp: 21 }
+/** A source may take this many election timeouts to write its checkpoint, which is 45 s by default. */
+const PREPARING_TIMEOUTS_MAX = 150
 
 /** The attempt to get the file from one member. */
 interface Attempt {
@@ -21,6 +21,7 @@ interface Attempt {
   readonly id: number
   hasResponded: boolean
   silentTicks: number
+  ticks: number
   /** Null until the source has offered its file. */
   download: Download | null
 }
@@ -45,7 +46,7 @@ export class FileReceiver {
   readonly #options: Options
   readonly #files: FileHost
   readonly #send: (to: NodeId, body: FileBody) => void
-  readonly #periodTicks: number
+  readonly #timeoutTicks: number
   /** The members that have not been asked yet. Null until the first attempt. */
   #sources: NodeId[] | null
   #attempt: Attempt | null = null
@@ -54,7 +55,7 @@ export class FileReceiver {
     this.#options = options
     this.#files = files
     this.#send = send
-    this.#periodTicks = REPEAT_TIMEOUTS * (options.core?.suspectTicksMax ?? DEFAULT_OPTIONS.suspectTicksMax)
+    this.#timeoutTicks = options.core?.suspectTicksMax ?? DEFAULT_OPTIONS.suspectTicksMax
     this.#sources = options.receivesFile === true && files.mayReceive() && isLearner(state) ? null : []
   }
 
@@ -71,7 +72,7 @@ export class FileReceiver {
   tick(state: State): void {
     if (!this.isActive) return
     if (!isLearner(state)) return this.stop()
-    if (this.#sources === null && (state.leader !== null || state.tick > this.#periodTicks / REPEAT_TIMEOUTS)) {
+    if (this.#sources === null && (state.leader !== null || state.tick > this.#timeoutTicks)) {
       // Spare the leader. A member that is being replaced is probably down.
       const rankOf = (id: NodeId) => (id === state.config.change?.remove ? 2 : Number(id === state.leader))
       this.#sources = state.config.members.map(({ id }) => id).sort((a, b) => rankOf(a) - rankOf(b))
@@ -79,12 +80,13 @@ export class FileReceiver {
     }
     const attempt = this.#attempt
     if (attempt === null || attempt.download?.awaited.size === 0) return
-    attempt.silentTicks += 1
-    if (attempt.silentTicks >= this.#periodTicks * (attempt.hasResponded ? SILENT_PERIODS_MAX : 1))
+    const [{ download, hasResponded }, timeout] = [attempt, this.#timeoutTicks]
+    const [ticks, silentTicks] = [++attempt.ticks, ++attempt.silentTicks]
+    if (silentTicks >= timeout * (hasResponded ? TIMEOUTS.giveUp : TIMEOUTS.firstResponse))
       return this.#giveUp(attempt, 'it does not respond')
-    const { download, silentTicks } = attempt
-    if (download === null && silentTicks % Math.ceil(this.#periodTicks / 9) === 0) this.#request(attempt, 0)
-    if (silentTicks % this.#periodTicks === 0)
+    if (download === null && ticks >= timeout * PREPARING_TIMEOUTS_MAX) return this.#askNext()
+    if (download === null && ticks % Math.ceil(timeout / 3) === 0) this.#request(attempt, 0)
+    if (silentTicks % (timeout * TIMEOUTS.repeatRequests) === 0)
       for (const offset of download?.awaited ?? []) this.#request(attempt, offset)
   }
 
@@ -148,7 +150,7 @@ export class FileReceiver {
     const source = this.#sources?.shift()
     if (source === undefined) return
     const id = (this.#options.seed % 2 ** 31) * 2 ** 8 + (this.#sources?.length ?? 0)
-    this.#attempt = { source, id, hasResponded: false, silentTicks: 0, download: null }
+    this.#attempt = { source, id, hasResponded: false, silentTicks: 0, ticks: 0, download: null }
     this.#request(this.#attempt, 0)
   }
 

@@ -57,6 +57,8 @@ export class ServerRun {
   /** Stops the node. `start` replaces this stub with the real function. */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
+  /** The restart on a copied data file, for which `stop` must wait. */
+  #restarting: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
   /** Whether there is a leader to handle requests. Always true for a PostgreSQL gateway, which needs no leader. */
   #hasLeader = () => true
@@ -241,7 +243,9 @@ export class ServerRun {
    */
   stop(): Promise<void> {
     this.#metrics?.stops()
-    this.#stopping ??= this.#stopNode().finally(() => this.#audit?.close())
+    this.#stopping ??= (this.#restarting?.then(() => this.#stopNode()) ?? this.#stopNode()).finally(() =>
+      this.#audit?.close(),
+    )
     return this.#stopping
   }
 
@@ -272,17 +276,15 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  /** Restarts the node in-process, because its data file has been rewritten after a deletion, or replaced by a copy. */
-  async #restart(cause: RewrittenError): Promise<void> {
-    if (cause instanceof ReplacedError) {
-      this.#log.info({}, 'copied the data file; restarting the node')
-      // The caller of `start` may still be waiting for this promise.
-      await this.#httpReady
-      if (this.#stopping !== null) return
-    } else {
-      this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: true, why: '' }
-      this.#log.warn({}, 'the deleted files were rewritten; restarting the node')
-    }
+  async #restartOnCopy(): Promise<void> {
+    this.#log.info({}, 'copied the data file; restarting the node')
+    // The caller of `start` may still be waiting for this promise.
+    await this.#httpReady
+    if (this.#stopping === null) this.#restarting = this.#restart()
+  }
+
+  /** Restarts the node in-process, because its data file has been replaced. */
+  async #restart(): Promise<void> {
     const released = this.#release(this.#stopNode)
     this.#stopNode = () => released
     try {
@@ -308,7 +310,12 @@ export class ServerRun {
       this.#onEnd({ type: 'removed', why })
       return
     }
-    if (error instanceof RewrittenError) return void this.#restart(error)
+    if (error instanceof ReplacedError) return void this.#restartOnCopy()
+    if (error instanceof RewrittenError) {
+      this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: true, why: '' }
+      log.warn({}, 'the deleted files were rewritten; restarting the node')
+      return void this.#restart()
+    }
     const damage = damageIn(error)
     const end = { type: 'failed', why: damage ?? (error === undefined ? why : reasonOf(error)), error } as const
     if (damage !== null) {

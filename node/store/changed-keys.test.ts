@@ -6,6 +6,7 @@ import { type DurableStoreOptions, openStore } from './durable-store.ts'
 import { openMemoryStore, type Store } from './index.ts'
 import { createMemoryDisk } from './memory.ts'
 import { STATE_KEY } from './state.ts'
+import { textOf, UNKNOWN_ROW } from './tables.ts'
 import { chunks, marks, merge } from './testing/conformance.ts'
 
 const keys = (prefix: string, count: number) =>
@@ -63,11 +64,13 @@ it.each(['this release', '0.4.0'])(
       const { newestSlot, ...rest } = State.decode(opened.tables.get('state', STATE_KEY)!)
       expect(newestSlot).toBe(9)
       const value = State.encode(rest).finish()
-      await new Promise((done) => opened.tables.commit([{ table: 'state', key: STATE_KEY, value }], done))
+      const damaged = { table: 'sessions', key: Buffer.from('s1'), value: UNKNOWN_ROW } as const
+      await new Promise((done) => opened.tables.commit([{ table: 'state', key: STATE_KEY, value }, damaged], done))
       await opened.close(true)
     }
     const store = await openStore(disk)
-    expect((await search(store, 5)).keys).toEqual(['early'])
+    const rows = store.checkpointer.overlay.rowsAfter(5).rows('entries', new Uint8Array())
+    expect(Array.from(rows, ({ key }) => textOf(key))).toContain('early')
     expect(store.checkpointer.overlay.listedAfter('entries')).toBe(9)
     await store.close()
   },

@@ -87,9 +87,18 @@ export function* newestSlotIn(snapshot: Rows): Pausable<number> {
   let newest = 0
   for (const table of ['entries', 'deletedEntries', 'sessions', 'deletedSessions'] as const) {
     for (const rows of walk(readable, table, new Uint8Array())) {
-      for (const { value } of rows) newest = Math.max(newest, slotOf(value))
+      for (const { value } of rows) newest = Math.max(newest, slotIfReadable(value))
       yield
     }
   }
   return newest
+}
+
+function slotIfReadable(row: Uint8Array): number {
+  try {
+    return slotOf(row)
+  } catch {
+    // On storage without checksums, a damaged row is merely malformed. Its repair lists the key.
+    return 0
+  }
 }

@@ -74,7 +74,7 @@ interface QueuedWrite {
 
 interface CheckpointRequest {
   readonly done: () => void
-  readonly isUrgent: boolean
+  readonly isUrgent: () => boolean
 }
 
 /** A checkpoint that is being written. */
@@ -226,7 +226,7 @@ export class Checkpointer {
   }
 
   /** Calls `done` when the tables hold all writes made so far. An urgent checkpoint does not give way to clients. */
-  checkpoint(done: () => void, isUrgent = true): void {
+  checkpoint(done: () => void, isUrgent = () => true): void {
     this.#checkpointRequests.push({ done, isUrgent })
     this.#beginIfDue()
   }
@@ -454,7 +454,7 @@ export class Checkpointer {
   }
 }
 
-const isUrgent = (request: CheckpointRequest): boolean => request.isUrgent
+const isUrgent = (request: CheckpointRequest): boolean => request.isUrgent()
 
 /** The result is capped at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not. */
 function progressOf({ rowsWritten, checkpoint }: RunningCheckpoint): number {

@@ -43,6 +43,8 @@ export interface DurableStoreOptions extends CheckpointerOptions {
 const OFFERED_BYTES_MIN = 32 * 2 ** 20
 /** The store does not offer a file with more than this many free pages for each used one. */
 const OFFERED_REUSABLE_MAX = 3
+/** The checkpoint for a new node gives way to clients for at most this long. */
+const OFFER_PATIENCE_MS = 25_000
 const SAVE_RETRY_DELAY_MS = 10_000
 /** Each open snapshot can occupy one of lmdb's 126 readers, and ordinary reads need one too. */
 const SNAPSHOTS_MAX = 100
@@ -123,7 +125,7 @@ export class DurableStore {
   /** Wakes a waiting `close` call once all in-flight writes have finished. */
   #onIdle: (() => void) | null = null
   #closing: Promise<void> | null = null
-  /** The latest file of `receiveFile`, or null if it could not be created. */
+  /** The file that `discardFile` would delete. */
   #received: Promise<ReceivedFile | null> = Promise.resolve(null)
 
   constructor(
@@ -256,13 +258,16 @@ export class DurableStore {
     const bytes = used + this.checkpointer.bytesBehind
     if (bytes < (this.#options.offeredBytesMin ?? OFFERED_BYTES_MIN) || reusable > OFFERED_REUSABLE_MAX * bytes)
       return null
+    const hurryAtMs = this.#loop.nowMs() + OFFER_PATIENCE_MS
+    const isUrgent = () => this.#loop.nowMs() > hurryAtMs
     // An earlier checkpoint would not do, because the members may have dropped the tombstones that follow it.
-    return this.#checkpoint(() => ({ ...transfer.offer(), keys: tables.count('entries') }), false)
+    return this.#checkpoint(() => ({ ...transfer.offer(), keys: tables.count('entries') }), isUrgent)
   }
 
   /** Whether the store can take another member's data file. It must have no data and no vote to lose. */
   get mayReceiveFile(): boolean {
-    return this.#storage.transfer !== undefined && this.checkpointer.overlay.isBlank && this.#terminalError === null
+    const isWorking = this.#terminalError === null && !this.#isDeleted
+    return isWorking && this.#storage.transfer !== undefined && this.checkpointer.overlay.isBlank
   }
 
   /** Creates an empty file for `installFile`, and discards the previous one. */
@@ -275,8 +280,11 @@ export class DurableStore {
     return file
   }
 
+  /** Deletes the received file, unless it is already replacing the tables. */
   async discardFile(): Promise<void> {
-    await (await this.#received)?.discard()
+    const discarding = this.#received.then((file) => file?.discard())
+    this.#received = Promise.allSettled([discarding]).then(() => null)
+    await discarding
   }
 
   /**
@@ -285,27 +293,29 @@ export class DurableStore {
    * is a ReplacedError.
    */
   async installFile(file: ReceivedFile): Promise<void> {
+    const received = this.#received
+    const checkWanted = (): void => {
+      if (!this.mayReceiveFile || this.#received !== received) throw closedError(this.#place)
+    }
     const theirs = await file.open()
-    if (!this.mayReceiveFile) throw closedError(this.#place)
+    checkWanted()
     const changes = await this.#checkpoint(() => {
-      if (!this.mayReceiveFile) throw closedError(this.#place)
+      checkWanted()
       const adoption = adoptionOf(theirs, this.#storage.tables)
       // The new state record refers to the current position in the log, so the log and the tables must stay as they are.
       this.checkpointer.end()
       this.checkpointer.loseLog()
       // This makes `close` wait for the end of the installation.
       this.#writing.add(() => undefined)
+      this.#received = Promise.resolve(null)
       return adoption
     })
-    try {
-      await new Promise<void>((resolve, reject) =>
-        theirs.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
-      )
-      await file.install()
-      this.fail(new ReplacedError(`the data file in ${this.#place} was replaced by that of another member.`))
-    } catch (thrown) {
-      this.fail(thrown)
-    }
+    const committed = new Promise<void>((resolve, reject) =>
+      theirs.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
+    )
+    const replaced = new ReplacedError(`the data file in ${this.#place} was replaced by that of another member.`)
+    const installed = committed.then(() => file.install()).finally(() => file.discard())
+    this.fail(await installed.then(() => replaced).catch((thrown: unknown) => thrown))
   }
 
   /**
@@ -427,7 +437,8 @@ export class DurableStore {
     this.#terminalError ??= closedError(this.#place)
     for (const prevent of this.#retryTimers) prevent()
     const { lost } = this.#storage
-    const drained = this.#drain().then(() => this.discardFile())
+    // If the received file cannot be deleted now, the next start deletes it.
+    const drained = this.#drain().then(() => Promise.allSettled([this.discardFile()]))
     await (lost === undefined ? drained : Promise.race([lost, drained]))
     this.checkpointer.end()
     await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.checkpointer.hasUnsavedWrites)
@@ -456,7 +467,7 @@ export class DurableStore {
   /**
    * Writes a checkpoint, and calls `act` as soon as the tables contain everything that was written before this call.
    */
-  #checkpoint<T>(act: () => T, isUrgent = true): Promise<T> {
+  #checkpoint<T>(act: () => T, isUrgent?: () => boolean): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#hasFailed) return reject(this.#terminalError)
       this.#writing.add(reject)

@@ -223,7 +223,7 @@ export class SimDisk {
   }
 
   deleteFiles(): void {
-    // A node that is receiving a file has no data to save.
+    // The simulator does not model a deletion that races with the installation of a received file.
     if (this.#isSaved || this.isReceiving) return
     this.#isDeleted = true
     this.#deletions += 1

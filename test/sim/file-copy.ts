@@ -51,7 +51,7 @@ export function receivedFile(
         install = loaded.install
         return loaded.tables
       }),
-    install: () => io(write, () => install?.()),
+    install: () => (isDiscarded ? Promise.reject(new Error('the file was discarded')) : io(write, () => install?.())),
     discard: async () => {
       isDiscarded = true
       discarded()

@@ -36,28 +36,32 @@ function identityOf(directory: string): string {
   return [directory, stats?.ino, stats?.mtimeNs].join()
 }
 
-function takeTrusted(directory: string): LoadedManifest | null {
+function takeTrusted(directory: string): Manifest | null {
   const manifest = trusted?.identity === identityOf(directory) ? trusted.manifest : null
   trusted = null
-  return manifest && { manifest, changes: [], isNew: false }
+  return manifest
 }
 
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
- * a StoreError `corrupt`, `newer_format` or `unusable`.
+ * a StoreError `corrupt`, `newer_format` or `unusable`. If the caller has `verified` the file and supplies its manifest,
+ * the file is neither checked nor compacted.
  */
 export async function openDataFile(
   directory: string,
   events: Partial<DataFileEvents>,
   failed: (failure: unknown) => void,
+  verified = takeTrusted(directory),
 ): Promise<{ readonly file: DataFile; readonly tables: CheckedTables }> {
   throwIfUnopenable(directory)
   const crashes = new CrashRecord(directory)
   let file: DataFile | undefined
   try {
-    const known = takeTrusted(directory)
+    const known = verified && { manifest: verified, changes: [], isNew: false }
     const wasRewritten = known === null && (await mendAtStartup(directory, crashes.isLooping, events))
-    const lmdb = await crashes.write(() => openLmdbTables(directory, events.onCompaction, events.onConversion))
+    const lmdb = await crashes.write(() =>
+      known === null ? openLmdbTables(directory, events.onCompaction, events.onConversion) : openTables(directory),
+    )
     file = new DataFile(lmdb, crashes, events)
     const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor)))
     const tables = new CheckedTables(file, loaded, failed, wasRewritten)

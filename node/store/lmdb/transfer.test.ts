@@ -65,6 +65,7 @@ it('a node gets the rows as of the offer, and keeps its own identity, promise an
     expect(receiver.restored).toMatchObject({ identity: NEW_NODE, promised: ballot(3), accepted: null })
     expect(receiver.restored.marks).toMatchObject({ complete: slot - 1, floor: 1 })
     expect(await hashOf(receiver)).toBe(hash)
+    expect(receiver.merged.collectedRevision).toBe(1)
     await receiver.write([merge(slot), marks(slot, 1)])
     await receiver.close()
   }
@@ -101,6 +102,22 @@ it('the file of another cluster is rejected', async () => {
 it('closing the store interrupts the verification', async () => {
   const installing = expect(receiver.installFile(await copy(await source.offerFile()))).rejects.toThrow('is closed')
   await Promise.all([expectEmptyAfterRestart(), installing])
+})
+
+it('a file that is discarded just after its verification is not installed', async () => {
+  const file = await copy(await source.offerFile())
+  const open = file.open.bind(file)
+  file.open = () => open().finally(() => receiver.discardFile())
+  await expect(receiver.installFile(file)).rejects.toThrow('is closed')
+  expect(receiver.failure).toBeNull()
+})
+
+it('a discard does not interrupt the installation', async () => {
+  const file = await copy(await source.offerFile())
+  const install = file.install.bind(file)
+  file.install = () => receiver.discardFile().then(install)
+  await receiver.installFile(file)
+  expect(receiver.failure).toBeInstanceOf(ReplacedError)
 })
 
 it('a start deletes the file that a crash has left behind', async () => {

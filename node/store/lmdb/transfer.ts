@@ -87,12 +87,11 @@ export class ReceivedDataFile implements ReceivedFile {
   }
 
   async open(): Promise<Tables> {
-    this.#opening = Promise.all([runInTurns(this.#verify(), EVENT_LOOP), this.#handle.sync()]).then(
-      async ([manifest]) => {
-        trustOnce(this.#directory, manifest)
-        return { ...(await openDataFile(this.#directory, {}, () => undefined)), manifest }
-      },
-    )
+    const verifying = Promise.all([runInTurns(this.#verify(), EVENT_LOOP), this.#handle.sync()])
+    this.#opening = verifying.then(async ([manifest]) => ({
+      ...(await openDataFile(this.#directory, {}, () => undefined, manifest)),
+      manifest,
+    }))
     return (await this.#opening).tables
   }
 
@@ -123,7 +122,7 @@ export class ReceivedDataFile implements ReceivedFile {
   async install(): Promise<void> {
     const opened = await this.#opening
     await this.#close()
-    if (opened === undefined || this.#discarding !== undefined) throw closedError(this.#directory)
+    if (opened === undefined) throw closedError(this.#directory)
     this.#replacing()
     renameSync(join(this.#directory, DATA_FILE), join(this.#home, DATA_FILE))
     syncDirectory(this.#home)
