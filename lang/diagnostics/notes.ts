@@ -5,7 +5,7 @@ import type { Value } from '../value.ts'
 import { languageError } from './blame.ts'
 import type { Check } from './lint/rule.ts'
 import { Source } from './lint/source.ts'
-import type { Rule } from './rules.ts'
+import type { Release, Rule } from './rules.ts'
 import { Suppressions } from './suppressions.ts'
 
 /** A warning about valid code that is probably a mistake. It does not change what the program does. */
@@ -15,6 +15,8 @@ export interface Note {
   readonly position: Position
   /** Absent from a note that is produced at run time. */
   readonly rule?: Rule
+  /** Present if earlier releases did not report the note. */
+  readonly since?: Release
 }
 
 /** Runs the lint checks on a program text. Returns the first `NOTES_MAX` notes, in source order. */
@@ -23,13 +25,15 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
   for (const check of checks) check(source)
   floorDivision(source)
   if (source.findings.length === 0) return NO_NOTES
-  const first = new Suppressions(text)
+  const suppressions = new Suppressions(text)
+  const first = suppressions
     .filter(source.findings)
     .toSorted((a, b) => a.at - b.at)
     .slice(0, NOTES_MAX)
-  return first.flatMap(({ at, rule, sentence }) => {
+  return first.flatMap((finding) => {
+    const { at, rule, sentence } = finding
     const { message, position } = languageError(new TokenError('syntax_error', sentence, at), text, false)
-    return position === undefined ? [] : [{ message, position, rule }]
+    return position === undefined ? [] : [{ message, position, rule, ...suppressions.dateOf(finding) }]
   })
 }
 

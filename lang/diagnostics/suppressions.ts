@@ -2,7 +2,7 @@ import { scan } from '../parse/scan.ts'
 import { statementStarts } from '../parse/statements.ts'
 import { hasLineEnd } from '../source.ts'
 import { abbreviate } from './abbreviate.ts'
-import { type Finding, RULES, type Rule } from './rules.ts'
+import { type Finding, type Release, RULES, type Rule } from './rules.ts'
 import { suggestion } from './suggestion.ts'
 
 const MARKER = 'decree-ignore'
@@ -73,6 +73,11 @@ export class Suppressions {
   /** Drops the findings that a comment suppresses. */
   filter(findings: readonly Finding[]): readonly Finding[] {
     return findings.filter(({ at, rule }) => !this.#rules.get(this.#starts[at] ?? -1)?.has(rule))
+  }
+
+  /** Before 0.5.0, a comment suppressed every rule, whatever it named. A finding that it leaves therefore dates from 0.5.0. */
+  dateOf({ at }: Finding): { readonly since: Release } | undefined {
+    return this.#rules.has(this.#starts[at] ?? -1) ? { since: '0.5.0' } : undefined
   }
 
   /**

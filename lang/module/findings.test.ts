@@ -61,6 +61,14 @@ it.each([
 })
 
 it.each([
+  ['put task(id) 1; // decree-ignore(duration-unit)', 'type-mismatch 0.5.0'],
+  ['put "k" id ttl 30; // decree-ignore(type-mismatch)', 'duration-unit 0.5.0'],
+])('still deploys %s, because the comment suppressed all rules in 0.4.0', (line, expected) => {
+  const text = `${PRELUDE} export program f(id: string) {\n${line}\n}`
+  expect([summarize(text), compileModule(text).notes]).toEqual([expected, []])
+})
+
+it.each([
   ['"lock", id: string', true],
   ['"etcd", "lease", id: int', true],
   ['kind: "leader" | "member", id: string', true],

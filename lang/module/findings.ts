@@ -16,7 +16,7 @@ export interface ModuleFinding extends Note {
 }
 
 export interface Findings {
-  /** The type checker's findings, in source order. */
+  /** The type checker's findings, and the notes that earlier releases did not report, in source order. */
   readonly findings: readonly ModuleFinding[]
   /** The findings that prevent a deployment. */
   readonly errors: ReadonlySet<ModuleFinding>
@@ -36,7 +36,9 @@ export function findingsOf(
   const suppressions = source.suppressions()
   const found = [...suppressions.filter(checkTypes(programs, literals, observe)), ...suppressions.mistakes]
   const first: Release = module.keys.size > 0 ? '0.4.0' : module.usesTypeSyntax ? '0.3.0' : '0.2.0'
-  const dated = found.map((finding) => ({ ...finding, ...RULES[finding.rule] })).sort((a, b) => a.at - b.at)
+  const dated = found
+    .map((finding) => ({ ...finding, ...RULES[finding.rule], ...suppressions.dateOf(finding) }))
+    .sort((a, b) => a.at - b.at)
   // An old rule finds more when the inference improves, so only an earlier release's check can date an error.
   let undated = dated.filter(({ severity }) => severity === 'error')
   let later = LATEST

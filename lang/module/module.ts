@@ -2,6 +2,7 @@ import type { Declaration, DeclaredKey, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
+import { RULES } from '../diagnostics/rules.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
@@ -20,7 +21,7 @@ export interface Module extends Findings {
   readonly name: string
   /** The text of the `///` comments before `module`. */
   readonly doc: string
-  /** Warnings about probable mistakes, in source order. */
+  /** The lint notes, in source order. They prevent a deployment. */
   readonly notes: readonly Note[]
   /** See `ResolvedModule.usesTypeSyntax`. */
   readonly usesTypeSyntax: boolean
@@ -60,15 +61,20 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
     const programs = checkModule(module)
     for (const { facts } of programs) bind(facts, literals)
     const exported = checkExports(module, programs)
+    const lints = programs.flatMap(({ facts }) => facts.lints)
+    const notes = notesOf(text, lints, literals)
+    const { findings, errors } = findingsOf(module, programs, source, literals, observe)
+    const newer = notes.flatMap(({ rule, since, ...note }) =>
+      rule && since ? { ...note, ...RULES[rule], rule, since } : [],
+    )
     return {
       name: tree.name,
       doc: source.docBefore(tree.at),
-      notes: notesOf(
-        text,
-        programs.flatMap(({ facts }) => facts.lints),
-        literals,
+      notes: notes.filter(({ since }) => since === undefined),
+      findings: [...findings, ...newer].sort(
+        ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
       ),
-      ...findingsOf(module, programs, source, literals, observe),
+      errors,
       usesTypeSyntax: module.usesTypeSyntax,
       usesCaller:
         module.programs.every(({ name }) => name !== 'caller') &&
