@@ -14,7 +14,16 @@ import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import { type ReadOptions, rejectAt } from './history/options.ts'
 import { InProgress } from './in-progress.ts'
-import type { DeclaredChange, GeneratedKey, OtherKey, TypedKey, TypedPrefix, UntypedKey, Writable } from './key.ts'
+import type {
+  DeclaredChange,
+  Explicit,
+  GeneratedKey,
+  OtherKey,
+  TypedKey,
+  TypedPrefix,
+  UntypedKey,
+  Writable,
+} from './key.ts'
 import { load } from './load/load.ts'
 import type { LiteralEntry, LoadEntries, LoadOptions, LoadProgress, TypedEntries } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
@@ -354,6 +363,11 @@ export class Database implements AsyncDisposable {
    * write was still in flight.
    */
   change<T = Value>(key: GeneratedKey<T>, next: DeclaredChange<T>, options?: ChangeOptions): Promise<T | null>
+  change<T extends Value = never>(
+    key: GeneratedKey<unknown>,
+    next: ChangeOf<Explicit<T>>,
+    options?: ChangeOptions,
+  ): Promise<T | null>
   change(key: OtherKey, next: Change, options?: ChangeOptions): Promise<Value>
   change<T extends Value>(key: OtherKey, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
   async change(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
@@ -403,6 +417,7 @@ export class Database implements AsyncDisposable {
    */
   load<Entry extends LiteralEntry>(entries: TypedEntries<Entry>, options?: LoadOptions): Promise<LoadProgress>
   load<T>(entries: LoadEntries<Storable<T>, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
+  load<T = never>(entries: LoadEntries<Storable<Explicit<T>>>, options?: LoadOptions): Promise<LoadProgress>
   load(entries: LoadEntries<Input, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
     validateCallOptions(options, OPTIONS)

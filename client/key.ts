@@ -54,10 +54,14 @@ export type OtherKey = string & { readonly '~prefixed'?: never }
 /** What can be written to a key of the declared type `T`. Null deletes the key. */
 export type Writable<T> = T | WithFloats<T> | null
 
-/** Like `ChangeOf`. The index keeps TypeScript from inferring `T` from the function, as `NoInfer` does since 5.4. */
-export type DeclaredChange<T, Next = Writable<[T][T extends unknown ? 0 : never]>> = (
-  old: T | null,
-) => Next | Promise<Next>
+/**
+ * Keeps TypeScript from inferring `T`, as `NoInfer` does since 5.4. An overload with `T = never` and `Explicit<T>` thus
+ * applies only if the caller writes the type argument, which overrides a generated key's type.
+ */
+export type Explicit<T> = [T][T extends unknown ? 0 : never]
+
+/** Like `ChangeOf`, but only the key determines `T`. */
+export type DeclaredChange<T, Next = Writable<Explicit<T>>> = (old: T | null) => Next | Promise<Next>
 
 type WithFloats<T> = Value extends T
   ? Input

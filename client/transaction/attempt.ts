@@ -9,7 +9,7 @@ import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
 import { scanPages } from '../history/entries.ts'
 import { rejectAt } from '../history/options.ts'
-import type { GeneratedKey, OtherKey, TypedPrefix, Writable } from '../key.ts'
+import type { Explicit, GeneratedKey, OtherKey, TypedPrefix, Writable } from '../key.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
   checkRange,
@@ -321,6 +321,7 @@ export interface Transaction {
    */
   put<K extends GeneratedKey<unknown>>(key: K, value: Writable<K['~value']>, options?: TtlOption): void
   put<T>(key: OtherKey, value: Storable<T>, options?: TtlOption): void
+  put<T = never>(key: string, value: Storable<Explicit<T>>, options?: TtlOption): void
   put(key: OtherKey, value: Input, options?: TtlOption): void
   /**
    * Deletes the key, and the keys that it owns, when the transaction commits. Later reads in this transaction see none

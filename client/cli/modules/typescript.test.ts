@@ -236,15 +236,30 @@ for await (const { value } of db.scan(keys.userPrefix())) typeOf(value).is<User 
 for await (const { value } of db.scan(keys.userPrefix('a'))) typeOf(value).is<User>()
 for await (const { value } of db.scan(keys.useKey())) typeOf(value).is<boolean | User | number | bigint>()
 
+// An explicit type argument overrides the key's type, so that such calls survive the regeneration of a file.
+interface Own { status: string; weight: number }
+declare const own: Own
+await db.transact(async (tx) => tx.put<Own>(order, own))
+await db.load<Own>([[order, own]])
+typeOf(await db.change<number>(keys.usersKey(), (old) => (old ?? 0) + 1)).is<number | null>()
+// @ts-expect-error: not an Order
+await db.transact(async (tx) => tx.put(order, own))
+// @ts-expect-error: not an Order
+await db.load([[order, own]])
+
 declare const untyped: any
 typeOf(await db.change(untyped, (old) => old)).is<Value>()
 typeOf((await db.getMany([])).get('')).is<Value | undefined>()
 `
 
 /** With a file that 0.4.0 generated, only `get`, `put` and `scan` use the types. */
-const KEYS_OF_0_4 = `import { connect, type TypedKey } from 'decree'
+const KEYS_OF_0_4 = `import { connect, type LoadEntries, type TypedKey } from 'decree'
 declare const count: TypedKey<number>
 const db = await connect()
+export const loadAll = (entries: LoadEntries) => db.load(entries)
+export const reset = <K extends string>(key: K) => [db.change(key, () => 0), db.transact(async (tx) => tx.put(key, 0))]
+await db.transact(async (tx) => tx.put<string>(count, 'x'))
+await db.load<string>([[count, 'x']])
 await db.change(count, (old) => (old as string) + 'x')
 await db.change<number>(count, (old) => (old ?? 0) + 1)
 await db.load([[count, 'x']])
