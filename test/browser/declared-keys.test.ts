@@ -94,6 +94,17 @@ describe('the table of a folder with declared keys', () => {
     await stage.leave(page)
   })
 
+  it('lists all keys in one table, in key order', async () => {
+    await stage.db.put('about', 'undeclared')
+    const page = await visit('issue/')
+    await tableIn(page).waitFor()
+    await page.evaluate("location.hash = '#/data/?folder='")
+    await page.getByRole('heading', { name: 'All keys' }).waitFor()
+    await expect.poll(headings(page.getByRole('table')), POLL).toEqual(['Key', 'Value', 'Size', 'Expires'])
+    expect((await cells(tableIn(page, 'Entries'), 1)())[0]).toBe('about')
+    await stage.leave(page)
+  })
+
   it('shows numbers without padding in the tree and in search results', async () => {
     const page = await visit('')
     for (const name of ['issue/', ACME]) await page.getByRole('treeitem', { name }).locator('.expander').click()

@@ -59,18 +59,16 @@ export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page:
   const keys = [...rows, ...page].map(({ key }) => key)
   const link = parts.pop() ?? keyColumn('Key', '', keyLabels(keys, folder), true)
 
-  // Undeclared entries in the root folder have few fields in common.
-  const fields = (folder === '' && layout === undefined ? [] : columnsOf(rows, layout?.fields)).map(
-    ({ name, isNumeric }) => {
-      const declared = layout?.fields.find((field) => field.name === name)
-      const look = `code${isNumeric ? ' number' : ''}${layout?.fields.length && !declared ? ' undeclared' : ''}`
-      return column('field', name, look, (row) => {
-        const json = row.fields.find((field) => field[0] === name)?.[1]
-        if (json !== undefined) return <ValueCell name={name} json={json} row={row} isNumeric={isNumeric} />
-        return <td class={`misfit${isNumeric ? ' number' : ''}`}>{declared?.isRequired && 'missing'}</td>
-      })
-    },
-  )
+  // The entries in the root folder have few fields in common.
+  const fields = (folder === '' ? [] : columnsOf(rows, layout?.fields)).map(({ name, isNumeric }) => {
+    const declared = layout?.fields.find((field) => field.name === name)
+    const look = `code${isNumeric ? ' number' : ''}${layout?.fields.length && !declared ? ' undeclared' : ''}`
+    return column('field', name, look, (row) => {
+      const json = row.fields.find((field) => field[0] === name)?.[1]
+      if (json !== undefined) return <ValueCell name={name} json={json} row={row} isNumeric={isNumeric} />
+      return <td class={`misfit${isNumeric ? ' number' : ''}`}>{declared?.isRequired && 'missing'}</td>
+    })
+  })
   const valueName = layout?.name.split('.')[1] ?? ''
   const value = column('other', 'Value', '', (row) => <ValueCell name={valueName} json={row.json} row={row} span={1} />)
   const size = column('other', 'Size', 'number', (row) => <td class="number muted">{bytesText(row.size)}</td>)

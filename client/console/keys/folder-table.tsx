@@ -90,9 +90,9 @@ function Pages({ folder, filter, counts, layouts, onCloseColumns }: PagesProps) 
   const progress =
     outage.value !== null ? OUTAGE_PLACEHOLDER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
   // During a long search, this component re-renders after every request. Most requests find no new rows, so memoize the
-  // tables.
+  // tables. "All keys" is a single list in key order.
   const tables = useMemo(
-    () => groupRows(rows, layouts).map((group) => tableOf(group, folder, rows)),
+    () => groupRows(rows, folder === '' ? [] : layouts).map((group) => tableOf(group, folder, rows)),
     [rows.at(-1), layouts],
   )
   const body = useMemo(
