@@ -87,6 +87,7 @@ describe.each([
 it('deploy reads only changed declarations, and ignores records that were unreadable before', async () => {
   await using db = await openLocal()
   await db.put('task/north/a', { tags: [] })
+  await db.modules.deploy(moduleWith(''))
   await expect(db.modules.deploy(moduleWith(TASK))).rejects.toThrow('"task/north/a": the value.title must be string')
   await db.modules.deploy(moduleWith(TASK), { force: true })
   const checked: number[] = []

@@ -17,7 +17,13 @@ import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
-import { describeKeyVerification, type Verification, type VerifyOptions, verifyRecords } from './verify.ts'
+import {
+  describeUnreadable,
+  type KeyVerification,
+  type Verification,
+  type VerifyOptions,
+  verifyRecords,
+} from './verify.ts'
 
 /**
  * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
@@ -32,7 +38,7 @@ export interface AdminModules {
    * - The compiler warns about probable mistakes.
    * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
-   * - The change could break existing callers or make stored records unreadable, and `force` is not set.
+   * - The module replaces another version, could break its callers or make stored records unreadable, and `force` is not set.
    * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
@@ -61,7 +67,7 @@ export interface DeployOptions extends CallOptions, Pick<VerifyOptions, 'onProgr
   readonly ifHash?: string | null | undefined
   /** Skips the comparison of signatures and the check of stored records. Default false. */
   readonly force?: boolean | undefined
-  /** Whether to report `Deployment.warnings` as a process warning too. Default true. */
+  /** Whether to report `Deployment.warnings` and `Deployment.unreadable` as process warnings too. Default true. */
   readonly noteWarnings?: boolean | undefined
 }
 
@@ -79,6 +85,8 @@ export interface Deployment {
   readonly previousHash: string | null
   /** The type errors that did not prevent the deployment. Absent if there are none. */
   readonly warnings?: readonly Note[]
+  /** The declarations of a new module that cannot read some existing records. Absent if there are none. */
+  readonly unreadable?: readonly KeyVerification[]
 }
 
 /** A stored module, without its source. */
@@ -117,20 +125,23 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     const { modules, revision } = await send({ type: 'get', name }, options)
     return { current: modules[0], revision }
   }
-  /** Reports all problems at once, because `force` overrides all of them. */
+  /**
+   * Reports all problems at once, because `force` overrides all of them. A first deployment breaks no call that worked
+   * before, so its unreadable records are returned instead.
+   */
   const checkCompatible = async (current: StoredModule | undefined, next: Module, options: DeployOptions) => {
     const changes = breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
     const previous = await deployedKeys(current?.source ?? '')
     const { keys } = await cancellable(options, () => verifyRecords(withSession, next.keys, previous, options))
-    const misfits = keys.filter((key) => key.misfits > 0).flatMap(describeKeyVerification)
-    const section = (title: string, lines: readonly string[]) =>
-      lines.length === 0
-        ? ''
-        : `the new version of ${next.name} ${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`
-    const problems = section('could break its callers', changes) + section('cannot read some stored records', misfits)
-    if (problems === '') return
-    const advice = misfits.length > 0 ? 'Migrate or delete these records first. ' : ''
-    throw invalid(`${problems}${advice}To deploy it anyway, use --force, or the option force.`)
+    const unreadable = keys.filter((key) => key.misfits > 0)
+    if (current === undefined || changes.length + unreadable.length === 0) return unreadable
+    const subject = `the new version of ${next.name}`
+    const problems = [
+      changes.length > 0 && [`${subject} could break its callers:`, ...changes].join('\n  '),
+      unreadable.length > 0 && `${describeUnreadable(subject, unreadable)}\nMigrate or delete these records first.`,
+      'To deploy it anyway, use --force, or the option force.',
+    ]
+    throw invalid(problems.filter(Boolean).join('\n'))
   }
   return {
     async deploy(text, options = {}) {
@@ -145,7 +156,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const previousHash = current?.hash ?? null
       if (current?.source === source) return { name, hash: current.hash, previousHash, ...found }
       checkHash(name, previousHash, options.ifHash)
-      if (options.force !== true) await checkCompatible(current, module, options)
+      const unreadable = options.force === true ? [] : await checkCompatible(current, module, options)
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const field =
@@ -153,7 +164,8 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const request = { type: 'deploy', module: undefined, [field]: encode(module, source), ...conditions } as const
       const [deployed] = (await send(request, options).catch((error) => explainOldLeader(error, request))).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
-      return { name, hash: deployed.hash, previousHash, ...found }
+      if (unreadable.length > 0 && options.noteWarnings !== false) warn(describeUnreadable(name, unreadable))
+      return { name, hash: deployed.hash, previousHash, ...found, ...(unreadable.length > 0 && { unreadable }) }
     },
     verify: (source, options = {}) =>
       cancellable(options, async () => {

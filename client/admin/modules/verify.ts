@@ -4,7 +4,7 @@ import { fillParts, joinKey } from '../../../lang/key-parts.ts'
 import { memoize } from '../../../lang/lru.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { type Match, matchRecord } from '../../../lang/module/stored-records.ts'
-import { quoted } from '../../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { Value } from '../../../lang/value.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { invalid } from '../../arguments.ts'
@@ -163,6 +163,11 @@ export function toLanguageValue(wire: WireValue): Value {
   const pairs = asPairs(wire)
   if (pairs !== undefined) return new Map(pairs.map(({ key, value }) => [key, toLanguageValue(value)]))
   return asInt(wire) ?? asList(wire)?.map(toLanguageValue) ?? (decodeValue(wire) as Value)
+}
+
+export function describeUnreadable(module: string, keys: readonly KeyVerification[]): string {
+  const lines = [`${module} cannot read some stored records:`, ...keys.flatMap(describeKeyVerification)]
+  return escapeInvisible(lines.join('\n  '))
 }
 
 /** Formats a declaration's numbers, followed by its misfits. */

@@ -1,6 +1,7 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
+import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
 import { confirm, progressFor, runAndReport } from '../command-result.ts'
@@ -29,8 +30,9 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       const deployment = await modules
         .deploy(source, { ...options, noteWarnings: false, onProgress: showChecked(progress) })
         .finally(progress.clear)
-      const { name, hash, previousHash, warnings = [] } = deployment
+      const { name, hash, previousHash, warnings = [], unreadable } = deployment
       if (!json) reportProblems(locate(file, source, 'warning', warnings), false, streams)
+      if (!json && unreadable) streams.stderr.write(`warning: ${describeUnreadable(name, unreadable)}\n`)
       const text = `${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
       streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
       return 0
