@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { adoptionOf } from './adoption.ts'
 import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
 import { type ChunkRead, readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
@@ -14,7 +15,7 @@ import {
   unreadable,
   WriteError,
 } from './errors.ts'
-import { adoptionOf, type OfferedFile, type ReceivedFile } from './file-transfer.ts'
+import type { OfferedFile, ReceivedFile } from './file-transfer.ts'
 import type { MergedRows } from './merged-rows.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
 import type { OpenStorage, Storage } from './storage.ts'

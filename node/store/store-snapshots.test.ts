@@ -44,6 +44,8 @@ describeStores('a store', (subject) => {
     it('are returned empty after scanning many unchanged rows', async () => {
       const old = Object.fromEntries(Array.from({ length: CHUNK_ROWS_SEEN_MAX + 1 }, (_, n) => [`k${n}`, 'old']))
       await subject.store.write([merge(1, { entries: old }), merge(2, { entries: { z: 'new' } })])
+      // Below the floor, the store does not know which keys have changed.
+      await subject.store.write([marks(2, 2)])
       const first = await subject.store.chunk(1, '', 1_000_000)
       expect(decodeChunk(first.chunk).entries).toEqual([])
       expect(first.cursor).not.toBe('')

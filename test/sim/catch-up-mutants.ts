@@ -2,7 +2,7 @@ import type { Edit, Mutant } from './mutants.ts'
 
 const TABLE = 'node/store/merged-table.ts'
 const OVERLAY = 'node/store/state-overlay.ts'
-const ADOPTION = 'node/store/file-transfer.ts'
+const ADOPTION = 'node/store/adoption.ts'
 
 /** Deliberate bugs in the lists of changed keys, and in the copy of a data file. Run them with `--mutants catch-up:`. */
 export const CATCH_UP_MUTANTS: readonly Mutant[] = [

@@ -2,7 +2,7 @@ import { isWord } from '../../../lang/module/signature.ts'
 import { caseOf, describe, type Inferred } from '../../../lang/types/inferred.ts'
 import { inferExpected, statementStart } from './infer.ts'
 import { itemsOf, openBrackets, type Place, Source } from './source.ts'
-import type { Suggestion } from './symbols.ts'
+import type { Suggestion } from './suggestion.ts'
 
 // In each function, `place` is the token of `source` that contains the placeholder for the cursor.
 

@@ -1,6 +1,7 @@
 import { statementStart } from './infer.ts'
 import { isName, itemsOf, openBrackets, Source } from './source.ts'
-import { type Description, describeCallable } from './symbols.ts'
+import type { Description } from './suggestion.ts'
+import { describeCallable } from './symbols.ts'
 
 export interface CallHelp extends Description {
   /** The range of each parameter in `detail`. */

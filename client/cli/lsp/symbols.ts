@@ -1,21 +1,11 @@
 import { builtins } from '../../../lang/builtins/index.ts'
 import { formatDefinition, isWord } from '../../../lang/module/signature.ts'
-import { type Candidate, completionOf } from '../../../lang/tools/completion.ts'
+import { completionOf } from '../../../lang/tools/completion.ts'
 import { caseOf, describe } from '../../../lang/types/inferred.ts'
 import { infer, statementStart } from './infer.ts'
 import { completeLabel, completeString } from './literals.ts'
 import { isDot, isName, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
-
-/** A signature or type in Decree's syntax, and its documentation. */
-export interface Description {
-  readonly detail: string
-  readonly documentation?: string
-}
-
-export interface Suggestion extends Partial<Description> {
-  readonly label: string
-  readonly kind: Candidate['kind'] | 'field' | 'value'
-}
+import type { Description, Suggestion } from './suggestion.ts'
 
 /** Returns the suggestions for the text between `from` and the cursor. */
 export function complete(source: Source, cursor: number): { from: number; suggestions: readonly Suggestion[] } {
