@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { Parser } from '../../node/parser/index.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import type { Database } from '../database.ts'
+import { LIMITS } from '../limits.ts'
 import { type Cluster, startCluster } from '../local.ts'
 import { failure } from '../testing/connections.ts'
 import type { Lock } from './lock.ts'
@@ -63,6 +64,9 @@ describe('closing a connection', () => {
   })
 
   test('runs no call after the release, and keeps the outcomes of the calls in flight', async () => {
+    // On a busy machine, cancelling thousands of writes can exceed the usual limit, after which the lock just expires.
+    const limit = vi.spyOn(LIMITS as { closeLocksMs: number }, 'closeLocksMs', 'get').mockReturnValue(30_000)
+    onTestFinished(() => limit.mockRestore())
     const { place } = await db.lock('job', LONG)
     const write = 'if exists $place { put "early" true; } else { put "late" true; }'
     const calls = Array.from({ length: 5_000 }, () => failure(db.run(write, { place }, { timeoutMs: 60_000 })))

@@ -117,7 +117,9 @@ it.each([
   const { findings, errors } = compileModule(text)
   expect(findings).toMatchObject([{ message: expect.stringContaining(finding) }])
   expect(errors.size).toBe(0)
-  expect([...compileModule(`${text} key other("other"): int;`).errors]).toEqual(findings)
+  // A module with keys needs 0.4.0, so its findings are not compared with earlier releases.
+  const undated = findings.map((each) => ({ ...each, since: expect.any(String) }))
+  expect([...compileModule(`${text} key other("other"): int;`).errors]).toEqual(undated)
 })
 
 it.each(['return null;', 'abort 0;', 'if exists "k" { return 1; }', 'x = get "k"; return x;'])(
