@@ -25,6 +25,9 @@ import {
   verifyRecords,
 } from './verify.ts'
 
+const CHANGE_ADVICE =
+  'Deploy a version that accepts both shapes, then migrate or delete these records. See docs/changing-data.md.'
+
 /**
  * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
  * methods throw `DecreeError` on failure.
@@ -138,7 +141,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     const subject = `the new version of ${next.name}`
     const problems = [
       changes.length > 0 && [`${subject} could break its callers:`, ...changes].join('\n  '),
-      unreadable.length > 0 && `${describeUnreadable(subject, unreadable)}\nMigrate or delete these records first.`,
+      unreadable.length > 0 && `${describeUnreadable(subject, unreadable)}\n${CHANGE_ADVICE}`,
       'To deploy it anyway, use --force, or the option force.',
     ]
     throw invalid(problems.filter(Boolean).join('\n'))

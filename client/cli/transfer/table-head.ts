@@ -62,7 +62,7 @@ function describeMissingHeader(text: Uint8Array, key: string): string {
     .map((row) => row?.cells.filter((cell) => cell !== '') ?? [])
     .sort((a, b) => b.length - a.length)[0]
   if (cells === undefined || cells.length === 0) return 'is empty.'
-  const remedy = 'name the column with the keys, as in --key id'
+  const remedy = 'name the column with the keys, as in --key id, or one column for each part of a declared key'
   return `needs a header with the column ${JSON.stringify(key)} and at least one other column. It begins with: ${formatNames(cells)}; ${remedy}.`
 }
 
