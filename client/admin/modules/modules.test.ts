@@ -109,6 +109,13 @@ test('a first deployment warns of records that it cannot read, but succeeds', as
   await expect(db.modules.deploy(COUNTS.replace(': int', ': string'))).rejects.toThrow('"count/b"')
 })
 
+test('verify rejects a prefix under which neither version declares a key', async () => {
+  const verify = (prefix: string) => db.modules.verify(version(1), { previous: COUNTS, prefix })
+  await db.put('count/a', 1)
+  expect(await verify('count/')).toMatchObject({ misfits: 1 })
+  await expect(verify('counts/')).rejects.toThrow('declares no keys with the prefix')
+})
+
 const EMPTY_STORE: WithSession = async (options, act) => {
   const cluster = await startSingleNode(null, {})
   onTestFinished(() => cluster.close())

@@ -55,7 +55,8 @@ export async function verifyRecords(
 ): Promise<Verification> {
   const changed = previous === undefined ? keys : [...without(keys, previous), ...without(previous, keys)]
   const selected = changed.flatMap((declared) => rangeOf(declared, prefix) ?? [])
-  if (selected.length === 0 && previous === undefined)
+  const isDeclared = [...keys, ...(previous ?? [])].some((declared) => rangeOf(declared, prefix))
+  if (!isDeclared && (previous === undefined || prefix !== ''))
     throw invalid(`the module declares no keys${prefix === '' ? '' : ` with the prefix ${quoted(prefix)}`}`)
   const tallies = new Map(
     selected.map(({ name }) => [name, { name, records: 0, misfits: 0, examples: [] as KeyVerification['examples'] }]),

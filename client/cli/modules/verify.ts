@@ -24,7 +24,8 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
       const found = await modulesOf(clusterOf(given)).verify(source, options)
       hasMisfits = found.misfits > 0
       const lines = found.keys.flatMap(describeKeyVerification)
-      const text = escapeInvisible(lines.join('\n')) || 'no declaration has changed'
+      const text =
+        escapeInvisible(lines.join('\n')) || `no declaration has changed${prefix === '' ? '' : ' under this prefix'}`
       return { text, fields: { ...(hasMisfits && { status: 'misfits' }), ...found } }
     })
     return hasMisfits ? 1 : status
