@@ -79,7 +79,15 @@ export async function changeMembers(
 
   // Only retries are conditional, so that a command can cancel or follow a change that is still advancing.
   let attempts = 0
-  const nextRequest = () => (attempts++ === 0 ? request : { ...request, unchangedSince: route.leader.membersVersion })
+  let unchangedSince = route.leader.membersVersion
+  const nextRequest = () => (attempts++ === 0 ? request : { ...request, unchangedSince })
+  /** Whether the new node of a replacement has joined by itself (`--join`), or is doing so, since the last request. */
+  const isJoiningAlone = ({ members, change, membersVersion }: StatusResponse, { comes, goes }: Target): boolean => {
+    const isAlone = change === undefined ? membersVersion > unchangedSince : change.remove === undefined
+    return (
+      isAlone && members.some(({ id }) => goes.includes(id)) && [...members, change?.add].some((m) => m?.id === comes)
+    )
+  }
   const ask = async (leader: string) => {
     const all = { ...access, servers: [leader, ...known] }
     try {
@@ -88,7 +96,8 @@ export async function changeMembers(
       // If a response is lost, we resend the request, and the leader may reject the duplicate. So ignore a rejection if
       // the change has taken effect.
       const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
-      if (now === null || 'why' in now || target === null || !matchesTarget(now.leader, target)) throw error
+      if (now === null || 'why' in now || target === null) throw error
+      if (!matchesTarget(now.leader, target) && !isJoiningAlone(now.leader, target)) throw error
     }
   }
   await ask(route.address)
@@ -110,7 +119,14 @@ export async function changeMembers(
     if (found !== undefined) {
       const { leader, address } = found
       if (isDone(leader, target)) return resultOf(done, now)
-      if (affectsTarget(leader.change, target)) seenVersion = leader.membersVersion
+      if (seenVersion === 0 && isJoiningAlone(leader, target)) {
+        // The old member remains after such a join, so ask again once the join is complete.
+        if (leader.change === undefined) {
+          unchangedSince = leader.membersVersion
+          await ask(address)
+          askedAtMs = performance.now()
+        }
+      } else if (affectsTarget(leader.change, target)) seenVersion = leader.membersVersion
       else if (!matchesTarget(leader, target)) {
         if (seenVersion > 0 && leader.membersVersion > seenVersion) {
           throw new AdminRejection('the change was cancelled by another command.')

@@ -110,6 +110,22 @@ describe('client member', () => {
   )
 
   it(
+    'replaces a member with a node that has already begun to join',
+    () =>
+      withCluster([], async (cluster) => {
+        const [old = '', ...others] = cluster.addresses
+        const [added = ''] = await freeAddresses(1)
+        await startNew(cluster, added)
+        // The join takes a while, because the new node waits for this member's data file.
+        await cluster.kill(old)
+        await beginToAdd(others, { id: (await statusOf(added, false)).id, address: added })
+        expect(await member(cluster, 'replace', old, added)).toMatchObject({ status: 0, stderr: '' })
+        expect(await membersOf(await leaderOf([...others, added]))).toEqual([...others, added].sort())
+      }),
+    SLOW_MS,
+  )
+
+  it(
     'removes the leader, which exits with status 2, and does so again if restarted',
     () =>
       withCluster(['--rotate', 'off'], async (cluster, db) => {
