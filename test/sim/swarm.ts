@@ -78,7 +78,7 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
   if (drawn >= 0.53 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
-  if (drawn >= 0.57 && drawn < 0.6) return withDisturbedCopies(swarm, damage)
+  if (drawn >= 0.49 && drawn < 0.52) return withDisturbedCopies(swarm, damage)
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
