@@ -33,7 +33,7 @@ afterAll(async () => {
 const PAGES_WITH_EXAMPLES = PAGES.filter((page) => testableBlocks(page).length > 0)
 
 describe.each(PAGES_WITH_EXAMPLES.map((page) => [page.path, page] as const))('%s', (_path, page) => {
-  beforeAll(() => stage.clear())
+  beforeAll(() => stage.reset())
 
   it.each(testableBlocks(page).map((block) => [`line ${block.line}: ${block.language || 'prompt'}`, block] as const))(
     '%s',

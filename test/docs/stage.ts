@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { administer } from '../../client/admin.ts'
 import { connectSession } from '../../client/connect.ts'
 import { formatValue } from '../../client/json/value.ts'
 import { encodeProgram } from '../../client/program/program.ts'
@@ -79,6 +80,13 @@ export class Stage {
       const answer = await this.session.execute(program, true, { timeoutMs: 30_000 })
       isEmpty = formatValue(answer.value.value, 'compact') === '0'
     }
+  }
+
+  /** Deletes all keys and modules, so that a page does not depend on the previous ones. */
+  async reset(): Promise<void> {
+    await this.clear()
+    const { modules } = administer(this.cluster.addresses)
+    for (const { name } of await modules.list()) await modules.remove(name)
   }
 
   async close(): Promise<void> {

@@ -30,7 +30,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node was removed while it was down, and so were all members that it knew',
     witness: 'removed node knew no remaining member',
-    seed: 735_100_504,
+    seed: 21,
     nodes: 3,
   },
   {
