@@ -87,10 +87,10 @@ it(
 )
 
 const KILLS: readonly (readonly [victim: 'source' | 'receiver', line: string, others: Version])[] = [
-  ['source', BEGUN, '0.4.0'],
-  ['receiver', BEGUN, 'this build'],
   ['source', BEGUN, 'this build'],
-  ['receiver', COPIED, '0.4.0'],
+  ['receiver', BEGUN, '0.4.0'],
+  ['source', BEGUN, '0.4.0'],
+  ['receiver', COPIED, 'this build'],
 ]
 
 it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(

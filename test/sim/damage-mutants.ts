@@ -37,7 +37,7 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('sync mark ignored', 'node/store/wal/segments.ts', 'if (synced > sequence)', 'if (false)'),
   mutant('witness ignored', 'node/engine/continuity.ts', 'standing.witnessed > progress', 'false'),
   // The readable data can be backed up.
-  mutant('backup omits a row silently', 'node/store/snapshot.ts', 'onDamaged(textOf(row.key))', 'continue'),
+  mutant('backup omits a row silently', 'node/store/snapshot.ts', 'onDamaged(textOf(key))', 'undefined'),
   // A repair restores the current content of a row.
   mutant('row replaced by an older write', 'node/store/entries.ts', 'if (isNewest) return', 'return'),
   mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),

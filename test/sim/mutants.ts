@@ -387,8 +387,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'rows are gone from memory before they are on the disk',
     'node/store/checkpointer.ts',
-    '    const [slices, done]',
-    '    this.overlay.thaw()\n    const [slices, done]',
+    '    const [slices, requests]',
+    '    this.overlay.thaw()\n    const [slices, requests]',
   ),
   mutant(
     'writes are reported as durable after the files are deleted',
@@ -399,14 +399,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'deleted files are saved without the latest checkpoint',
     'node/store/checkpointer.ts',
-    '    this.#checkpointRequests.push(done)\n',
-    '    if (this.#hasLostLog) return this.#host.soon(done)\n    this.#checkpointRequests.push(done)\n',
+    '    this.#checkpointRequests.push(',
+    '    if (this.#hasLostLog) return this.#host.soon(done)\n    this.#checkpointRequests.push(',
   ),
   mutant(
     'writes are still logged to deleted files',
     'node/store/durable-store.ts',
-    '    this.checkpointer.loseLog()\n',
-    '',
+    '    this.checkpointer.loseLog()\n    onDeleted(null)',
+    '    onDeleted(null)',
   ),
   mutant(
     'a vote overtakes a deferred record',

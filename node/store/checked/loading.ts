@@ -85,9 +85,10 @@ export function* verifyRows(
   for (const table of TABLES) {
     for (const { key, value: sealed } of rowsOf(table)) {
       if (isPauseDue(sealed)) yield
-      const value = table === 'state' && SUMMARY_KEY.equals(key) ? null : verifyChecksum(table, key, sealed)
-      if (value === null || isUnknownRow(value)) continue
+      if (table === 'state' && SUMMARY_KEY.equals(key)) continue
       counts[table] += 1
+      const value = verifyChecksum(table, key, sealed)
+      if (value === null || isUnknownRow(value)) continue
       sum = (sum + (value.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))) >>> 0
     }
   }
