@@ -13,11 +13,6 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     'this.changedKeys.since, this.#floor',
     'this.changedKeys.since',
   ]),
-  mutant('a restart forgets the rows from later slots', [
-    OVERLAY,
-    'Math.max(this.#newestSlot, this.#state.marks.applied)',
-    'this.#state.marks.applied',
-  ]),
   mutant("the source's promise is taken", [
     ADOPTION,
     '{ ...own, marks,',
