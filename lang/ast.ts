@@ -18,12 +18,13 @@ export interface ProgramNode extends Node {
   readonly body: Block
 }
 
-/** A module: the `module name;` header followed by declarations of types, keys and programs. */
+/** A module: the `module name;` header followed by declarations of types, keys, indexes and programs. */
 export interface ModuleNode extends Node {
   readonly type: 'module'
   readonly name: string
   readonly types: readonly TypeDeclaration[]
   readonly keys: readonly KeyDeclaration[]
+  readonly indexes: readonly IndexDeclaration[]
   readonly programs: readonly DeclarationNode[]
 }
 
@@ -40,6 +41,16 @@ export interface KeyDeclaration extends Node {
   readonly name: string
   readonly parts: readonly (Literal | FieldNode)[]
   readonly value: TypeNode
+  /** The token index of the semicolon. */
+  readonly end: number
+}
+
+/** An index, `unique index name of key(part, field);`. */
+export interface IndexDeclaration extends Node {
+  readonly name: string
+  readonly isUnique: boolean
+  readonly of: Variable
+  readonly columns: readonly Omit<FieldNode, 'type'>[]
   /** The token index of the semicolon. */
   readonly end: number
 }
@@ -110,6 +121,19 @@ export interface DeclaredKey extends Omit<KeyDeclaration, 'parts' | 'value'> {
   /** The parts that are not literals. */
   readonly parameters: readonly Field[]
   readonly value: Type
+}
+
+/** An index declaration whose key and columns have been resolved. */
+export interface DeclaredIndex extends Omit<IndexDeclaration, 'of' | 'columns'> {
+  readonly key: DeclaredKey
+  readonly columns: readonly IndexColumn[]
+}
+
+/** An indexed part or field. `type` is never optional, and for a list it is the type of the elements. */
+export interface IndexColumn extends Field {
+  /** The position among the key's parts. Absent for a field of the value. */
+  readonly part?: number
+  readonly isList: boolean
 }
 
 export type Block = readonly Statement[]
@@ -301,9 +325,13 @@ export interface Get extends Node {
  *
  * The bounds `from` (inclusive) and `to` (exclusive) are relative to the prefix: with the prefix "user/", the bound "m"
  * means "user/m". In contrast, `after` is a full key, usually the last key of the previous page.
+ *
+ * If `prefix` calls an index, the bounds are values of the next column.
  */
 export interface Scan extends Node {
   readonly type: 'scan'
+  /** Set for a `page` expression. Its `prefix` is a call, and its `after` is a cursor. */
+  readonly isPage?: true
   readonly prefix: Expression
   readonly from: Expression | null
   readonly to: Expression | null
@@ -312,7 +340,7 @@ export interface Scan extends Node {
   readonly limit: Expression | null
 }
 
-/** A call to a program or declared key in the same module or, if none has that name, to a built-in function. */
+/** A call to a program, declared key or index in the same module or, if none has that name, to a built-in function. */
 export interface CallExpression extends Node {
   readonly type: 'call'
   readonly name: string

@@ -14,6 +14,8 @@ export const LANGUAGE_ERROR_CODES = [
   'missing_parameter',
   'unknown_parameter',
   'not_allowed',
+  'duplicate',
+  'unknown_index',
 ] as const
 
 /** One of `LANGUAGE_ERROR_CODES`. */
@@ -41,7 +43,7 @@ export class LanguageError extends Error {
   readonly position?: Position
   /** Set only if the code is `limit_exceeded`. */
   readonly limit?: LimitDetails
-  /** The name of the offending parameter, if the caller passed an unexpected one or one of the wrong type. */
+  /** The name of the offending parameter, if the caller passed an unexpected one or one of the wrong type. For `duplicate`, the name of the index. */
   readonly parameter?: string
 
   constructor(

@@ -3,6 +3,12 @@ import { limits } from './limits.ts'
 import type { Value } from './value.ts'
 import { compareKeys, typeName } from './values.ts'
 
+/**
+ * The lowest key that programs can access. All lower keys begin with U+0000 and hold internal data, such as access
+ * tokens. Internal keys never appear in watches, in exports, or in a program's scans.
+ */
+export const FIRST_USER_KEY = '\u0001'
+
 /** Returns why a value is not a valid key, such as "must not be empty", or undefined if it is valid. */
 export function keyProblem(value: Value): string | undefined {
   return value === '' ? 'must not be empty' : prefixProblem(value)

@@ -27,6 +27,14 @@ export const limits = {
   exportsMax: 128,
   /** The number of key declarations in a module. The checker compares every pair. */
   declaredKeysMax: 256,
+  /** The number of indexes in a store, and so in a module. */
+  indexesMax: 256,
+  /** Maximum size of an index's definition, which contains its key's fixed parts and unions, and its fields' names. */
+  indexDefinitionBytesMax: 4 * KiB,
+  /** Maximum size of the encoded values in one index entry. With the record's key, they must fit into a stored key. */
+  indexedBytesMax: 768,
+  /** Maximum number of entries that one record has in all indexes together. One decree must be able to delete them. */
+  indexEntriesMax: 1_000,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
@@ -111,6 +119,8 @@ export const costs = {
   scan: 50,
   /** The cost of each entry that a scan visits, including keys that the transaction itself has deleted. */
   entry: 4,
+  /** The cost of a write for each index entry of the old value, and for each of the new value. */
+  indexEntry: 10,
   /** The number of bytes that can be built, written or compared for one cost unit. */
   bytesPerUnit: 64,
   /** Reading this many bytes of a stored value costs one unit. */

@@ -3,6 +3,7 @@ import type {
   CallExpression,
   Comprehension,
   Declaration,
+  DeclaredIndex,
   DeclaredKey,
   Expression,
   Get,
@@ -20,9 +21,10 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
-import { formatKey, shortestPrefix } from '../module/signature.ts'
+import { formatIndex, formatKey, shortestPrefix } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { isInPlaceUpdate } from './in-place.ts'
+import { boundValues, calledIndex } from './index-reads.ts'
 
 /**
  * Identifies a literal. `slot` is its index among the program's literals, and `at` is its token index for error
@@ -61,9 +63,10 @@ export interface Facts {
   readonly isStrict: boolean
   /** Maps each callee to the token index of its first call site. */
   readonly calls: ReadonlyMap<Declaration, number>
-  /** The declared keys that the program builds. */
+  /** The declared keys that the program builds, or finds through an index. */
   readonly builtKeys: ReadonlySet<DeclaredKey>
-  /** The store accesses whose operand is a call of a declared key. They also count as `computedKeys`. */
+  readonly readIndexes: ReadonlySet<DeclaredIndex>
+  /** The store accesses whose operand is a call of a declared key or its index. They also count as `computedKeys`. */
   readonly declaredKeyUses: readonly { readonly right: KeyUse['right']; readonly name: string }[]
   /** The variables whose list or map value may be updated in place. */
   readonly changed: ReadonlySet<string>
@@ -124,6 +127,7 @@ class Checker {
     isStrict: false,
     calls: new Map<Declaration, number>(),
     builtKeys: new Set<DeclaredKey>(),
+    readIndexes: new Set<DeclaredIndex>(),
     declaredKeyUses: [] as Facts['declaredKeyUses'][number][],
     changed: new Set<string>(),
     parameters: new Map<string, number>(),
@@ -311,6 +315,15 @@ class Checker {
   }
 
   #get({ type, key }: Get): void {
+    const index = calledIndex(key, this.#module ?? {})
+    if (index !== undefined && key.type === 'call' && (type === 'get' || type === 'exists')) {
+      const { name, isUnique, columns } = index
+      if (isUnique && key.args.length === columns.length) return this.#indexCall(index, key)
+      const problem = isUnique
+        ? `needs all values of ${formatIndex(index)}`
+        : `needs a unique index, but ${name} is not unique`
+      throw new TokenError('syntax_error', `${type} ${problem}; use scan or page to read several records`, key.at)
+    }
     this.#key(key, 'read')
     if (type !== 'get') return
     if (key.type === 'literal') this.#facts.literalReads.push(key.slot)
@@ -329,11 +342,42 @@ class Checker {
   #recordKeyUse(key: Expression, right: KeyUse['right']): void {
     if (key.type === 'literal' || key.type === 'parameter') this.#facts.keyUses.push({ right, key })
     else this.#facts.computedKeys.add(right)
-    if (key.type === 'call' && this.#module?.keys.has(key.name))
-      this.#facts.declaredKeyUses.push({ right, name: key.name })
+    if (key.type !== 'call') return
+    const declared = this.#module?.indexes.get(key.name)?.key ?? this.#module?.keys.get(key.name)
+    if (declared !== undefined) this.#facts.declaredKeyUses.push({ right, name: declared.name })
   }
 
-  #scan({ prefix, from, to, after, limit }: Scan): void {
+  #indexCall(index: DeclaredIndex, call: CallExpression): void {
+    this.#all(call.args)
+    this.#facts.readIndexes.add(index)
+    this.#facts.builtKeys.add(index.key)
+    this.#recordKeyUse(call, 'scan')
+  }
+
+  #indexScan(index: DeclaredIndex, call: CallExpression, { from, to, after, limit, isPage }: Scan): void {
+    this.#indexCall(index, call)
+    const bounds = [from, to].map((bound) =>
+      bound ? boundValues(bound, (name) => this.#module?.programs.has(name) === true) : [],
+    )
+    const [given, most] = [call.args.length + Math.max(...bounds.map(({ length }) => length)), index.columns.length]
+    if (given > most) {
+      const problem = `takes at most ${most} value${most === 1 ? '' : 's'}, not ${given}${given > call.args.length ? ', including those of from and to' : ''}`
+      throw new TokenError('syntax_error', `${formatIndex(index)} ${problem}`, call.at)
+    }
+    if (after !== null && !isPage)
+      throw new TokenError('syntax_error', 'a scan of an index cannot continue after a key; use page', after.at)
+    this.#all([...bounds.flat(), ...[after, limit].filter((clause) => clause !== null)])
+  }
+
+  #scan(scan: Scan): void {
+    const { prefix, from, to, after, limit, isPage, at } = scan
+    const index = calledIndex(prefix, this.#module ?? {})
+    if (isPage && index === undefined && !(prefix.type === 'call' && this.#module?.keys.has(prefix.name))) {
+      const near = prefix.type === 'call' ? this.#suggestProgram(prefix.name) : ''
+      throw new TokenError('syntax_error', `page needs an index or a declared key of a module${near}`, prefix.at)
+    }
+    if (isPage && limit === null) throw new TokenError('syntax_error', 'page needs a limit, as in limit 50', at)
+    if (index !== undefined && prefix.type === 'call') return this.#indexScan(index, prefix, scan)
     if (prefix.type === 'call') this.#call(prefix, true)
     else this.#expression(prefix)
     this.#recordKeyUse(prefix, 'scan')
@@ -362,6 +406,8 @@ class Checker {
     this.#all(args)
     const key = this.#module?.keys.get(name)
     if (key !== undefined) return this.#keyCall(key, args.length, isPrefix, at)
+    if (this.#module?.indexes.has(name))
+      throw new TokenError('syntax_error', `${name} is an index, which only get, exists, scan and page can read`, at)
     const program = this.#module?.programs.get(name)
     if (program !== undefined) return this.#programCall(program, args.length, at)
     const builtin = builtins.get(name)
@@ -422,7 +468,11 @@ class Checker {
   }
 
   #suggestProgram(name: string): string {
-    return suggestion(name, this.#module ? [...this.#module.programs.keys(), ...this.#module.keys.keys()] : [])
+    const { programs, keys, indexes } = this.#module ?? {}
+    return suggestion(
+      name,
+      [programs, keys, indexes].flatMap((declared) => [...(declared?.keys() ?? [])]),
+    )
   }
 
   #unassignedError(name: string, at: number): TokenError {

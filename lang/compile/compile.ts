@@ -8,7 +8,9 @@ import { checkedValue, mayBeDeclared } from './declared-keys.ts'
 import type { Scope } from './evaluate.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
 import { isInPlaceUpdate } from './in-place.ts'
+import { calledIndex, compileIndexRange } from './index-reads.ts'
 import { compileLoopNames, itemsOf } from './loops.ts'
+import { compileIndexDeletion } from './page.ts'
 import { compileRange } from './scan.ts'
 
 /**
@@ -148,6 +150,15 @@ function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) =
 
 function compileDeleteScan(scan: Scan, scope: Scope): Perform {
   const { at } = scan
+  const index = calledIndex(scan.prefix, scope)
+  if (index !== undefined) {
+    const compile = (part: Expression) => compileExpression(part, scope)
+    const perform = compileIndexDeletion(scan, compileIndexRange(scan, index, compile, scope, true), compile)
+    return (frame) => {
+      perform(frame)
+      return NEXT
+    }
+  }
   const range = compileRange(scan, (part) => {
     const evaluate = compileExpression(part, scope)
     if (part === scan.limit) return evaluate

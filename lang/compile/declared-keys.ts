@@ -67,7 +67,8 @@ export function checkedEntry(name: string, entry: Value, frame: Frame, at: numbe
   return entry instanceof Map ? entry.set('value', checkedValue(name, entry.get('value'), frame, at)) : entry
 }
 
-function remember(name: string, type: Type, frame: Frame): string {
+/** Records that `name` came from a declaration whose values have this type. */
+export function remember(name: string, type: Type, frame: Frame): string {
   frame.keyTypes ??= new Map()
   frame.keyTypes.set(name, type)
   return name

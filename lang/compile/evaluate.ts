@@ -1,4 +1,4 @@
-import type { Declaration, DeclaredKey, Expression } from '../ast.ts'
+import type { Declaration, DeclaredIndex, DeclaredKey, Expression } from '../ast.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Facts } from './check.ts'
@@ -30,6 +30,7 @@ export interface Scope extends Facts {
   readonly declaration?: Declaration
   /** The module's compiled programs, by name. Includes at least every program that the current program calls. */
   readonly routines?: ReadonlyMap<string, Routine>
-  /** The module's declared keys, by name. */
+  /** The module's declared keys and indexes, by name. */
   readonly keys?: ReadonlyMap<string, DeclaredKey>
+  readonly indexes?: ReadonlyMap<string, DeclaredIndex>
 }

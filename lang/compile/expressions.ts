@@ -1,4 +1,4 @@
-import type { CallExpression, Comparison, Expression, Get, Variable } from '../ast.ts'
+import type { CallExpression, Comparison, Expression, Get, Scan, Variable } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
@@ -10,8 +10,10 @@ import { compileSharingRead } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
 import { checkedEntry, checkedValue, checkingEntries, compileKeyCall, mayBeDeclared } from './declared-keys.ts'
 import type { Evaluate, EvaluateBool, EvaluateKey, Scope } from './evaluate.ts'
+import { calledIndex, compileIndexRange, compileLookUp } from './index-reads.ts'
 import { compileComprehension } from './loops.ts'
 import { choose, coalesce, compare, compileChain, minus, not, shortCircuit } from './operators.ts'
+import { compileKeyRange, compileSelection } from './page.ts'
 import { compileScan } from './scan.ts'
 import { compileTemplate } from './template.ts'
 
@@ -59,7 +61,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
     case 'expires':
       return compileGet(expression, scope)
     case 'scan':
-      return checkingEntries(expression, compileScan(expression, compile), scope)
+      return compileScanOrPage(expression, scope)
     case 'call': {
       const key = scope.keys?.get(expression.name)
       if (key !== undefined) return compileKeyCall(expression, key, compile)
@@ -177,7 +179,18 @@ function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean
   }
 }
 
+function compileScanOrPage(scan: Scan, scope: Scope): Evaluate {
+  const compile = (part: Expression): Evaluate => compileExpression(part, scope)
+  const index = calledIndex(scan.prefix, scope)
+  if (index !== undefined) return compileSelection(scan, compileIndexRange(scan, index, compile, scope), compile, scope)
+  if (scan.isPage) return compileSelection(scan, compileKeyRange(scan, compile), compile, scope)
+  return checkingEntries(scan, compileScan(scan, compile), scope)
+}
+
 function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate {
+  const index = calledIndex(expression, scope)
+  if (index !== undefined && expression.type === 'call')
+    return compileLookUp(type, expression, index, (part) => compileExpression(part, scope))
   const key = compileKey(expression, scope)
   switch (type) {
     case 'get':

@@ -9,18 +9,28 @@ import { compareKeys, typeName } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 export function compileScan(scan: Scan, compile: Compile): Evaluate {
-  const { at } = scan
   const range = compileRange(scan, compile)
   return (frame) => {
     const [keys, most, limit] = range(frame)
-    const bound = frame.scanEntriesMax
-    if (limit !== null && limit > bound) throw scanTooLargeError(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
-    frame.step(at)
-    const entries = frame.scan(keys, most ?? bound + 1, at)
-    if (limit === null) frame.scanned = Math.max(frame.scanned, entries.length)
-    if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, bound, at)
-    return entries
+    return readWithin(frame, scan, limit, (count) => frame.scan(keys, most ?? count, scan.at))
   }
+}
+
+/** Calls `read` with the number of entries to read, and enforces `scanEntriesMax`. */
+export function readWithin<T>(
+  frame: Frame,
+  scan: Scan,
+  limit: number | null,
+  read: (most: number) => readonly T[],
+): readonly T[] {
+  const { at } = scan
+  const bound = frame.scanEntriesMax
+  if (limit !== null && limit > bound) throw scanTooLargeError(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
+  frame.step(at)
+  const entries = read(limit ?? bound + 1)
+  if (limit === null) frame.scanned = Math.max(frame.scanned, entries.length)
+  if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, bound, at)
+  return entries
 }
 
 /**
@@ -75,14 +85,14 @@ function compileBound(part: Expression | null, role: string, compile: Compile): 
  * Builds a scan's range. To resume an earlier scan, pass its last key as `after`. A forward scan then continues above
  * that key, and a reverse scan continues below it.
  */
-function rangeOf(prefix: string, from: string, to: string, after: string, isReverse: boolean): ScanRange {
+export function rangeOf(prefix: string, from: string, to: string, after: string, isReverse: boolean): ScanRange {
   if (after === '') return [prefix, from, to, isReverse]
   if (!isReverse) return [prefix, maxKey(from, `${after}\0`), to]
   return [prefix, from, to === '' || compareKeys(after, to) < 0 ? after : to, isReverse]
 }
 
 /** Validates the `limit` of a scan and converts it to a number. */
-function checkedLimit(value: Value, at: number): number {
+export function checkedLimit(value: Value, at: number): number {
   if (typeof value !== 'bigint') {
     throw new TokenError('type_error', `the limit of a scan must be an int, not ${typeName(value)}`, at)
   }

@@ -11,8 +11,9 @@ export interface CheckedProgram {
   readonly facts: Facts
   /** The program's direct callees, by name. */
   readonly callees: ReadonlyMap<string, CheckedProgram>
-  /** All of the module's declared keys, by name. */
+  /** All of the module's declared keys and indexes, by name. */
   readonly keys: ResolvedModule['keys']
+  readonly indexes: ResolvedModule['indexes']
   /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
   /** A bound on stack usage: the depth of this program's syntax tree, plus the largest `nesting` of its callees. */
@@ -27,14 +28,14 @@ export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
   checkName(module)
   checkDistinct(module.programs, 'program')
   const programs = new Map(module.programs.map((declaration) => [declaration.name, declaration]))
-  const { keys } = module
+  const { keys, indexes } = module
   const checked = new Map<Declaration, CheckedProgram>()
 
   const visit = (declaration: Declaration, callers: readonly string[]): CheckedProgram => {
     const known = checked.get(declaration)
     if (known !== undefined) return known
     checkProgramName(declaration)
-    const facts = check(declaration, { declaration, programs, keys })
+    const facts = check(declaration, { declaration, programs, keys, indexes })
     const chain = [...callers, declaration.name]
     const callees = new Map<string, CheckedProgram>()
     const ownNesting = treeDepth(declaration.body)
@@ -52,7 +53,7 @@ export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
         throw exceeded('callNestingMax', `nesting ${nesting} levels deep in a chain of calls`, nesting, at)
       }
     }
-    const program = { declaration, facts, callees, keys, depth, nesting }
+    const program = { declaration, facts, callees, keys, indexes, depth, nesting }
     checked.set(declaration, program)
     return program
   }

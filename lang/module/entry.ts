@@ -117,11 +117,11 @@ export class EntryPoint {
 
 /** Compiles a program and every program that it calls. Adds the results to `routines`. */
 function compileRoutine(
-  { declaration, facts, callees, keys }: CheckedProgram,
+  { declaration, facts, callees, keys, indexes }: CheckedProgram,
   routines: Map<string, Routine>,
 ): Routine {
   for (const [name, callee] of callees) if (!routines.has(name)) compileRoutine(callee, routines)
-  const perform = compileBlock(declaration.body, { ...facts, routines, keys, declaration })
+  const perform = compileBlock(declaration.body, { ...facts, routines, keys, indexes, declaration })
   const withoutReturn = compileResult(() => null, declaration, declaration.end)
   const run: Routine['run'] = (frame, args) => {
     const { variables, owned } = frame

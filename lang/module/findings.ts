@@ -35,7 +35,7 @@ export function findingsOf(
 ): Findings {
   const suppressions = source.suppressions()
   const found = [...suppressions.filter(checkTypes(programs, literals, observe)), ...suppressions.mistakes]
-  const first: Release = module.keys.size > 0 ? '0.4.0' : module.usesTypeSyntax ? '0.3.0' : '0.2.0'
+  const first = firstRelease(module)
   const dated = found
     .map((finding) => ({ ...finding, ...RULES[finding.rule], ...suppressions.dateOf(finding) }))
     .sort((a, b) => a.at - b.at)
@@ -52,4 +52,9 @@ export function findingsOf(
   const findings = source.locate(dated)
   const errors = findings.filter(({ severity, since }) => severity === 'error' && !isBefore(first, since))
   return { findings, errors: new Set(errors) }
+}
+
+/** The first release that accepts the module's syntax. */
+function firstRelease({ usesIndexSyntax, keys, usesTypeSyntax }: ResolvedModule): Release {
+  return usesIndexSyntax ? '0.5.0' : keys.size > 0 ? '0.4.0' : usesTypeSyntax ? '0.3.0' : '0.2.0'
 }

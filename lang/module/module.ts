@@ -1,4 +1,4 @@
-import type { Declaration, DeclaredKey, Type } from '../ast.ts'
+import type { Declaration, DeclaredIndex, DeclaredKey, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
@@ -23,13 +23,12 @@ export interface Module extends Findings {
   readonly doc: string
   /** The lint notes, in source order. They prevent a deployment. */
   readonly notes: readonly Note[]
-  /** See `ResolvedModule.usesTypeSyntax`. */
-  readonly usesTypeSyntax: boolean
-  /** Whether the module calls the built-in function `caller`, which 0.2.0 lacks. */
-  readonly usesCaller: boolean
+  /** The newest feature that a node needs in order to run the module (see `FEATURES`). Undefined if 0.2.0 can run it. */
+  readonly syntax: 'types' | 'declaredKeys' | 'indexes' | undefined
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
+  readonly indexes: readonly (DeclaredIndex & { readonly doc: string })[]
   readonly programs: readonly ExportedProgram[]
   readonly parts: readonly ModulePart[]
 }
@@ -41,7 +40,7 @@ export interface ExportedProgram extends Signature {
   /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
   /**
-   * The module's source, stripped down to this program, its helpers, and their keys and types. Each remaining token has
+   * The module's source, stripped down to this program, its helpers, and their keys, indexes and types. Each remaining token has
    * the same line and column as in the original source.
    */
   readonly text: string
@@ -75,32 +74,38 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
         ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
       ),
       errors,
-      usesTypeSyntax: module.usesTypeSyntax,
-      usesCaller:
-        module.programs.every(({ name }) => name !== 'caller') &&
-        module.programs.some(({ body }) =>
-          flatten(body).some((node) => node.type === 'call' && node.name === 'caller'),
-        ),
+      syntax: syntaxOf(module),
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,
         doc: source.docBefore(at),
         type: module.definitions.get(name) ?? type,
       })),
       keys: Array.from(module.keys.values(), (key) => ({ ...key, doc: source.docBefore(key.at) })),
+      indexes: Array.from(module.indexes.values(), (index) => ({ ...index, doc: source.docBefore(index.at) })),
       programs: exported.map((program) => extract(program, module, source)),
       parts: outline(module, programs, source, literals),
     }
   })
 }
 
+function syntaxOf({ usesIndexSyntax, keys, usesTypeSyntax, programs }: ResolvedModule): Module['syntax'] {
+  if (usesIndexSyntax) return 'indexes'
+  if (keys.size > 0) return 'declaredKeys'
+  const usesCaller =
+    programs.every(({ name }) => name !== 'caller') &&
+    programs.some(({ body }) => flatten(body).some((node) => node.type === 'call' && node.name === 'caller'))
+  return usesTypeSyntax || usesCaller ? 'types' : undefined
+}
+
 function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSource): ExportedProgram {
   const { name, parameters, at } = entry.declaration
   const needed = withCallees(entry)
   const keys = new Set(needed.flatMap(({ facts }) => [...facts.builtKeys]))
+  const indexes = new Set(needed.flatMap(({ facts }) => [...facts.readIndexes]))
   const types = module.typesUsedBy([...keys, ...needed.map(({ declaration }) => declaration)])
   const ranges = [
     HEADER,
-    ...[...types, ...keys].map(({ at, end }): TokenRange => [at, end]),
+    ...[...types, ...keys, ...indexes].map(({ at, end }): TokenRange => [at, end]),
     ...needed.map((program) => rangeOf(program.declaration, program === entry)),
   ].sort(([a], [b]) => a - b)
   const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)

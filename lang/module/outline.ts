@@ -7,7 +7,7 @@ import { HEADER, type ModuleSource } from './source.ts'
 
 /** The header or a declaration of a module. It does not depend on the length or content of the other parts. */
 export interface ModulePart {
-  /** `module`, `type NAME`, `key NAME` or `program NAME`. */
+  /** `module`, `type NAME`, `key NAME`, `index NAME` or `program NAME`. */
   readonly id: string
   /** The ids of the parts that this part refers to directly. */
   readonly uses: readonly string[]
@@ -35,9 +35,11 @@ export function outline(
     part('module', { at: HEADER[0], end: HEADER[1] }),
     ...Array.from(module.types.keys(), (type) => part(`type ${type.name}`, type)),
     ...Array.from(module.keys.values(), (key) => part(`key ${key.name}`, key)),
+    ...Array.from(module.indexes.values(), (index) => part(`index ${index.name}`, index, [`key ${index.key.name}`])),
     ...programs.map(({ declaration, facts, callees }) => ({
       ...part(`program ${declaration.name}`, declaration, [
         ...Array.from(facts.builtKeys, ({ name }) => `key ${name}`),
+        ...Array.from(facts.readIndexes, ({ name }) => `index ${name}`),
         ...Array.from(callees.keys(), (name) => `program ${name}`),
       ]),
       abortCodes: abortCodesOf(declaration, literals),

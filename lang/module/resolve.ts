@@ -1,9 +1,11 @@
 import type {
   Declaration,
   DeclarationNode,
+  DeclaredIndex,
   DeclaredKey,
   Field,
   FieldNode,
+  IndexDeclaration,
   KeyDeclaration,
   Literal,
   ModuleNode,
@@ -16,10 +18,12 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { flatten } from '../walk.ts'
+import { flatten, type TreeNode } from '../walk.ts'
+import { resolveIndex } from './resolve-index.ts'
 import { formatType } from './signature.ts'
 
 const BUILT_IN_TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any']
+const RESERVED_NAMES = ['key', 'keyPrefix', 'expires']
 const ALL_TYPES = '; the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'
 const TYPE_HINTS: ReadonlyMap<string, string> = new Map([
   ['number', '; write int or float'],
@@ -35,6 +39,7 @@ export class ResolvedModule {
   /** The right-hand side of each type declaration, by name. */
   readonly definitions = new Map<string, Type>()
   readonly keys: ReadonlyMap<string, DeclaredKey>
+  readonly indexes: ReadonlyMap<string, DeclaredIndex>
   readonly programs: readonly Declaration[]
   /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
@@ -47,7 +52,7 @@ export class ResolvedModule {
   readonly #depths = new Map<Type, number>()
 
   /** Throws a TokenError if a type is invalid. Without `literals`, omits the checks that depend on their values. */
-  constructor({ name, at, types, keys, programs }: ModuleNode, literals?: readonly Value[]) {
+  constructor({ name, at, types, keys, indexes, programs }: ModuleNode, literals?: readonly Value[]) {
     this.name = name
     this.at = at
     this.#literals = literals
@@ -58,6 +63,10 @@ export class ResolvedModule {
     const excess = keys[limits.declaredKeysMax]
     if (excess) throw exceeded('declaredKeysMax', `declaring ${keys.length} keys`, keys.length, excess.at)
     this.keys = new Map(keys.map((key) => [key.name, this.#key(key)]))
+    checkDistinct(indexes, 'index')
+    const extra = indexes[limits.indexesMax]
+    if (extra) throw exceeded('indexesMax', `declaring ${indexes.length} indexes`, indexes.length, extra.at)
+    this.indexes = new Map(indexes.map((index) => [index.name, this.#index(index)]))
     this.programs = programs.map((program) => this.#program(program))
   }
 
@@ -68,6 +77,12 @@ export class ResolvedModule {
       this.types.size + this.keys.size > 0 ||
       this.programs.some(({ variables }) => variables.size > 0)
     )
+  }
+
+  /** Whether the module uses syntax that 0.4.0 rejects: an index or `page`. */
+  get usesIndexSyntax(): boolean {
+    const isPage = (node: TreeNode) => node.type === 'scan' && node.isPage === true
+    return this.indexes.size > 0 || this.programs.some(({ body }) => flatten(body).some(isPage))
   }
 
   /** Returns the named types that appear in the declaration that starts at the token `at`. */
@@ -85,7 +100,7 @@ export class ResolvedModule {
   #key(node: KeyDeclaration): DeclaredKey {
     const { name, at } = node
     checkName(node)
-    if (['key', 'keyPrefix', 'expires'].includes(name)) throw syntaxError(`a key cannot be named ${name}`, at)
+    if (RESERVED_NAMES.includes(name)) throw syntaxError(`a key cannot be named ${name}`, at)
     this.#open.push(node)
     const parts = node.parts.map((part) =>
       'slot' in part ? this.#text(part) : { ...part, type: this.#type(part.type, 0) },
@@ -101,7 +116,18 @@ export class ResolvedModule {
     return { ...node, parts, parameters, value }
   }
 
+  #index(node: IndexDeclaration): DeclaredIndex {
+    const { name, at } = node
+    checkName(node)
+    if (RESERVED_NAMES.includes(name)) throw syntaxError(`an index cannot be named ${name}`, at)
+    if (this.keys.has(name)) throw syntaxError(`a key and an index are both named ${name}`, at)
+    const columns = node.columns.map((each) => (each.quoted ? { ...each, name: this.#text(each.quoted) } : each))
+    checkDistinct(columns, 'column')
+    return resolveIndex({ ...node, columns }, this.keys, this.hasLiterals && this.#literals === undefined)
+  }
+
   #program(node: DeclarationNode): Declaration {
+    if (this.indexes.has(node.name)) throw syntaxError(`an index and a program are both named ${node.name}`, node.at)
     if (this.keys.has(node.name)) throw syntaxError(`a key and a program are both named ${node.name}`, node.at)
     this.#open.push(node)
     const parameters = this.#fields(node.parameters, 'parameter', 0)

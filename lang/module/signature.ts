@@ -1,4 +1,4 @@
-import type { DeclaredKey, Field, Type } from '../ast.ts'
+import type { DeclaredIndex, DeclaredKey, Field, Type } from '../ast.ts'
 
 /** A program's name, parameters and result type. */
 export interface Signature {
@@ -17,6 +17,11 @@ export function formatSignature({ name, parameters, result }: Signature): string
 /** Formats a key's name and parts, such as `account("account", name: string)`. */
 export function formatKey({ name, parts }: DeclaredKey): string {
   return `${name}(${parts.map((part) => (typeof part === 'string' ? JSON.stringify(part) : formatFields([part]))).join(', ')})`
+}
+
+/** Formats an index's name and columns, such as `byStatus(org, status)`. */
+export function formatIndex({ name, columns }: DeclaredIndex): string {
+  return `${name}(${columns.map((column) => (isWord(column.name) ? column.name : JSON.stringify(column.name))).join(', ')})`
 }
 
 /** The parts that every prefix of a key must contain. A shorter prefix would also cover unrelated keys. */

@@ -10,11 +10,13 @@ import type {
   Expression,
   FieldNode,
   Get,
+  IndexDeclaration,
   KeyDeclaration,
   Literal,
   Logic,
   MapEntry,
   Put,
+  Scan,
   Statement,
   Step,
   Term,
@@ -60,6 +62,7 @@ type Built =
   | DeclarationNode
   | TypeDeclaration
   | KeyDeclaration
+  | IndexDeclaration
   | FieldNode
   | TypeNode
   | Statement
@@ -79,7 +82,8 @@ semantics.addOperation<Built>('tree', {
     const all = (rule: string) =>
       Object.freeze(children.filter((node) => node.ctorName === rule).map((node) => node.tree()))
     const [types, keys, programs] = [all('TypeDeclaration'), all('KeyDeclaration'), all('Declaration')]
-    return Object.freeze({ type: 'module', name: name.sourceString, types, keys, programs, at: 0 })
+    const indexes = all('IndexDeclaration')
+    return Object.freeze({ type: 'module', name: name.sourceString, types, keys, indexes, programs, at: 0 })
   },
   TypeDeclaration: (word, name, _sign, type, end) =>
     Object.freeze({ name: name.sourceString, definition: type.tree(), at: tokenOf(word), end: tokenOf(end) }),
@@ -89,6 +93,15 @@ semantics.addOperation<Built>('tree', {
       parts: parts.asIteration().tree(),
       value: value.tree(),
       at: tokenOf(word),
+      end: tokenOf(end),
+    }),
+  IndexDeclaration: (unique, word, name, _of, key, _open, columns, _comma, _close, end) =>
+    Object.freeze({
+      name: name.sourceString,
+      isUnique: unique.numChildren > 0,
+      of: key.tree(),
+      columns: Object.freeze(columns.asIteration().children.map(labelOf)),
+      at: tokenOf(word) - unique.numChildren,
       end: tokenOf(end),
     }),
   Declaration: (exported, word, name, _open, parameters, _close, result, _begin, body, end) =>
@@ -104,11 +117,7 @@ semantics.addOperation<Built>('tree', {
   Result: (_colon, type) => type.tree(),
   Fields_some: (fields, _comma) => fields.asIteration().tree(),
   Fields_none: (_nothing) => Object.freeze([]),
-  Field: (name, _colon, type) => {
-    const label: Expression = name.tree()
-    const named = label.type === 'literal' ? { name: '', quoted: label } : { name: name.sourceString }
-    return Object.freeze({ ...named, type: type.tree(), at: label.at })
-  },
+  Field: (name, _colon, type) => Object.freeze({ ...labelOf(name), type: type.tree() }),
   Type: (type, sign) => (sign.numChildren === 0 ? type.tree() : Object.freeze({ kind: 'optional', of: type.tree() })),
   RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as TypeNode,
   RequiredType_named: (name) => Object.freeze({ kind: 'named', name: name.sourceString, at: tokenOf(name) }),
@@ -224,17 +233,9 @@ semantics.addOperation<Built>('tree', {
     Object.freeze({ type: 'call', name: name.sourceString, args: args.tree(), at: tokenOf(name) }),
   Read: readOf,
   Expires: readOf,
-  Scan: (word, prefix, from, to, after, reverse, limit) =>
-    Object.freeze({
-      type: 'scan',
-      prefix: prefix.tree(),
-      from: optional(from),
-      to: optional(to),
-      after: optional(after),
-      isReverse: reverse.numChildren > 0,
-      limit: optional(limit),
-      at: tokenOf(word),
-    }),
+  Scan: scanOf,
+  Page: (word, call, from, to, after, reverse, limit) =>
+    Object.freeze({ ...scanOf(word, call, from, to, after, reverse, limit), isPage: true }),
   From: (_word, text) => text.tree(),
   To: (_word, text) => text.tree(),
   After: (_word, key) => key.tree(),
@@ -255,6 +256,33 @@ semantics.addOperation<Built>('tree', {
 /** Returns the expression in an optional part of a rule, or null if that part is absent. */
 function optional(node: ohm.Node): Expression | null {
   return node.children[0]?.tree() ?? null
+}
+
+function labelOf(name: ohm.Node): Omit<FieldNode, 'type'> {
+  const label: Expression = name.tree()
+  const named = label.type === 'literal' ? { name: '', quoted: label } : { name: name.sourceString }
+  return Object.freeze({ ...named, at: label.at })
+}
+
+function scanOf(
+  word: ohm.Node,
+  prefix: ohm.Node,
+  from: ohm.Node,
+  to: ohm.Node,
+  after: ohm.Node,
+  reverse: ohm.Node,
+  limit: ohm.Node,
+): Scan {
+  return Object.freeze({
+    type: 'scan',
+    prefix: prefix.tree(),
+    from: optional(from),
+    to: optional(to),
+    after: optional(after),
+    isReverse: reverse.numChildren > 0,
+    limit: optional(limit),
+    at: tokenOf(word),
+  })
 }
 
 function putOf(word: ohm.Node, key: ohm.Node, value: ohm.Node, ttl: ohm.Node, _end: ohm.Node): Put {

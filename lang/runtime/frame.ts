@@ -2,12 +2,14 @@ import type { Type } from '../ast.ts'
 import type { CallContext, OwnedPage } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { endOfScan, HIDDEN_OWNER, maxKey } from '../keys.ts'
+import { Catalog } from '../indexes/catalog.ts'
+import { endOfScan, FIRST_USER_KEY, HIDDEN_OWNER, maxKey } from '../keys.ts'
 import { costs, limits, PAGING_RECIPE } from '../limits.ts'
 import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { compareKeys, type Spend, spendBytes, tooDeep } from '../values.ts'
 import { checkRead, checkScan, checkWrite } from './guard.ts'
+import { type IndexedState, maintainIndexes } from './index-upkeep.ts'
 import { LOST, orLost } from './lost.ts'
 import { NullJoins } from './null-joins.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
@@ -17,7 +19,7 @@ import { RunNotes } from './run-notes.ts'
 import type { Lifetime } from './ttl.ts'
 
 /** One execution of a program: its variables, reads, writes and cost. */
-export class Frame implements CallContext {
+export class Frame implements CallContext, IndexedState {
   /** The variables of the innermost call, by slot. An unassigned variable is stored as undefined and reads as null. */
   variables: (Value | undefined)[]
   /**
@@ -36,6 +38,7 @@ export class Frame implements CallContext {
   readonly caller: string | undefined
   readonly costMax: number
   readonly scanEntriesMax: number
+  readonly indexes: Catalog
   readonly writes = new Map<string, Written>()
   /**
    * Tracks strings that were concatenated with null, so that `delete scan` can reject them. For example, if `id` is
@@ -87,6 +90,7 @@ export class Frame implements CallContext {
   /** The cost at which we next check the cost limit and call `#onProgress`. */
   #checkAt: number
   #patchBytes = 0
+  #hasWrittenEntries = false
   /** The index of the token being executed, used as the position in error messages. */
   #at: number | undefined = undefined
 
@@ -109,6 +113,7 @@ export class Frame implements CallContext {
     this.#ownedMax = options.ownedMax
     this.#writeLimit = options.writeLimit ?? DEFAULT_WRITE_LIMIT
     this.#view = view
+    this.indexes = options.indexes ?? Catalog.EMPTY
     this.nowMs = options.nowMs ?? 0
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
     this.caller = options.caller
@@ -123,6 +128,11 @@ export class Frame implements CallContext {
   /** See `RunUsage`. */
   get isCostElastic(): boolean {
     return this.ownedDeleted > 0 && this.#ownedMax !== undefined
+  }
+
+  /** See `ProgramView.isPrediction`. */
+  get isPredicting(): boolean {
+    return this.#view.isPrediction === true
   }
 
   /** Records the program's result value and whether the program aborted. */
@@ -338,7 +348,7 @@ export class Frame implements CallContext {
       if (this.deferred === undefined) {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
-      } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
+      } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.#isCascadeSpent) {
         // The cascading delete is too large, so leave the remaining keys to later transactions. This works only if the
         // owner is already in the store. If this transaction created the owner, we must delete all of its keys now.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
@@ -347,12 +357,20 @@ export class Frame implements CallContext {
     }
   }
 
+  /** The number of keys does not bound the upkeep of their indexes. */
+  get #isCascadeSpent(): boolean {
+    const isHeavy = this.cost > this.costMax / 2 || this.#patchBytes > limits.patchBytesMax / 4
+    return this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX || (this.#hasWrittenEntries && isHeavy)
+  }
+
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
     const own = this.writes.get(key)
     if (own === undefined && !this.#keys.has(key)) this.#charge(costs.untouched)
     const replaced = orLost(() => this.#lookUp(key).before)
     const before = replaced === LOST ? undefined : replaced
-    const { keysMax, entryBytes } = this.#writeLimit
+    const { entryBytes } = this.#writeLimit
+    const derive = this.indexes.deriverFor(key)
+    if (derive !== undefined) maintainIndexes(this, derive, [key, (own ?? before)?.value ?? null, value], at)
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
       spendBytes(bytes, this.spend)
@@ -365,15 +383,62 @@ export class Frame implements CallContext {
     }
     const bytes = valueBytes(value, limits.valueBytesMax)
     this.#checkWritten(value, bytes, at)
-    if (own === undefined && this.writes.size >= keysMax) {
+    this.#addWrite(
+      key,
+      value === null ? DELETED : this.#buildEntry(value, this.#visible(own ?? before), lifetime),
+      bytes,
+      at,
+    )
+  }
+
+  #addWrite(key: string, written: Written, bytes: number, at: number | undefined): void {
+    const { keysMax, entryBytes } = this.#writeLimit
+    const isNew = !this.writes.has(key)
+    if (isNew && this.writes.size >= keysMax) {
       throw new TokenError('limit_exceeded', `the program writes more than ${keysMax} keys`, at)
     }
     this.#patchBytes += Buffer.byteLength(key) + entryBytes + bytes
     if (this.#patchBytes > limits.patchBytesMax) {
       throw exceeded('patchBytesMax', `writing ${this.#patchBytes} bytes`, this.#patchBytes, at)
     }
-    this.writes.set(key, value === null ? DELETED : this.#buildEntry(value, this.#visible(own ?? before), lifetime))
-    if (own === undefined) this.#writtenKeys?.add(key)
+    this.writes.set(key, written)
+    if (isNew) this.#writtenKeys?.add(key)
+  }
+
+  // --- `IndexedState`, and what the readers of an index need ---
+
+  mayRead(key: string): boolean {
+    return this.#guard?.mayRead(key) !== false
+  }
+
+  /** Throws a TokenError unless the program may read the key `start`, or else all keys with that prefix. */
+  checkReadable(start: string, isKey: boolean, at: number): void {
+    if (this.#guard !== undefined) (isKey ? checkRead : checkScan)(this.#guard, start, at)
+  }
+
+  peek(key: string): Value {
+    return this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)?.value ?? null
+  }
+
+  writeEntry(entry: string, assumed: Value, value: Value): void {
+    this.#hasWrittenEntries = true
+    let known = this.#keys.get(entry)
+    if (known === undefined) {
+      known = { before: assumed === null ? undefined : { value: assumed, version: 0, revision: 0 }, isRead: false }
+      this.#keys.set(entry, known)
+    }
+    this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, valueBytes(value), this.#at)
+    if (value === (known.before?.value ?? null)) this.writes.delete(entry)
+  }
+
+  finishDeletion(key: string, at: number): void {
+    const entry = this.writes.get(key) ?? this.#lookUp(key).before
+    if (entry !== this.#visible(entry)) this.#write(key, null, at, null)
+  }
+
+  /** Visits the entries of an index until `take` has accepted `most` of them. */
+  forEachEntry(range: ScanRange, most: number, at: number, take: (entry: string, value: Value) => boolean): void {
+    this.#forEachInRange(range, most, at, take, undefined)
   }
 
   #buildEntry(value: Value, latest: Written | ViewEntry | undefined, lifetime: Lifetime): Written {
@@ -404,20 +469,27 @@ export class Frame implements CallContext {
   }
 
   /** Returns up to `most` key-value pairs from the start of the range, as this transaction sees them. */
-  scan(range: ScanRange, most: number, at: number): readonly Value[] {
-    const found: Value[] = []
-    this.#forEachInRange(range, most, at, (key, value) => found.push([key, value]))
+  scan(range: ScanRange, most: number, at: number): readonly (readonly [key: string, value: Value])[] {
+    const found: [string, Value][] = []
+    this.#forEachInRange(range, most, at, (key, value) => found.push([key, value]) > 0, this.#guard)
     return found
   }
 
   /** Deletes entries from the start of the range. `most` is the maximum number to delete, or null for no limit. */
   deleteAll(range: ScanRange, most: number | null, at: number): void {
     const found: string[] = []
-    this.#forEachInRange(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
-      found.push(key)
-      // Cache the entry to avoid a second read. Keys written by this transaction are already cached.
-      if (!this.#keys.has(key)) this.#keys.set(key, { before, isRead: false })
-    })
+    this.#forEachInRange(
+      range,
+      most ?? Number.POSITIVE_INFINITY,
+      at,
+      (key, _, before) => {
+        found.push(key)
+        // Cache the entry to avoid a second read. Keys written by this transaction are already cached.
+        if (!this.#keys.has(key)) this.#keys.set(key, { before, isRead: false })
+        return true
+      },
+      this.#guard,
+    )
     for (const key of found) {
       this.#charge(costs.entry)
       this.put(key, null, at)
@@ -425,19 +497,19 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Calls `take` for each key in the range, and stops after `most` calls. `take` receives the key, the current value,
+   * Calls `take` for each key in the range, and stops after `most` calls have returned true. `take` receives the key, the current value,
    * and the entry that was stored before the transaction, if any.
    */
-  #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor): void {
+  #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor, guard: Guard | undefined): void {
     const [prefix, from, to = '', isReverse = false] = range
     this.#at = at
     this.#charge(costs.scan)
-    if (this.#guard !== undefined) checkScan(this.#guard, prefix, at)
+    if (guard !== undefined) checkScan(guard, prefix, at)
     if (most === 0) return
     let left = most
     const own = this.#sortedWrittenKeys()
     const step = isReverse ? -1 : 1
-    const first = firstIndex(own, maxKey(prefix, from))
+    const first = firstIndex(own, maxKey(prefix || FIRST_USER_KEY, from))
     const end = own.length === 0 ? 0 : firstIndex(own, endOfScan(prefix, to))
     let next = isReverse ? end - 1 : first
     const ownKey = () => (next >= first && next < end ? own[next] : undefined)
@@ -460,15 +532,14 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key to `take` and returns true. For a deleted key, skips `take` and returns false. We charge for
+   * Passes a scanned key to `take` and returns its result. For a deleted key, skips `take` and returns false. We charge for
    * deleted keys too, because skipping them takes time.
    */
   #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
     const shown = this.#visible((isOwn ? this.writes.get(key) : undefined) ?? entry)?.value ?? null
     if (shown === null) return false
-    take(key, spendRead(shown, this.#spendOnScan), entry)
-    return true
+    return take(key, spendRead(shown, this.#spendOnScan), entry)
   }
 
   #sortedWrittenKeys(): readonly string[] {
@@ -508,7 +579,7 @@ function recreatedTooSoon(owner: string, at: number): TokenError {
   return new TokenError('limit_exceeded', `${problem}; use two transactions`, at)
 }
 
-type ScanVisitor = (key: string, value: Value, before: ViewEntry | undefined) => void
+type ScanVisitor = (key: string, value: Value, before: ViewEntry | undefined) => boolean
 
 const DELETED: Written = { value: null, version: 0 }
 

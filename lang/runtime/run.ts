@@ -1,4 +1,5 @@
 import type { Note } from '../diagnostics/notes.ts'
+import type { Catalog } from '../indexes/catalog.ts'
 import type { Value } from '../value.ts'
 
 /** The state of a key. */
@@ -44,6 +45,8 @@ export interface ProgramView {
    * omit this function if no key has an owner.
    */
   readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
+  /** Set if the run only finds out which keys to fetch. The keys that have not been fetched appear to be absent. */
+  readonly isPrediction?: true
 }
 
 /**
@@ -66,7 +69,7 @@ export interface RunResult {
    * `get`. A computed key is included only if it was actually read.
    */
   readonly reads: ReadonlyMap<string, Value>
-  /** The new state of each written key. Omits deletes of keys that did not exist before the transaction. */
+  /** The new state of each written key. Omits deletes of keys that did not exist before the transaction. Includes the hidden entries of indexes. */
   readonly writes: ReadonlyMap<string, Written>
   /**
    * The deleted owners that had too many attached keys to delete in one transaction. The caller must delete the keys
@@ -109,6 +112,8 @@ export interface Guard {
 }
 
 export interface RunOptions {
+  /** The store's indexes, which the program's writes maintain. The view must return the real values of indexed keys. Default: none. */
+  readonly indexes?: Catalog
   /** Called when the program deletes a key that it has created itself, so that neither write is recorded. */
   readonly onDiscarded?: (key: string) => void
   /** Restricts which keys the program may access. Default: no restrictions. */

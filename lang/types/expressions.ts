@@ -4,6 +4,7 @@ import type {
   Comprehension,
   Conditional,
   Declaration,
+  DeclaredIndex,
   DeclaredKey,
   Expression,
   For,
@@ -16,6 +17,7 @@ import type {
   Type,
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
+import { boundValues, calledIndex } from '../compile/index-reads.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
@@ -74,6 +76,7 @@ export class Expressions {
   readonly reads = new Set<string>()
   readonly writes = new Set<Write>()
   readonly #keys: CheckedProgram['keys']
+  readonly #indexes: CheckedProgram['indexes']
   readonly #operations: Operations
   readonly #relations: Relations
   readonly #literals: readonly Value[]
@@ -84,7 +87,7 @@ export class Expressions {
   #isInStoredCondition = false
 
   constructor(
-    { declaration: { parameters, variables }, keys }: CheckedProgram,
+    { declaration: { parameters, variables }, keys, indexes }: CheckedProgram,
     callees: ReadonlyMap<string, Summary>,
     literals: readonly Value[],
     operations: Operations,
@@ -94,6 +97,7 @@ export class Expressions {
     this.#relations = operations.relations
     this.#literals = literals
     this.#keys = keys
+    this.#indexes = indexes
     this.#callees = callees
     this.#declared = new Map([...parameters.map(({ name, type }) => [name, type] as const), ...variables])
     this.facts = new Facts(this.#relations, literals, (node) => {
@@ -223,6 +227,9 @@ export class Expressions {
 
   #read(node: Get, scope: Scope): Inferred {
     const key = this.expect(node.key, ['string'], 'a key', scope)
+    // Any write to a record can change what an index finds, so no fact about such a read is kept.
+    if (node.type === 'get' && this.#indexOf(node.key))
+      return this.#relations.join(this.#storedAt(key, fromDeclared), NULL)
     if (node.type === 'exists' || node.type === 'revision') return node.type === 'exists' ? BOOL : INT
     return this.#orNull(node, node.type === 'get' ? this.#storedAt(key, fromDeclared) : INT, scope)
   }
@@ -259,10 +266,18 @@ export class Expressions {
     return mapOf(fields, this.#relations.joinAll(others))
   }
 
-  scan({ prefix, from, to, after, limit }: Scan, scope: Scope, isDeleted: boolean): Inferred {
+  scan({ prefix, from, to, after, limit, isPage }: Scan, scope: Scope, isDeleted: boolean): Inferred {
     this.expect(prefix, ['string'], 'the prefix of a scan', scope)
+    const index = this.#indexOf(prefix)
     let hazard: number | undefined
     for (const bound of [from, to, after].filter((part) => part !== null)) {
+      if (index !== undefined && prefix.type === 'call' && bound !== after) {
+        const values = boundValues(bound, (name) => this.#callees.has(name))
+        const mayBeNull = !isDeleted && values[0] === bound
+        this.#columns(values, index, prefix.args.length, scope, mayBeNull)
+        if (mayBeNull && caseOf(this.typeOf(bound), 'null') !== undefined) hazard = bound.at
+        continue
+      }
       const given = this.infer(bound, scope)
       if (bound !== after && (caseOf(given, 'int') || caseOf(given, 'float')))
         this.#operations.report(bound.at, 'a bound of a scan must be string; for a numeric key part, write key(…)')
@@ -277,8 +292,24 @@ export class Expressions {
     }
     if (limit !== null) this.expect(limit, ['int'], 'the limit of a scan', scope)
     const key: Inferred = [{ kind: 'string', hazard, keys: caseOf(this.typeOf(prefix), 'string')?.keys }]
-    const pair = [key, this.#storedAt(key, fromDeclared)]
-    return listOf(listOf(this.#relations.joinAll(pair), pair))
+    const value = this.#storedAt(key, fromDeclared)
+    if (isPage) return this.#storedAt(key, pageOf)
+    return listOf(listOf(this.#relations.joinAll([key, value]), [key, value]))
+  }
+
+  #indexOf(operand: Expression): DeclaredIndex | undefined {
+    return calledIndex(operand, { indexes: this.#indexes })
+  }
+
+  /** Checks values for an index's columns from `first` onwards. */
+  #columns(values: readonly Expression[], index: DeclaredIndex, first: number, scope: Scope, mayBeNull = false): void {
+    for (const [offset, value] of values.entries()) {
+      const column = index.columns[first + offset]
+      this.infer(value, scope)
+      if (column === undefined) continue
+      const subject = `in the index ${index.name}, the value of ${abbreviate(column.name)}`
+      this.checkFit(value, mayBeNull ? { kind: 'optional', of: column.type } : column.type, subject)
+    }
   }
 
   #keyCall({ name, args }: CallExpression, key: DeclaredKey, scope: Scope): Inferred {
@@ -293,6 +324,11 @@ export class Expressions {
   #call(node: CallExpression, scope: Scope): Inferred {
     const key = this.#keys.get(node.name)
     if (key !== undefined) return this.#keyCall(node, key, scope)
+    const index = this.#indexOf(node)
+    if (index !== undefined) {
+      this.#columns(node.args, index, 0, scope)
+      return [{ kind: 'string', keys: [index.key] }]
+    }
     const [callee, builtin] = [this.#callees.get(node.name), builtins.get(node.name)]
     if (callee === undefined) {
       const args = node.args.map((arg) => this.infer(arg, scope))
@@ -388,7 +424,7 @@ export class Expressions {
     const key: Expression = { type: 'variable', name: names[0], at: each.at }
     this.#types.set(key, types[0] ?? ANY)
     if (hasAllKeys && this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
-    if (map.type === 'scan' || this.builtinOf(map) === 'owned')
+    if ((map.type === 'scan' && !map.isPage) || this.builtinOf(map) === 'owned')
       this.facts.narrow(this.facts.stored(key), NOT_NULL, scope)
   }
 
@@ -400,7 +436,9 @@ export class Expressions {
 
   /** The name of the built-in function that `node` calls, or an empty string. */
   builtinOf(node: Expression): string {
-    return node.type === 'call' && !this.#callees.has(node.name) && !this.#keys.has(node.name) ? node.name : ''
+    return node.type === 'call' && !this.#callees.has(node.name) && !this.#keys.has(node.name) && !this.#indexOf(node)
+      ? node.name
+      : ''
   }
 
   /** The first argument, if `node` calls one of these built-in functions. */
@@ -583,6 +621,18 @@ const entryOf = memoize((value: Type): Inferred => {
   }
   const fields = Object.entries(types).map(([name, type]) => ({ name, type, at: 0 }))
   return fromDeclared({ kind: 'record', name: 'entry(key)', fields })
+})
+
+/** The result of `page`. */
+const pageOf = memoize((value: Type): Inferred => {
+  const next = fromDeclared({ kind: 'optional', of: { kind: 'string' } })
+  return mapOf(
+    new Map([
+      ['items', listOf(fromDeclared(value))],
+      ['next', next],
+    ]),
+    NEVER,
+  )
 })
 
 const NULL_TESTS: ReadonlyMap<Expression['type'], string> = new Map([

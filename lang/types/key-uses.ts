@@ -132,8 +132,9 @@ function checkText(node: Expression, isPrefix: boolean, { literals, layouts, exp
 function checkScan(scan: Scan, source: Expression, context: Context): void {
   const { program, expressions, operations } = context
   const { prefix } = scan
+  if (prefix.type === 'call' && program.indexes.has(prefix.name)) return
   const key = prefix.type === 'call' && program.keys.get(prefix.name)
-  if (key) checkDeclaredScan(scan, prefix, key, context)
+  if (key) checkDeclaredScan(scan.isPage ? { ...scan, after: null } : scan, prefix, key, context)
   else if (declarationsOf(expressions.typeOf(prefix)).length > 0 || expressions.builtinOf(source) === 'key')
     operations.report(
       prefix.at,

@@ -25,8 +25,9 @@ export function kindOf(expression: Expression, literals: readonly Value[]): Kind
     case 'template':
       return 'string'
     case 'comprehension':
-    case 'scan':
       return 'list'
+    case 'scan':
+      return expression.isPage ? 'map' : 'list'
     case 'exists':
     case 'comparison':
       return 'bool'

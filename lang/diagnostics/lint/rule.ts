@@ -1,4 +1,4 @@
-import type { Declaration, DeclaredKey, Expression } from '../../ast.ts'
+import type { Declaration, DeclaredIndex, DeclaredKey, Expression } from '../../ast.ts'
 import type { Value } from '../../value.ts'
 import type { Source } from './source.ts'
 
@@ -8,11 +8,12 @@ import type { Source } from './source.ts'
  */
 export type Check = (source: Source) => void
 
-/** The declaration of the program being checked, and the programs and keys in its module that it can call. */
+/** The declaration of the program being checked, and the programs, keys and indexes in its module that it can call. */
 export interface ModuleScope {
   readonly declaration: Declaration
   readonly programs: ReadonlyMap<string, Declaration>
   readonly keys: ReadonlyMap<string, DeclaredKey>
+  readonly indexes: ReadonlyMap<string, DeclaredIndex>
 }
 
 /** The information about a program that is available to lint rules. */
@@ -35,10 +36,10 @@ export interface Context {
 
 /**
  * Returns the name of the built-in function that the expression calls. Returns undefined if the expression is not a
- * call, or if it calls a program or key in the module.
+ * call, or if it calls a program, key or index in the module.
  */
 export function calledBuiltin(expression: Expression, scope: ModuleScope | undefined): string | undefined {
-  return expression.type === 'call' && !scope?.programs.has(expression.name) && !scope?.keys.has(expression.name)
-    ? expression.name
-    : undefined
+  if (expression.type !== 'call') return undefined
+  const { name } = expression
+  return scope?.programs.has(name) || scope?.keys.has(name) || scope?.indexes.has(name) ? undefined : name
 }

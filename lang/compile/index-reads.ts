@@ -1,0 +1,140 @@
+// Compiles `get`, `exists` and the range of a `scan` or `page` whose operand is an index.
+import type { CallExpression, DeclaredIndex, Expression, Scan } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { TokenError } from '../errors.ts'
+import { definitionOf } from '../indexes/definition.ts'
+import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
+import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
+import { costs } from '../limits.ts'
+import { conform, type Expectation } from '../module/conform.ts'
+import type { Frame } from '../runtime/frame.ts'
+import { recordOf } from '../runtime/index-upkeep.ts'
+import type { Value } from '../value.ts'
+import { spendBytes } from '../values.ts'
+import { checkedValue, remember } from './declared-keys.ts'
+import type { Compile, Evaluate, Scope } from './evaluate.ts'
+import type { Row, Select } from './page.ts'
+
+/** Returns the index that an operand calls, if any. */
+export function calledIndex(operand: Expression, { indexes }: Pick<Scope, 'indexes'>): DeclaredIndex | undefined {
+  return operand.type === 'call' ? indexes?.get(operand.name) : undefined
+}
+
+/** Returns the values of a bound. As for a declared key, `key(a, b)` bounds the next two columns. */
+export function boundValues(bound: Expression, isDeclared: (name: string) => boolean): readonly Expression[] {
+  return bound.type === 'call' && bound.name === 'key' && !isDeclared('key') ? bound.args : [bound]
+}
+
+/** Compiles `get` or `exists` for a unique index. */
+export function compileLookUp(type: string, call: CallExpression, declared: DeclaredIndex, compile: Compile): Evaluate {
+  const open = compileOpening(call, declared, compile)
+  return (frame) => {
+    const { index, leading } = open(frame)
+    const entry = index.prefix + leading
+    frame.step(call.at, costs.get)
+    const record = recordOf(frame, index, entry, frame.peek(entry))
+    if (type === 'exists') return record !== undefined
+    if (record === undefined) return null
+    return checkedValue(remember(record[0], declared.key.value, frame), record[1], frame, call.at)
+  }
+}
+
+/** Compiles the operand and the bounds of a scan. With `needsBounds`, a bound must not be null. */
+export function compileIndexRange(
+  { prefix, from, to, isReverse, at }: Scan,
+  declared: DeclaredIndex,
+  compile: Compile,
+  { routines }: Scope,
+  needsBounds = false,
+): Select {
+  const call = prefix as CallExpression
+  const open = compileOpening(call, declared, compile)
+  const compileBound = (bound: Expression | null) => {
+    const nodes = bound === null ? [] : boundValues(bound, (name) => routines?.has(name) === true)
+    const evaluate = compileColumns(nodes, declared, call.args.length, compile, !needsBounds && nodes[0] === bound)
+    return (frame: Frame, index: Index, leading: string) => {
+      const values = evaluate(frame)
+      return (values[0] ?? null) === null ? '' : index.prefix + encodeAll(leading, values, declared, frame, at)
+    }
+  }
+  const [lower, upper] = [compileBound(from), compileBound(to)]
+  return (frame) => {
+    const { index, leading } = open(frame)
+    return {
+      range: [index.prefix + leading, lower(frame, index, leading), upper(frame, index, leading), isReverse],
+      identity: index.text + leading,
+      read(range, most) {
+        const rows: Row[] = []
+        frame.forEachEntry(range, most, at, (position, stored) => {
+          const record = recordOf(frame, index, position, stored)
+          if (record !== undefined) rows.push({ position, key: record[0], value: record[1] })
+          return record !== undefined || frame.isPredicting
+        })
+        return rows
+      },
+    }
+  }
+}
+
+/** Compiles the leading values. The result checks the caller's access, and finds the index in the store. */
+function compileOpening({ args, at }: CallExpression, declared: DeclaredIndex, compile: Compile) {
+  const evaluate = compileColumns(args, declared, 0, compile, false)
+  const { parts, parameters } = declared.key
+  // The argument that fixes each parameter of the key, or -1.
+  const sources = parameters.map((parameter) =>
+    declared.columns.slice(0, args.length).findIndex(({ part }) => part === parts.indexOf(parameter)),
+  )
+  return (frame: Frame) => {
+    const values = evaluate(frame)
+    frame.step(at, costs.call)
+    const leading = encodeAll('', values, declared, frame, at)
+    const given = sources.map((source) => values[source])
+    const unknown = given.findIndex((value) => keyPartProblem(value) !== undefined)
+    const fixed = fillParts(parts, (unknown < 0 ? given : given.slice(0, unknown)) as KeyPart[])
+    frame.checkReadable(joinKey(unknown < 0 ? fixed : [...fixed, '']), unknown < 0, at)
+    const index = frame.indexes.find(definitionOf(declared))
+    if (index?.state === 'ready') return { index, leading }
+    const problem = index?.state === 'building' ? 'is not completely built' : 'is not deployed'
+    throw new TokenError(
+      'unknown_index',
+      `the index ${declared.name} ${problem}; run decree-client deploy with this module, or call modules.deploy`,
+      at,
+    )
+  }
+}
+
+/** Compiles values for the columns from `first` onwards, and checks their types. */
+function compileColumns(
+  nodes: readonly Expression[],
+  { name, columns }: DeclaredIndex,
+  first: number,
+  compile: Compile,
+  mayBeNull: boolean,
+): (frame: Frame) => readonly Value[] {
+  const compiled = nodes.map((node, offset) => {
+    const column = columns[first + offset]
+    if (column === undefined) throw new Error(`the checker accepted too many values for the index ${name}`)
+    const expectation: Expectation = {
+      type: mayBeNull ? { kind: 'optional', of: column.type } : column.type,
+      subject: `in the index ${name}, the value of ${abbreviate(column.name)}`,
+      at: node.at,
+      undeclared: 'keep',
+    }
+    return { evaluate: compile(node), expectation }
+  })
+  return (frame) =>
+    compiled.map(({ evaluate, expectation }) => {
+      const value = evaluate(frame)
+      // The converted value is not used, because a large int would lose digits as a float.
+      conform(value, expectation, frame.spend)
+      return value
+    })
+}
+
+function encodeAll(start: string, values: readonly Value[], { name }: DeclaredIndex, frame: Frame, at: number): string {
+  const encoded = start + values.map(encodeValue).join('')
+  frame.spend(costs.entry * values.length)
+  spendBytes(encoded.length, frame.spend)
+  if (!fitsInEntry(encoded)) throw valuesTooLarge(`the values for the index ${name}`, encoded, at)
+  return encoded
+}

@@ -1,0 +1,83 @@
+import type { DeclaredIndex } from '../ast.ts'
+import { fillParts, joinKey, type KeyPart, parseKey } from '../key-parts.ts'
+import { limits } from '../limits.ts'
+import { memoize } from '../lru.ts'
+import { isWellFormed } from '../text.ts'
+
+/** What a store needs in order to maintain an index. It has no names, so equal declarations share one index. */
+export interface IndexDefinition {
+  /** For each part of the indexed keys, its kind or the strings that it can be. */
+  readonly layout: readonly ('string' | 'number' | readonly string[])[]
+  /** A number is the position of a part, a string names a field, and a name in a list names a field that is a list. */
+  readonly columns: readonly (number | string | readonly [string])[]
+  readonly isUnique: boolean
+}
+
+/** Returns the text that identifies a declaration's definition. Stores keep this text, so its form must never change. */
+export const definitionOf = memoize(({ key, columns, isUnique }: DeclaredIndex): string => {
+  const definition: IndexDefinition = {
+    layout: key.parts.map((part) => {
+      if (typeof part === 'string') return [part]
+      return part.type.kind === 'union'
+        ? part.type.values.toSorted()
+        : part.type.kind === 'string'
+          ? 'string'
+          : 'number'
+    }),
+    columns: columns.map(({ name, part, isList }) => part ?? (isList ? [name] : name)),
+    isUnique,
+  }
+  return JSON.stringify(definition)
+})
+
+/** The inverse of `definitionOf`. Throws an Error if no declaration has this definition. */
+export function parseDefinition(text: string): IndexDefinition {
+  const { layout, columns, isUnique } =
+    Buffer.byteLength(text) > limits.indexDefinitionBytesMax ? NOTHING : JSON.parse(text)
+  const isTexts = (list: unknown): list is string[] =>
+    Array.isArray(list) && list.length > 0 && list.every((each) => typeof each === 'string' && isWellFormed(each))
+  const isValid =
+    Array.isArray(layout) &&
+    layout.length > 0 &&
+    layout.every((part) => part === 'string' || part === 'number' || isTexts(part)) &&
+    Array.isArray(columns) &&
+    columns.length > 0 &&
+    columns.filter(Array.isArray).length <= 1 &&
+    columns.every((each) =>
+      typeof each === 'number' ? each in layout : typeof each === 'string' || (isTexts(each) && each.length === 1),
+    ) &&
+    typeof isUnique === 'boolean' &&
+    JSON.stringify({ layout, columns, isUnique }) === text
+  if (!isValid) throw new Error('the definition of the index is invalid')
+  return { layout, columns, isUnique }
+}
+
+const NOTHING = {}
+
+/** Returns the prefix of all keys in an index, or the only key if all parts are fixed. */
+export function recordPrefix({ layout }: IndexDefinition): string {
+  const parts = layout.map((part) => (typeof part !== 'string' && part.length === 1 ? (part[0] ?? '') : layout))
+  const fixed = fillParts<string>(parts, [])
+  return joinKey(fixed.length === layout.length ? fixed : [...fixed, ''])
+}
+
+/**
+ * Splits a key into its parts. Returns undefined if `key(…)` would spell them differently, because such a key lies
+ * outside the prefix that a reader of its parts must have access to.
+ */
+export function partsOf(key: string): readonly KeyPart[] | undefined {
+  const parts = parseKey(key)
+  return joinKey(parts) === key ? parts : undefined
+}
+
+export function hasLayout(parts: readonly KeyPart[], { layout }: IndexDefinition): boolean {
+  return (
+    parts.length === layout.length &&
+    layout.every((kind, position) => {
+      const part = parts[position]
+      return typeof part === 'string'
+        ? kind === 'string' || (kind !== 'number' && kind.includes(part))
+        : kind === 'number'
+    })
+  )
+}

@@ -1,0 +1,159 @@
+// The hidden keys that make up an index. See "Indexes" in docs/internals/formats.md.
+import { exceeded, type TokenError } from '../errors.ts'
+import type { KeyPart } from '../key-parts.ts'
+import { limits } from '../limits.ts'
+import { opened, type Value } from '../value.ts'
+import { isList, isMap } from '../values.ts'
+import { hasLayout, type IndexDefinition, partsOf } from './definition.ts'
+
+/** An index in a store. Writes maintain it unless it is being removed, and programs can read it once it is ready. */
+export interface Index {
+  readonly id: number
+  /** The name under which the index was deployed, such as `tracker.byStatus`. */
+  readonly name: string
+  readonly state: 'building' | 'ready' | 'removing'
+  readonly definition: IndexDefinition
+  /** See `definitionOf`. */
+  readonly text: string
+  /** The prefix of the index's entries. */
+  readonly prefix: string
+}
+
+/** The entries of one record. */
+export interface Derived {
+  /** The entries' keys, each with its index. */
+  readonly entries: Map<string, Index>
+  /** Set if the record exceeds a limit. It cannot be written then, and `entries` omits those that cannot exist. */
+  excess?: (at: number | undefined) => TokenError
+}
+
+/** An upper bound on the size of an entry's key. It is below LMDB's limit of 1,978 bytes. */
+export const ENTRY_KEY_BYTES_MAX = 16 + limits.indexedBytesMax + limits.keyBytesMax
+
+/**
+ * Derives a record's entries in the indexes that cover its key, which consists of `parts`. Writing, building, reading
+ * and comparing all rely on this function, and stored entries depend on its result never changing.
+ */
+export function deriveEntries(
+  indexes: readonly Index[],
+  key: string,
+  parts: readonly KeyPart[],
+  value: Value,
+): Derived {
+  const derived: Derived = { entries: new Map() }
+  if (value === null) return derived
+  const tooMany = (count: number) => (at: number | undefined) =>
+    exceeded('indexEntriesMax', `indexing ${JSON.stringify(key)} with ${count} entries`, count, at)
+  for (const index of indexes) {
+    const columns = columnsOf(index.definition, parts, value)
+    if (columns === undefined) continue
+    const { before, elements, after } = columns
+    if (elements.length > limits.indexEntriesMax) derived.excess = tooMany(elements.length)
+    else
+      for (const element of elements) {
+        const middle = element === NO_LIST ? '' : encodeValue(element)
+        if (middle === undefined) continue
+        const values = before + middle + after
+        if (fitsInEntry(values))
+          derived.entries.set(index.prefix + values + (index.definition.isUnique ? '' : key), index)
+        else
+          derived.excess = (at) => valuesTooLarge(`the values of ${JSON.stringify(key)} in ${index.name}`, values, at)
+      }
+  }
+  if (derived.entries.size > limits.indexEntriesMax) derived.excess = tooMany(derived.entries.size)
+  return derived
+}
+
+/** Returns a record's entries in one index, which need not cover the key. */
+export function entriesIn(index: Index, key: string, value: Value): Derived['entries'] {
+  const parts = partsOf(key)
+  return deriveEntries(
+    parts !== undefined && hasLayout(parts, index.definition) ? [index] : [],
+    key,
+    parts ?? [],
+    value,
+  ).entries
+}
+
+const NO_LIST = Symbol('no list')
+const ONE_ENTRY = [NO_LIST] as const
+
+/** Returns the elements of the list column, and the encoded columns around it. Undefined if the record is left out. */
+function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], value: Value) {
+  let [before, after] = ['', '']
+  let elements: readonly (Value | typeof NO_LIST)[] = ONE_ENTRY
+  for (const column of columns) {
+    if (typeof column === 'object') {
+      const list = opened(fieldOf(value, column[0]))
+      if (!isList(list)) return undefined
+      elements = list
+      continue
+    }
+    const encoded = encodeValue(typeof column === 'number' ? (parts[column] ?? null) : fieldOf(value, column))
+    if (encoded === undefined) return undefined
+    if (elements === ONE_ENTRY) before += encoded
+    else after += encoded
+  }
+  return { before, elements, after }
+}
+
+function fieldOf(value: Value, name: string): Value {
+  const record = opened(value)
+  return isMap(record) ? (record.get(name) ?? null) : null
+}
+
+/** The value that is stored under an entry's key. */
+export function entryValue({ definition }: Index, recordKey: string): Value {
+  return definition.isUnique ? recordKey : true
+}
+
+/** Returns the key of the record that a stored entry stands for, or undefined if the entry is malformed. */
+export function recordKeyOf({ definition }: Index, entry: string, value: Value): string | undefined {
+  const key = definition.isUnique ? value : entry.slice(entry.lastIndexOf('\0') + 1)
+  return typeof key === 'string' && key > '\0' && !key.includes('\0') ? key : undefined
+}
+
+/**
+ * Encodes a scalar so that the encodings sort like the values, and none is a prefix of another. Returns undefined for
+ * any other value. A value that is too large for an entry is cut short.
+ */
+export function encodeValue(value: Value): string | undefined {
+  const most = limits.indexedBytesMax
+  switch (typeof value) {
+    case 'string':
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: U+0000 ends a value, and U+0001 escapes it.
+      return `s${value.slice(0, most).replace(/[\0\u0001]/g, (found) => (found === '\0' ? '\u0001\u0001' : '\u0001\u0002'))}\0`
+    case 'boolean':
+      return value ? 'b1\0' : 'b0\0'
+    case 'bigint':
+    case 'number':
+      return `n${encodeNumber(value)}\0`
+    default:
+      return value instanceof Uint8Array ? `x${Buffer.from(value.subarray(0, most)).toString('hex')}\0` : undefined
+  }
+}
+
+const FLOAT = new DataView(new ArrayBuffer(8))
+
+/** Ints and floats sort together: first by the nearest float, and then by a large int's distance from that float. */
+function encodeNumber(value: bigint | number): string {
+  const nearest = Number(value)
+  const distance = typeof value === 'number' || Number.isSafeInteger(nearest) ? 0 : Number(value - BigInt(nearest))
+  FLOAT.setFloat64(0, nearest)
+  const mask = nearest < 0 ? -1 : 0
+  const digits = (bits: number) => (bits >>> 0).toString(16).padStart(8, '0')
+  return (
+    digits(FLOAT.getInt32(0) ^ (mask | 0x8000_0000)) +
+    digits(FLOAT.getInt32(4) ^ mask) +
+    (2_048 + distance).toString(16)
+  )
+}
+
+export function fitsInEntry(values: string): boolean {
+  return values.length * 3 <= limits.indexedBytesMax || Buffer.byteLength(values) <= limits.indexedBytesMax
+}
+
+export function valuesTooLarge(what: string, values: string, at: number | undefined): TokenError {
+  const bytes = Buffer.byteLength(values)
+  return exceeded('indexedBytesMax', `the size of ${what}, ${bytes} bytes or more,`, bytes, at)
+}

@@ -1,0 +1,55 @@
+import type { DeclaredIndex, DeclaredKey, IndexColumn, IndexDeclaration, Type } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { suggestion } from '../diagnostics/suggestion.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { definitionOf } from '../indexes/definition.ts'
+import { limits } from '../limits.ts'
+import { required } from './conform.ts'
+import { formatType } from './signature.ts'
+
+/**
+ * Looks up an index's key and columns, and throws a TokenError if they are invalid. If `lacksLiterals` is true, quoted
+ * names are unknown, so the checks that depend on them are omitted.
+ */
+export function resolveIndex(
+  node: IndexDeclaration,
+  keys: ReadonlyMap<string, DeclaredKey>,
+  lacksLiterals: boolean,
+): DeclaredIndex {
+  const { name, isUnique, of, at, end } = node
+  const key = keys.get(of.name)
+  if (key === undefined)
+    throw syntaxError(`there is no key ${abbreviate(of.name)}${suggestion(of.name, keys.keys())}`, of.at)
+  const fields = key.value.kind === 'record' ? key.value.fields : []
+  const columns = node.columns.map(({ name, at }): IndexColumn => {
+    const parameter = key.parameters.find((each) => each.name === name)
+    if (parameter !== undefined) return { ...parameter, at, part: key.parts.indexOf(parameter), isList: false }
+    const declared = fields.find((each) => each.name === name)?.type ?? (lacksLiterals ? STRING : undefined)
+    if (declared === undefined) {
+      const near = suggestion(
+        name,
+        [...key.parameters, ...fields].map((each) => each.name),
+      )
+      throw syntaxError(`${key.name} has no part or field ${abbreviate(name)}${near}`, at)
+    }
+    const whole = required(declared)
+    const type = whole.kind === 'list' ? required(whole.of) : whole
+    if (SCALARS.includes(type.kind)) return { name, type, at, isList: whole.kind === 'list' }
+    const rule = 'an index can contain strings, numbers, bools and bytes, or a list of them'
+    throw syntaxError(`${abbreviate(name)} has the type ${abbreviate(formatType(declared))}, but ${rule}`, at)
+  })
+  const [, secondList] = columns.filter(({ isList }) => isList)
+  if (secondList !== undefined) throw syntaxError('an index can contain only one list', secondList.at)
+  const index = { name, isUnique, key, columns, at, end }
+  const bytes = Buffer.byteLength(definitionOf(index))
+  if (bytes > limits.indexDefinitionBytesMax)
+    throw exceeded('indexDefinitionBytesMax', `the definition of ${name}, ${bytes} bytes,`, bytes, at)
+  return index
+}
+
+const SCALARS: readonly Type['kind'][] = ['string', 'union', 'int', 'float', 'bool', 'bytes']
+const STRING: Type = { kind: 'string' }
+
+function syntaxError(sentence: string, at: number): TokenError {
+  return new TokenError('syntax_error', sentence, at)
+}

@@ -1,0 +1,74 @@
+import { TokenError } from '../errors.ts'
+import { type Derived, entriesIn, entryValue, type Index, recordKeyOf } from '../indexes/entries.ts'
+import { costs } from '../limits.ts'
+import { spendRead } from '../size.ts'
+import type { Value } from '../value.ts'
+import type { Spend } from '../values.ts'
+
+/** A transaction's view of records and index entries, without access checks. `Frame` implements it. */
+export interface IndexedState {
+  readonly spend: Spend
+  mayRead(key: string): boolean
+  /** Returns a key's current value. */
+  peek(key: string): Value
+  /** Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. */
+  writeEntry(entry: string, assumed: Value, value: Value): void
+  /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
+  finishDeletion(key: string, at: number): void
+}
+
+/** Replaces the entries of a record's old value with those of its new value. Throws a TokenError if that is not allowed. */
+export function maintainIndexes(
+  state: IndexedState,
+  derive: (value: Value) => Derived,
+  [key, before, after]: readonly [key: string, before: Value, after: Value],
+  at: number,
+): void {
+  const isReadable = state.mayRead(key)
+  const { entries: old } = derive(isReadable ? before : spendRead(before, state.spend))
+  const { entries, excess } = derive(after)
+  if (excess !== undefined) throw excess(at)
+  // Unchanged entries count too. Otherwise a caller without read access could test guesses against the limits.
+  state.spend(costs.indexEntry * (old.size + entries.size))
+  for (const [entry, index] of old) {
+    if (isReadable && entries.has(entry)) continue
+    const own = entryValue(index, key)
+    // Until the build has reached this record, its entry is absent, or belongs to a duplicate.
+    if (index.state === 'ready' || state.peek(entry) === own) state.writeEntry(entry, own, null)
+  }
+  for (const [entry, index] of entries) {
+    if (isReadable && old.has(entry)) continue
+    if (index.definition.isUnique) checkUnique(state, index, entry, key, at)
+    state.writeEntry(entry, null, entryValue(index, key))
+  }
+}
+
+function checkUnique(state: IndexedState, index: Index, entry: string, key: string, at: number): void {
+  state.spend(costs.get)
+  const holder = recordKeyOf(index, entry, state.peek(entry))
+  if (holder === undefined || holder === key) return
+  state.finishDeletion(holder, at)
+  if (!entriesIn(index, holder, state.peek(holder)).has(entry)) return
+  const other = state.mayRead(holder) ? JSON.stringify(holder) : 'another key'
+  const sentence = `${JSON.stringify(key)} would have the same value as ${other} in the unique index ${index.name}`
+  throw new TokenError('duplicate', sentence, at).withParameter(index.name)
+}
+
+/**
+ * Returns the record that an entry stands for, or undefined if the record does not have this entry. That happens if the
+ * record has just expired, or has replaced a lost record, whose entries were unknown.
+ */
+export function recordOf(
+  state: IndexedState,
+  index: Index,
+  entry: string,
+  stored: Value,
+): readonly [key: string, value: Value] | undefined {
+  const key = recordKeyOf(index, entry, stored)
+  if (key === undefined) return undefined
+  state.spend(costs.get)
+  const value = state.peek(key)
+  const entries = entriesIn(index, key, value)
+  state.spend(costs.entry * entries.size)
+  return entries.has(entry) ? [key, value] : undefined
+}
