@@ -11,7 +11,7 @@ export type { Note, Position }
  * The reason why a call failed. The codes fall into these groups:
  *
  * - Program: `syntax_error`, `unknown_name`, `type_error`, `overflow`, `division_by_zero`, `limit_exceeded`,
- *   `invalid_key`, `missing_parameter`, `unknown_parameter`, `unknown_program`.
+ *   `invalid_key`, `missing_parameter`, `unknown_parameter`, `unknown_program`, `unknown_index`, `duplicate`.
  * - Arguments: `invalid_argument`.
  * - Access control: `not_allowed`.
  * - Connection and cluster: `timeout`, `cancelled`, `unreachable`, `overloaded`, `session_expired`, `settled`,

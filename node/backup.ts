@@ -2,6 +2,7 @@ import { BackupEntryTag, BackupPieceTag } from '../proto/gen/decree/v1/store.tag
 import { BackupPiece, type BackupRequest, type BackupState } from '../proto/gen/decree/v1/store.ts'
 import { Pacer } from '../proto/util/pacer.ts'
 import { encoded, encodedBy } from '../proto/wire/encode.ts'
+import { isIndexKey } from '../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from './access/index.ts'
 import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
 import { after, rest } from './shared/event-loop.ts'
@@ -89,11 +90,12 @@ function* readableChunks(
   warnings: string[],
 ): Iterable<Uint8Array> {
   const [skipped, owners, moduleKeys] = [new Set<string>(), new Set<string | undefined>(), new Set<string>()]
-  let entries = 0
+  let [entries, indexEntries] = [0, 0]
   for (const rows of read((key) => skipped.add(key))) {
     for (const { key, value } of rows) {
       owners.add(decodeEntryMetadata(value).owner)
       if (moduleOf(textOf(key)) !== undefined) moduleKeys.add(textOf(key))
+      if (isIndexKey(textOf(key))) indexEntries += 1
     }
     entries += rows.length
     yield encodeRows([])
@@ -108,6 +110,13 @@ function* readableChunks(
   if (skipped.has(ACCESS_KEY)) {
     warnings.push('The access tokens were skipped. A restored cluster accepts every client until you add a token.')
   }
+  // An index without some of its entries would return incomplete results.
+  const dropsIndexes = [...skipped].some(isIndexKey) || (warnings.length + skipped.size > 0 && indexEntries > 0)
+  if (dropsIndexes) {
+    entries -= indexEntries
+    warnings.push('The indexes were skipped. Deploy their modules again after the restore.')
+  }
+  const isSaved = (key: string) => !skipped.has(key) && !(dropsIndexes && isIndexKey(key))
   const keys = [...skipped]
   for (const key of keys.filter((each) => owners.has(each))) {
     warnings.push(
@@ -122,7 +131,7 @@ function* readableChunks(
   const expectSkipped = (key: string): void => {
     if (!skipped.has(key)) throw new Error(`${JSON.stringify(key)} became unreadable during the backup; try again`)
   }
-  for (const rows of read(expectSkipped)) yield encodeRows(rows.filter(({ key }) => !skipped.has(textOf(key))))
+  for (const rows of read(expectSkipped)) yield encodeRows(rows.filter(({ key }) => isSaved(textOf(key))))
 }
 
 function moduleOf(key: string): string | undefined {

@@ -4,10 +4,13 @@ import type {
   ChangeMembersRequest,
   DeployModuleRequest,
   HandOffRequest,
+  IndexRequest,
+  ModulesResponse,
   RemoveModuleRequest,
   RestoreRequest,
   RestoreResponse,
 } from '../../proto/gen/decree/v1/store.ts'
+import { moduleIn } from '../../proto/wire/modules.ts'
 
 /** What the gate has seen of a call to the `Admin` service. */
 export interface AdminCall {
@@ -16,9 +19,15 @@ export interface AdminCall {
   readonly token: string
   readonly from: string
   request?: Partial<
-    AddTokenRequest & ChangeMembersRequest & DeployModuleRequest & HandOffRequest & RemoveModuleRequest & RestoreRequest
+    AddTokenRequest &
+      ChangeMembersRequest &
+      DeployModuleRequest &
+      HandOffRequest &
+      IndexRequest &
+      RemoveModuleRequest &
+      RestoreRequest
   >
-  response?: Partial<RestoreResponse>
+  response?: Partial<RestoreResponse & ModulesResponse>
 }
 
 /** Longer texts from a request are cut, because the request may have been invalid. */
@@ -30,11 +39,13 @@ export function describeAdminCall(
   failure: string,
 ): object | null {
   const why = failure || response.why || undefined
-  if (token === '' && /^(List|Get)/.test(method)) return null
+  if (token === '' && (/^(List|Get)/.test(method) || request.action === 'list')) return null
   // A restore takes many calls. Its first and last ones are enough.
   const isLast = response.restored === request.entries
   if (method === 'Restore' && why === undefined && !isLast && (request.undo || request.from !== 0)) return null
-  const module = request.module ?? request.typedModule ?? request.keyedModule
+  // The same holds for the steps of an index.
+  if (method === 'ManageIndexes' && why === undefined && response.report?.after !== undefined) return null
+  const module = moduleIn(request)
   const { read, write, call, admin } = request.token ?? {}
   const texts = {
     [method.includes('Module') ? 'module' : 'name']: module?.name ?? request.token?.name ?? request.name,
@@ -44,6 +55,7 @@ export function describeAdminCall(
     remove: request.remove || request.replaces,
     to: request.to,
     backup: request.backup,
+    action: request.action,
   }
   return {
     token: token || undefined,

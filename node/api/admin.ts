@@ -8,6 +8,7 @@ import {
   type ChangeMembersRequest,
   type ChangeMembersResponse,
   type HandOffResponse,
+  IndexReport,
   type ModulesResponse,
   type RestoreRequest,
   type RestoreResponse,
@@ -77,6 +78,8 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     getModule: ({ request, metadata }, send) =>
       reply(handler.manageModules({ type: 'get', ...request }, callerOf(metadata)), send),
     listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
+    manageIndexes: ({ request, metadata }, send) =>
+      reply(handler.manageModules({ type: 'index', ...request }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
   const methods = Object.entries(AdminService).map(([name, method]) => [name, limitRequestSize(method)])
   // Exempt `restore` and `deployModule` from the 64 KiB request limit, because their requests can be much larger.
@@ -201,8 +204,9 @@ export async function tokensResponse(leader: string, response: Response): Promis
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []
-  const revision = response.type === 'committed' ? response.revision : undefined
-  return { leader, ...errorFields(response), modules: encoded.map(decodeModule), revision }
+  const { revision, value } = response.type === 'committed' ? response : {}
+  const report = value instanceof Uint8Array ? IndexReport.decode(value) : undefined
+  return { leader, ...errorFields(response), modules: encoded.map(decodeModule), revision, report }
 }
 
 function errorFields(response: Response): { readonly why: string; readonly temporary: boolean } {

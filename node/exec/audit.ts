@@ -1,3 +1,4 @@
+import { isInternalKey } from '../shared/sorted-keys.ts'
 import type { ExecutionContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
 import type { Work } from './queue.ts'
@@ -26,7 +27,7 @@ export function withAudit(
   const token = caller === undefined || tokens === null ? null : (tokens.of(caller)?.name ?? 'a data directory')
   const isStored = kind.type === 'call'
   const program = isStored ? kind.name : (work.program?.name ?? null)
-  const keys = [...writes.keys()]
+  const keys = [...writes.keys()].filter((key) => !isInternalKey(key))
   const deleted = keys.filter((key) => writes.get(key)?.value === null)
   const report = (isUnknown: boolean) => audit({ timeMs, revision, token, program, isStored, keys, deleted, isUnknown })
   const audited: Respond = (response, encoded) => {

@@ -7,6 +7,7 @@ import { encodedBy } from '../../proto/wire/encode.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { writeValue } from '../codec/value-writer.ts'
+import { isInternalKey } from '../shared/sorted-keys.ts'
 import type { Layers } from './layers.ts'
 import { failed, type Result } from './requests.ts'
 import { type Execution, responseBytes } from './run.ts'
@@ -44,7 +45,7 @@ export function dryRunResult({ result, writes }: Execution, layers: Layers, guar
   let bytes = responseBytes(result)
   for (const [key, written] of [...writes].sort(([a], [b]) => compareKeys(a, b))) {
     // Deleting an owner also deletes keys that the token may not read.
-    if (guard?.mayRead(key) === false) continue
+    if (isInternalKey(key) || guard?.mayRead(key) === false) continue
     const before = layers.replacedEntry(key) ?? { value: null, version: 0 }
     bytes += entryBytes(key, written.value, written.owner) + entryBytes('', before.value)
     const previous = changeOf('', before, guard)

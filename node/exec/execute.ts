@@ -412,6 +412,7 @@ function runCall(
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs,
     uuid,
+    indexes: layers.indexes,
     caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
     onCost: (cost, used) => {

@@ -1,6 +1,7 @@
-import { orLost } from '../../lang/index.ts'
+import { orLost, valueBytes } from '../../lang/index.ts'
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
+import { entriesOfRecords } from './index-steps.ts'
 import type { Layers } from './layers.ts'
 import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
@@ -85,7 +86,7 @@ function deleteExpired(
   options: ExecutorOptions,
   budget: TimeBudget,
 ): void {
-  const { expiredMax, ownedMax } = options
+  const { expiredMax } = options
   const { building, view } = layers
   // Scale the deletion limit with the size of the batch, so that expiry keeps up with writes.
   let left = Math.max(expiredMax, 2 * building.count)
@@ -96,7 +97,7 @@ function deleteExpired(
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
     const toDelete = unlessDamaged(
-      () => ownedBy(key, layers, ownedMax),
+      () => deletionsFor(key, layers, options),
       () => null,
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
@@ -119,7 +120,7 @@ export function deleteKeys(keys: Iterable<string>, layers: Layers, options: Exec
   layers.metadata.resetBudget(options.metadataBytesMax)
   try {
     for (const key of keys) {
-      const count = deleteWithOwned(key, ownedBy(key, layers, options.ownedMax), layers, revision, options)
+      const count = deleteWithOwned(key, deletionsFor(key, layers, options), layers, revision, options)
       if (count === null) return false
       left -= count
       if (left <= 0) break
@@ -130,29 +131,45 @@ export function deleteKeys(keys: Iterable<string>, layers: Layers, options: Exec
   }
 }
 
+/** The keys to delete, each with its index entries and their total size in a patch. */
+type Deletions = Map<string, { readonly entries: readonly string[]; readonly bytes: number }>
+
 /**
- * Deletes `key` and its owned keys, which `toDelete` must contain. Returns the number of deleted keys, or null if the
- * batch is full.
+ * Lists the keys that `key` owns, followed by `key`. An expired key, such as a lease, may own more keys than one decree can
+ * delete. In that case, the list omits the expired key, so that a later decree finds it again and finishes the job.
  */
+function deletionsFor(key: string, layers: Layers, { ownedMax, batchBytesMax }: ExecutorOptions): Deletions {
+  const owned = ownedBy(key, layers, ownedMax)
+  const deletions: Deletions = new Map()
+  let upkeepBytes = 0
+  for (const gone of owned.size <= ownedMax ? owned.add(key) : owned) {
+    if (upkeepBytes > batchBytesMax / 4) break
+    const isIndexed = layers.indexes.deriverFor(gone) !== undefined
+    const entries = (isIndexed ? entriesOfRecords(layers, [gone]).get(gone) : undefined) ?? []
+    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry, null), 0)
+    if (isIndexed) upkeepBytes += bytes + valueBytes(layers.replacedEntry(gone)?.value ?? null)
+    deletions.set(gone, { entries, bytes: bytes + entryBytes(gone, null) })
+  }
+  return deletions
+}
+
+/** Performs the result of `deletionsFor`. Returns the number of deleted keys, or null if the batch is full. */
 function deleteWithOwned(
   key: string,
-  toDelete: Set<string>,
+  toDelete: Deletions,
   layers: Layers,
   revision: number,
-  { ownedMax, batchBytesMax }: ExecutorOptions,
+  { batchBytesMax }: ExecutorOptions,
 ): number | null {
   const { building } = layers
-  // An expired key, such as a lease, may own more keys than one decree can delete. In that case, keep the expired key
-  // for now, so that a later decree finds it again and finishes the job.
-  if (toDelete.size <= ownedMax) toDelete.add(key)
   let allBytes = 0
-  for (const each of toDelete) allBytes += entryBytes(each, null)
-  const mayPart = toDelete.size > 1 && (!toDelete.has(key) || allBytes > batchBytesMax / 2)
+  for (const { bytes } of toDelete.values()) allBytes += bytes
+  const mayPart = !toDelete.has(key) || (toDelete.size > 1 && allBytes > batchBytesMax / 2)
   if (mayPart && !layers.markedOwners.has(key) && !markOwner(key, layers, revision, batchBytesMax)) return null
-  for (const gone of toDelete) {
-    const bytes = entryBytes(gone, null)
+  for (const [gone, { entries, bytes }] of toDelete) {
     if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return null
     layers.put(gone, { revision, version: 0, value: null })
+    for (const entry of entries) layers.put(entry, { revision, version: 0, value: null })
     building.bytes += bytes
     allBytes -= bytes
     building.revision = revision

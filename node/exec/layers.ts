@@ -1,4 +1,5 @@
 import { compareKeys, type Guard, LOST, orLost, type ProgramView, type ScanRange } from '../../lang/index.ts'
+import { CATALOG_KEY, Catalog, isIndexEntry } from '../../lang/indexes/catalog.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
@@ -63,7 +64,7 @@ export class Layer implements Patch {
    */
   isLearnedByAll = false
   /**
-   * Whether the layer modifies any access token, any stored module or the status of a restore. Such a change can affect
+   * Whether the layer modifies any access token, any stored module, the list of indexes or the status of a restore. Such a change can affect
    * any program, so all reads must wait for the layer to be chosen.
    */
   changesRules = false
@@ -101,7 +102,7 @@ export class Layer implements Patch {
     else if (this.isWatched) this.replaced.push([key, replaced])
     else this.isWhole = false
     this.#entries.set(key, entry)
-    if (isInternalKey(key)) this.changesRules = true
+    if (isInternalKey(key) && !isIndexEntry(key)) this.changesRules = true
     if (entry.expiresMs !== undefined) this.earliestExpiryMs = Math.min(this.earliestExpiryMs, entry.expiresMs)
     if (entry.owner === undefined) return
     const owned = this.#owned.get(entry.owner)
@@ -202,6 +203,7 @@ export class Layers implements ProgramView {
    */
   #hasReadUnchosen = false
   #unexpiredMs = Number.NEGATIVE_INFINITY
+  #indexes: Catalog | null = null
 
   /**
    * Creates the layer stack for a new leader. If the leader must re-propose an earlier decree for `slot`, `reproposed`
@@ -287,6 +289,12 @@ export class Layers implements ProgramView {
     this.#building.isWatched = isWatched
   }
 
+  /** The current indexes. If their list is lost, there are none until their modules are deployed again. */
+  get indexes(): Catalog {
+    this.#indexes ??= Catalog.decode(this.replacedEntry(CATALOG_KEY)?.value ?? null)
+    return this.#indexes
+  }
+
   /** The latest revision assigned. */
   get revision(): number {
     return this.#building.revision
@@ -329,12 +337,13 @@ export class Layers implements ProgramView {
 
   /**
    * Returns the view for a program whose access is restricted by `guard`. If the program is not allowed to read a key,
-   * `get` still returns the key's metadata, but the value may be a placeholder.
+   * `get` still returns the key's metadata, but the value may be a placeholder, unless an index needs it.
    */
   guardedBy(guard: Guard): ProgramView {
+    const isIndexed = (key: string) => isIndexEntry(key) || this.indexes.deriverFor(key) !== undefined
     return {
       revision: this.revision,
-      get: (key) => (guard.mayRead(key) ? this.get(key) : this.head(key)),
+      get: (key) => (guard.mayRead(key) || isIndexed(key) ? this.get(key) : this.head(key)),
       scan: (...range) => this.scan(...range),
       owned: this.owned,
     }
@@ -373,6 +382,7 @@ export class Layers implements ProgramView {
   /** Puts an entry into the layer being built. */
   put(key: string, entry: PatchEntry): void {
     this.#building.put(key, entry)
+    if (key === CATALOG_KEY) this.#indexes = null
     this.metadata.invalidate(key)
     this.#trackMark(key, entry)
     if (entry.expiresMs !== undefined) this.#unexpiredMs = Math.min(this.#unexpiredMs, entry.expiresMs - 1)

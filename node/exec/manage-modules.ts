@@ -2,8 +2,8 @@ import { hash } from 'node:crypto'
 import { LOST, limits, orLost, type Value } from '../../lang/index.ts'
 import { opened } from '../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { DECLARED_KEYS_KEY, type SyntaxFeature, TYPES_KEY } from '../../proto/wire/entries-format.ts'
-import { MODULE_LIMITS, type ModuleRequest, NO_MODULE, syntaxOf } from '../../proto/wire/modules.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
+import { MODULE_LIMITS, type ModuleRequest, moduleIn, NO_MODULE, syntaxOf } from '../../proto/wire/modules.ts'
 import { type Caller, isName } from '../access/index.ts'
 import {
   decodeModule,
@@ -19,6 +19,7 @@ import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
+import { type Change, manageIndexes } from './manage-indexes.ts'
 import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
@@ -27,18 +28,9 @@ import { entryBytes } from './size.ts'
 /** The number of removals that a retried deployment cannot undo. */
 const REMOVALS_MAX = 64
 
-/** New values for the two entries that store a module: its summary and its full contents. Null deletes an entry. */
-interface Change {
-  readonly type: 'change'
-  readonly name: string
-  readonly summary: Value
-  readonly whole: Value
-  readonly syntax?: SyntaxFeature | undefined
-}
-
 /**
- * Lists, fetches, deploys or removes modules. A change takes effect for all subsequent program calls. On success, the
- * response contains a list of encoded modules (see `ModulesResponse`).
+ * Lists, fetches, deploys or removes modules, and manages their indexes. A change takes effect for all subsequent program
+ * calls. On success, the response contains a list of encoded modules, or an encoded `IndexReport` (see `ModulesResponse`).
  */
 export function manageModules(
   leaderState: LeaderState,
@@ -51,33 +43,21 @@ export function manageModules(
   const decision =
     checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(leaderState) ?? decide(layers, request, context)
   if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
-  const { name, summary, whole, syntax } = decision
-  const isTyped = syntax !== undefined
-  const marker = syntax === 'declaredKeys' ? DECLARED_KEYS_KEY : TYPES_KEY
-  const [summaryKey, wholeKey] = keysOfModule(name)
-  const removals =
-    summary === null
-      ? [
-          ...removalsIn(layers).filter(([removed]) => removed !== name),
-          [name, BigInt(layers.building.revision + 1)],
-        ].slice(-REMOVALS_MAX)
-      : null
-  const bytes =
-    (removals ? entryBytes(GRANTS_KEY, removals) : 0) +
-    entryBytes(summaryKey, summary) +
-    entryBytes(wholeKey, whole) +
-    (isTyped ? entryBytes(marker, true) : 0)
+  const { writes, value, needsSpace } = decision
   const { building } = layers
+  const bytes = writes.reduce((sum, write) => sum + entryBytes(...write), 0)
+  if (writes.length === 0) return reads.add(respond, committed(layers, value), layers.newestUnchosen)
+  if (needsSpace && context.shortage !== null)
+    return reads.add(respond, overloadedFailure(context.shortage, SHORTAGE_RETRY_MS), layers.newestUnchosen)
   if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
   building.revision += 1
   building.bytes += bytes
   building.count += 1
-  layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
-  layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
-  if (isTyped) layers.put(marker, { revision: building.revision, version: 0, value: true })
-  if (removals) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: removals })
-  leaderState.modules.delete(name)
-  building.responses.push({ respond, response: listing(layers, [summary]) })
+  for (const [key, written] of writes) {
+    layers.put(key, { revision: building.revision, version: 0, value: written })
+    if (key.startsWith(SUMMARY_PREFIX)) leaderState.modules.delete(key.slice(SUMMARY_PREFIX.length))
+  }
+  building.responses.push({ respond, response: committed(layers, value) })
 }
 
 function decide(layers: Layers, request: ModuleRequest, context: ChangeContext): Result | Change {
@@ -90,40 +70,59 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
       return deploy(layers, request, context)
     case 'remove':
       return checkName(request.name) ?? remove(layers, request)
+    case 'index':
+      return manageIndexes(layers, request, context)
     default:
       return request satisfies never
   }
 }
 
 function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeContext): Result | Change {
-  const { module = request.typedModule ?? request.keyedModule, expectedHash, unchangedSince } = request
-  if (module === undefined) return failed('invalid_argument', NO_MODULE)
+  const { leveledModule, expectedHash, unchangedSince } = request
+  const [module, syntax] = [moduleIn(request), syntaxOf(request)]
+  if (module === undefined || (leveledModule !== undefined && syntax === undefined))
+    return failed('invalid_argument', NO_MODULE)
   const invalid = checkModule(module)
   if (invalid !== null) return invalid
   const { name, source } = module
-  const stored = { ...module, hash: hash('sha256', source, 'hex'), deployedMs: context.timeMs() }
+  const found = (leveledModule?.indexes ?? []).map((text) => layers.indexes.find(text))
+  const indexes = found.flatMap((index) => (index?.state === 'ready' ? index.id : []))
+  if (indexes.length < found.length) return INDEX_NOT_READY
+  const stored = { ...module, indexes, hash: hash('sha256', source, 'hex'), deployedMs: context.timeMs() }
   const current = currentSummary(layers, name)
   // Succeed without writing if the same source is already deployed, since this may be a retry after a lost response.
-  if (current?.hash === stored.hash) return listing(layers, [encodeModule(current)])
+  if (current?.hash === stored.hash && String(current.indexes) === String(indexes))
+    return listing(layers, [encodeModule(current)])
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
-  const syntax = syntaxOf(request)
   const rejection =
     checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
     checkLimit('the size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('the number of modules', count, MODULE_LIMITS.modulesMax) ??
-    checkFeature(syntax ?? 'modules', layers.view, context.memberBelow) ??
-    (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
-  return rejection ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, syntax }
+    checkFeature(syntax ?? 'modules', layers.view, context.memberBelow)
+  if (rejection !== null) return rejection
+  const [summaryKey, wholeKey] = keysOfModule(name)
+  const summary = encodeModule(summaryOf(stored))
+  const marker = syntax === undefined ? [] : [[FEATURES[syntax].marker, true] as const]
+  return {
+    type: 'change',
+    writes: [[summaryKey, summary], [wholeKey, whole], ...marker],
+    value: [summary],
+    needsSpace: true,
+  }
 }
 
 function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {
   const current = orLost(() => currentSummary(layers, name))
-  if (current === LOST) return { type: 'change', name, summary: null, whole: null }
   if (current === null) return listing(layers, [])
-  const rejection = checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash)
-  return rejection ?? { type: 'change', name, summary: null, whole: null }
+  const rejection =
+    current === LOST ? null : (checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash))
+  if (rejection !== null) return rejection
+  const others = removalsIn(layers).filter(([removed]) => removed !== name)
+  const removals = [...others, [name, BigInt(layers.building.revision + 1)]].slice(-REMOVALS_MAX)
+  const deletions = keysOfModule(name).map((key) => [key, null] as const)
+  return { type: 'change', writes: [...deletions, [GRANTS_KEY, removals]], value: [], needsSpace: false }
 }
 
 /** Returns the names and revisions of the latest removals, oldest first. */
@@ -144,8 +143,14 @@ function summaries(layers: Layers): readonly Value[] {
   return Array.from(layers.scan(SUMMARY_PREFIX, ''), ([, { value }]) => value)
 }
 
-function listing({ revision }: Layers, modules: readonly Value[]): Result {
-  const value = modules.filter((module) => module !== null)
+function listing(layers: Layers, modules: readonly Value[]): Result {
+  return committed(
+    layers,
+    modules.filter((module) => module !== null),
+  )
+}
+
+function committed({ revision }: Layers, value: Value): Result {
   return { type: 'committed', revision, reads: new Map(), value, complete: true }
 }
 
@@ -190,7 +195,12 @@ function checkHash(name: string, current: StoredModule | null, expected: string 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const SHORTAGE_RETRY_MS = 1_000
 
-const BATCH_FULL = overloadedFailure('the module does not fit into the next decree', 0)
+const BATCH_FULL = overloadedFailure('the change does not fit into the next decree', 0)
+
+const INDEX_NOT_READY = failed(
+  'invalid_argument',
+  'an index of the module is not ready, or was removed in the meantime; deploy again.',
+)
 
 const INVALID_NAME = failed(
   'invalid_argument',

@@ -1,3 +1,4 @@
+import { withSubject } from '../codec/result.ts'
 import { type Failure, failed, type Result } from './requests.ts'
 import { withoutNotes } from './results.ts'
 
@@ -28,7 +29,10 @@ export class Redactor {
 
   redact(result: Result, program: string, nowMs: number, context: RedactionContext): Result {
     if (result.type !== 'failed') return withoutNotes(result)
-    const { code, message, position } = result
+    const { code, message, position, subject } = result
+    // A caller must be able to handle a duplicate, which is an ordinary outcome.
+    if (code === 'duplicate')
+      return withSubject(failed(code, `${program} would repeat a value in the unique index ${subject}`), subject)
     const summary = `${program} failed${position === undefined ? '' : ` at line ${position.line}`}`
     const second = Math.floor(nowMs / 1_000)
     if (second !== this.#second) {

@@ -1,5 +1,8 @@
+import { CATALOG_KEY, Catalog } from '../../lang/indexes/catalog.ts'
+import { ENTRY_KEY_BYTES_MAX } from '../../lang/indexes/entries.ts'
 import { keyProblem } from '../../lang/keys.ts'
-import { isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
+import type { Value } from '../../lang/value.ts'
+import { isIndexKey, isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -67,7 +70,7 @@ const RESTORE_RETRY_MS = 1_000
  * Entries are restored in key order. A chunk is ignored unless it starts where the previous one ended. Retries and
  * concurrent senders therefore cannot write an entry twice.
  *
- * The first chunk is accepted only if the cluster contains no entries and no modules.
+ * The first chunk is accepted only if the cluster contains no entries, modules or indexes.
  */
 export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = leaderState
@@ -88,6 +91,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
       return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
     if (hasEntries(layers, SUMMARY_PREFIX)) return respondWhenChosen(HAS_MODULES)
+    if (layers.indexes.all.length > 0) return respondWhenChosen(HAS_INDEXES)
     if (from > 0 || hasTakenPart(chunk, latest))
       return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }
@@ -200,7 +204,7 @@ function idsWith({ requestId }: RestoreCommand, latest: Restore | null): number[
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
-  for (const [key] of layers.scan('', '')) yield key
+  for (const prefix of [CATALOG_KEY, '']) for (const [key] of layers.scan(prefix, '')) yield key
 }
 
 /** Returns a failure if a restore is in progress, and null otherwise. Programs cannot run during a restore. */
@@ -227,6 +231,10 @@ const HAS_ENTRIES = failed(
 const HAS_MODULES = failed(
   'invalid_argument',
   'the cluster has modules. A backup can only be restored into a cluster without entries and modules, so remove them first.',
+)
+const HAS_INDEXES = failed(
+  'invalid_argument',
+  'the cluster has indexes. A backup brings its own, so remove them first with `decree-client indexes remove`.',
 )
 const ALREADY_RESTORED = failed(
   'invalid_argument',
@@ -281,12 +289,22 @@ function decodeChunk({ entries, from, patch: bytes }: RestoreChunk): Patch | Fai
   for (const [key, { value, revision }] of patch.entries) {
     const name = JSON.stringify(key)
     if (isModuleKey(key) && !isValidModuleEntry(key, value)) return invalid(`${name} does not contain a module`)
-    const problem = key === ACCESS_KEY || isModuleKey(key) ? undefined : keyProblem(key)
+    if (isIndexKey(key) && !isValidIndexEntry(key, value)) return invalid(`${name} is not part of an index`)
+    const problem = key === ACCESS_KEY || isModuleKey(key) || isIndexKey(key) ? undefined : keyProblem(key)
     if (problem !== undefined) return invalid(`the key ${name} ${problem}`)
     if (value === null) return invalid(`${name} has no value`)
     if (revision > patch.revision) return invalid(`the revision of ${name} is above that of the backup`)
   }
   return patch
+}
+
+function isValidIndexEntry(key: string, value: Value): boolean {
+  try {
+    if (key === CATALOG_KEY) Catalog.decode(value)
+    return Buffer.byteLength(key) <= ENTRY_KEY_BYTES_MAX
+  } catch {
+    return false
+  }
 }
 
 function invalid(why: string): Failure {

@@ -43,9 +43,10 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
 
 /** Creates a task that lists, reads or changes stored modules by calling the executor's `manageModules`. */
 export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
+  const addsIndex = request.type === 'index' && request.action === 'add'
   return {
     keys: [],
-    syntax: request.type === 'deploy' ? syntaxOf(request) : undefined,
+    syntax: request.type === 'deploy' ? syntaxOf(request) : addsIndex ? 'indexes' : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,

@@ -1,13 +1,15 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
-import { isModuleKey, markedSyntax, type SyntaxFeature } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, markedSyntax } from '../../proto/wire/entries-format.ts'
+import type { SyntaxFeature } from '../../proto/wire/features.ts'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
   auditUnknownOutcome,
   DEFAULT_EXECUTOR_OPTIONS,
   type ExecutionContext,
+  entriesOfRecords,
   entryBytes,
   execute,
   type HeldResponse,
@@ -234,7 +236,7 @@ class Batch {
     let waiting = works
     for (;;) {
       this.#checkRevisions()
-      this.#deleteExpired(leaderState, deleted)
+      await this.#deleteExpired(leaderState, deleted)
       const unready: Work[] = []
       // Limit how long we block the event loop. The first request always runs, so the batch is guaranteed to make
       // progress.
@@ -270,21 +272,30 @@ class Batch {
       waiting = unready
       await this.#fetch(wanted)
     }
-    for (const task of tasks) await this.#runTask(leaderState, task)
+    for (const task of tasks) await this.#runTask(leaderState, task, deleted)
     return left
   }
 
-  async #runTask(leaderState: LeaderState, task: Task): Promise<void> {
-    const outdated = task.syntax && this.#connection.statements[`${task.syntax}Outdated`]
+  async #runTask(leaderState: LeaderState, task: Task, deleted: Set<string>): Promise<void> {
+    const outdated = task.syntax && this.#connection.statements.findOutdated(task.syntax)
     const [row] = outdated ? await this.#connection.run(outdated) : []
+    const outdatedName = row && `The client of PostgreSQL's process ${row.pid}`
+    // A restore must find the entries that it has written, including those that have expired.
+    const prepare = () => (task.restores ? undefined : this.#deleteExpired(leaderState, deleted))
+    await this.#fetching(() => task.change(leaderState, outdatedName), prepare)
+  }
+
+  /** Calls `act` until it finds all the data that it needs. `afterFetch` runs between the attempts. */
+  async #fetching<T>(act: () => T, afterFetch?: () => unknown): Promise<T> {
     for (;;) {
       try {
-        return task.change(leaderState, row && `The client of PostgreSQL's process ${row.pid}`)
+        return act()
       } catch (error) {
         if (!(error instanceof NotFetched)) throw error
       }
       await this.#fetch(this.#view.takeWanted())
       this.#checkRevisions()
+      await afterFetch?.()
     }
   }
 
@@ -394,15 +405,16 @@ class Batch {
    * first transaction to find an expired key deletes it with an ordinary write. This is safe in the middle of a batch,
    * because no request has seen the key yet.
    */
-  #deleteExpired({ layers }: LeaderState, deleted: Set<string>): void {
+  async #deleteExpired({ layers }: LeaderState, deleted: Set<string>): Promise<void> {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
     if (expired.length === 0) return
     if (!this.#options.mayWrite) throw new WriteRequired('expired keys must be deleted')
+    const entries = await this.#fetching(() => entriesOfRecords(layers, expired))
     const { building } = layers
     building.revision += 1
     building.count += 1
-    for (const key of expired) {
-      deleted.add(key)
+    for (const key of expired) deleted.add(key)
+    for (const key of [...expired, ...[...entries.values()].flat()]) {
       layers.put(key, { revision: building.revision, version: 0, value: null })
       building.bytes += entryBytes(key, null)
     }
@@ -425,9 +437,9 @@ class Batch {
       const { timeMs } = this.#view
       for (const key of this.#orderKeys) layers.put(key, { revision: building.revision, version: 0, value: null })
       const entries = sortedByKey(building.entries)
-      if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
+      if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useFormatOf('modules')))
       const syntax = markedSyntax(building.entries)
-      if (syntax) sent.push(this.#connection.run(statements[`${syntax}Format`]))
+      if (syntax) sent.push(this.#connection.run(statements.useFormatOf(syntax)))
       sent.push(
         this.#runInChunks(
           statements.writeEntries,

@@ -65,7 +65,7 @@ export class FetchedView implements ReadView {
   readonly #expiring: (readonly [key: string, timeMs: number])[] = []
   /**
    * The executor does not check that other servers support these features. Storing the first module locks older servers
-   * out of the database (see `Statements.useModulesFormat`), whereas newer syntax needs the check (see `Task.syntax`).
+   * out of the database (see `Statements.useFormatOf`), whereas newer syntax needs the check (see `Task.syntax`).
    */
   readonly features: ReadView['features'] = new Set(['expiry', 'modules'] as const)
   readonly rowCounts = NOTHING_HELD

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.ts'
+import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { ACCESS_KEY } from '../access/index.ts'
@@ -21,7 +22,8 @@ export function initialFetchSet(
   stored: StoredPrograms,
 ): FetchSet {
   const wanted = new FetchSet()
-  wanted.keys.add(ACCESS_KEY)
+  // Reading the list of indexes also orders every write before or after the registration of an index.
+  wanted.keys.add(ACCESS_KEY).add(CATALOG_KEY)
   // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key
   // only costs an extra round trip.
   const untilMs = performance.now() + PREDICTION_MS_MAX
@@ -70,6 +72,7 @@ export function predictReads(
 ): void {
   const view: ProgramView = {
     revision: layers.revision,
+    isPrediction: true,
     get: (key) => {
       try {
         return layers.get(key)
@@ -86,7 +89,7 @@ export function predictReads(
     },
   }
   try {
-    program.run(view, parameters, options)
+    program.run(view, parameters, { ...options, indexes: layers.indexes })
   } catch {
     // The program may have failed only because we pretended that some keys do not exist. A genuine error will recur in
     // the real run.

@@ -1,5 +1,5 @@
 import { hash, randomUUID } from 'node:crypto'
-import { FEATURES, LATEST } from '../../proto/wire/features.ts'
+import { FEATURES, LATEST, type SyntaxFeature } from '../../proto/wire/features.ts'
 import { BEGIN_READ_ONLY, dialectOf, type Engine } from './dialect.ts'
 
 /** A statement that is prepared once for each connection. */
@@ -32,10 +32,12 @@ function raiseFormat(meta: string, format: number): string {
   return `UPDATE ${meta} SET format = ${format}, store = store || '${FORMAT_SUFFIX}${format}' WHERE id = 1 AND format < ${format}`
 }
 
-/** Selects a row if raising the format would lock out a running process with one of the application `names`. */
-function findOutdated(meta: string, format: number, names: string): string {
-  return `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${format}
-    AND datname = current_database() AND application_name IN (${names}) LIMIT 1`
+/** Selects a row if the feature's format would lock out a running process. */
+function findOutdated(meta: string, feature: SyntaxFeature): string {
+  const { level, postgres } = FEATURES[feature]
+  const names = Array.from({ length: level }, (_, older) => `'decree level ${older}'`)
+  return `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${postgres}
+    AND datname = current_database() AND application_name IN ('decree', ${names.join(', ')}) LIMIT 1`
 }
 
 /** The id of a store, from the column `meta.store`. */
@@ -127,13 +129,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Converts a store whose format is below `baseFormat`. */
     upgrade: [] as string[],
     meta: `SELECT format, store FROM ${meta}`,
-    useModulesFormat: raiseFormat(meta, baseFormat + FEATURES.modules.postgres),
-    typesFormat: raiseFormat(meta, baseFormat + FEATURES.types.postgres),
-    typesOutdated: isPostgres ? findOutdated(meta, FEATURES.types.postgres, `'decree'`) : null,
-    declaredKeysFormat: raiseFormat(meta, baseFormat + FEATURES.declaredKeys.postgres),
-    declaredKeysOutdated: isPostgres
-      ? findOutdated(meta, FEATURES.declaredKeys.postgres, `'decree', 'decree level ${FEATURES.types.level}'`)
-      : null,
+    useFormatOf: (feature: SyntaxFeature | 'modules') => raiseFormat(meta, baseFormat + FEATURES[feature].postgres),
+    findOutdated: (feature: SyntaxFeature) => (isPostgres ? findOutdated(meta, feature) : null),
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,
     /** Returns the names of our tables that Citus manages. `partkey` is null unless a column distributes them. */

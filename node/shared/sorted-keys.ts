@@ -2,11 +2,7 @@ import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 
-/**
- * The lowest key that programs can access. All lower keys begin with U+0000 and hold internal data, such as access
- * tokens. Internal keys never appear in watches, in exports, or in a program's scans.
- */
-export const FIRST_USER_KEY = '\u0001'
+export { FIRST_USER_KEY } from '../../lang/keys.ts'
 
 /** Whether the key holds Decree's internal data, such as access tokens. Such keys start with U+0000. */
 export function isInternalKey(key: string): boolean {

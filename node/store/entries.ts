@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
-import { isModuleKey, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
+import { isIndexKey, isModuleKey, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import type { FeatureName } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
@@ -29,6 +29,7 @@ const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 export function addFeaturesOf(features: Set<FeatureName>, key: string, entry: Omit<Entry, 'slot'>): void {
   if (key === ACCESS_KEY) features.add('tokens')
   if (isModuleKey(key)) features.add('modules').add(SYNTAX_MARKERS.get(key) ?? 'modules')
+  if (isIndexKey(key)) features.add('modules').add('indexes')
   if (entry.created !== undefined || entry.owner !== undefined) features.add('owners')
   if (lifetimeOf(entry) !== undefined) features.add('expiry')
 }

@@ -25,12 +25,14 @@ export class StoreError extends Error {
 export class DamagedRowError extends StoreError {
   /** Whether no member has a copy of the row, so that waiting for a repair is pointless. */
   readonly isLost: boolean
+  readonly key: string
 
   constructor(place: string, table: Table, key: Uint8Array, isLost = false) {
     const remedy = table === 'entries' ? '; write or delete the key, or restore it from a backup' : ''
     const more = isLost ? `, and no other node has a copy${remedy}` : ''
     super('corrupt', `the record of ${describeRow(table, Buffer.from(key))} in ${place} is damaged${more}.`)
     this.isLost = isLost
+    this.key = Buffer.from(key).toString()
   }
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { State } from '../../proto/gen/decree/v1/record.ts'
-import { formatFor, TYPES_KEY } from '../../proto/wire/entries-format.ts'
-import { featuresWhere } from '../../proto/wire/features.ts'
+import { formatFor } from '../../proto/wire/entries-format.ts'
+import { FEATURES, featuresWhere } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
 import { MemoryTables } from './memory-tables.ts'
@@ -11,7 +11,7 @@ test.each([GRANTS_KEY, ...keysOfModule('bank')])('%j needs format 5 in patches a
   const others = Object.entries({ a: { created: 1 }, [ACCESS_KEY]: {}, module: {} })
   expect(formatFor(others)).toBe(4)
   expect(formatFor([...others, [key, {}], ...others])).toBe(5)
-  expect(formatFor([[key, {}], [TYPES_KEY, {}], [key, {}], ...others])).toBe(6)
+  expect(formatFor([[key, {}], [FEATURES.types.marker, {}], [key, {}], ...others])).toBe(6)
 })
 
 test('the state record uses formats 8 and 9 only with modules, and round-trips every combination of features', () => {

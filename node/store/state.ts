@@ -1,5 +1,5 @@
 import { type Accepted as AcceptedMark, State as WireState } from '../../proto/gen/decree/v1/record.ts'
-import { FEATURES, featuresWhere, newestOf } from '../../proto/wire/features.ts'
+import { FEATURES, featuresWhere, LATEST, newestOf, SYNTAX_FEATURES } from '../../proto/wire/features.ts'
 import { asBuffer, decodeBallot, decodeConfig, decodeNodeId, encodeConfig } from '../codec/records.ts'
 import type { Accepted } from '../core/index.ts'
 import { NO_BALLOT, NO_MARKS } from '../core/types.ts'
@@ -39,7 +39,7 @@ const EMPTY_STATE: NodeState = {
   newestSlot: 0,
 }
 
-/** The format of a data file with padded keys (see `FormatMark`). It is the newest disk format. */
+/** The format of a data file with padded keys (see `FormatMark`). */
 export const PADDED_FORMAT = 11
 
 /** The key of the node's state record in the table `state`. */
@@ -92,10 +92,10 @@ export function readState(
   if (bytes === undefined) return { state: EMPTY_STATE, accepted: undefined, log: null }
   const record = WireState.decode(bytes)
   const { format, identity, pledge, config, promised, accepted, sync } = record
-  if (format > PADDED_FORMAT) {
+  if (format > LATEST.disk) {
     throw new StoreError(
       'newer_format',
-      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${PADDED_FORMAT}.`,
+      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST.disk}.`,
     )
   }
   if (format < FEATURES.base.disk) throw new Error(`the state has the unexpected format ${format}`)
@@ -117,8 +117,7 @@ export function readState(
         tokens: format === FEATURES.tokens.disk || record.secured,
         owners: format === FEATURES.owners.disk || record.tracked === true,
         modules: format >= FEATURES.modules.disk,
-        types: format >= FEATURES.types.disk,
-        declaredKeys: format >= FEATURES.declaredKeys.disk,
+        ...Object.fromEntries(SYNTAX_FEATURES.map((name) => [name, format >= FEATURES[name].disk])),
       }),
       collectedRevision,
       damaged: record.damaged,

@@ -1,4 +1,4 @@
-import { FEATURES, LATEST } from './features.ts'
+import { FEATURES, LATEST, SYNTAX_FEATURES, type SyntaxFeature } from './features.ts'
 
 /** Optional entry attributes, which older versions may not support. An attribute is absent if it is 0 or empty. */
 interface EntryAttributes {
@@ -10,20 +10,10 @@ interface EntryAttributes {
 /** The prefix of all hidden keys that belong to stored modules (`node/codec/modules.ts`). */
 export const MODULE_KEY_PREFIX = '\0module'
 
-/** A marker key, written with each module that needs `FEATURES.types`. It sorts before the modules in a backup. */
-export const TYPES_KEY = `${MODULE_KEY_PREFIX} types`
-
-/** The same for `FEATURES.declaredKeys`. */
-export const DECLARED_KEYS_KEY = `${MODULE_KEY_PREFIX} keys`
-
-/** The features that add syntax to modules. */
-export type SyntaxFeature = 'types' | 'declaredKeys'
-
 /** The feature that each marker key stands for, newest first. */
-export const SYNTAX_MARKERS: ReadonlyMap<string, SyntaxFeature> = new Map([
-  [DECLARED_KEYS_KEY, 'declaredKeys'],
-  [TYPES_KEY, 'types'],
-])
+export const SYNTAX_MARKERS: ReadonlyMap<string, SyntaxFeature> = new Map(
+  SYNTAX_FEATURES.map((name) => [FEATURES[name].marker, name] as const).reverse(),
+)
 
 /** The newest feature whose marker is among the keys. */
 export function markedSyntax(keys: Pick<ReadonlySet<string>, 'has'>): SyntaxFeature | undefined {
@@ -41,6 +31,13 @@ export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }
 
+/** The prefix of all hidden keys that belong to indexes. It equals `CATALOG_KEY` in lang/indexes. */
+export const INDEX_KEY_PREFIX = '\0x'
+
+export function isIndexKey(key: string): boolean {
+  return key.charCodeAt(0) === 0 && key.startsWith(INDEX_KEY_PREFIX)
+}
+
 /**
  * Returns the oldest format that can represent these entries in a patch or snapshot chunk. Older versions reject a
  * format that they do not know, rather than misread the entries.
@@ -49,6 +46,7 @@ export function formatFor(entries: Iterable<readonly [key: string, traits: Entry
   let format: number = FEATURES.base.entries
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
     if (isModuleKey(key)) format = Math.max(format, FEATURES[SYNTAX_MARKERS.get(key) ?? 'modules'].entries)
+    else if (isIndexKey(key)) format = Math.max(format, FEATURES.indexes.entries)
     else if (created !== 0 || owner !== '') format = Math.max(format, FEATURES.owners.entries)
     else if (key.startsWith('\0')) format = Math.max(format, FEATURES.tokens.entries)
     else if (expiresMs !== 0) format = Math.max(format, FEATURES.expiry.entries)

@@ -5,6 +5,8 @@
  * - `entries`: the format of a patch, snapshot chunk or backup that uses the feature.
  * - `disk`: the format of a node's store from the feature's first use onwards.
  * - `postgres`: the same for the tables in PostgreSQL, or null if the feature is not available there.
+ * - `marker`: for new syntax, a hidden key that is written with each module that uses it, and raises these formats.
+ *   It sorts before the modules in a backup. An older release refuses to restore it, so backups keep format 5.
  *
  * A release rejects a format that it does not know. Each comment says what an older release would otherwise do.
  */
@@ -20,24 +22,34 @@ export const FEATURES = {
   deferredDeletes: { level: 3, entries: 4, disk: 7, postgres: null, name: 'deletions in several transactions' },
   /** Drop a token's permission to call stored programs. */
   modules: { level: 4, entries: 5, disk: 8, postgres: 2, name: 'stored programs' },
-  /** Fail every call of a stored program that uses this syntax. Backups keep format 5, because 0.2.0 rejects `TYPES_KEY`. */
+  /** Fail every call of a stored program that uses this syntax. */
   types: {
     level: 5,
     entries: 6,
     disk: 9,
     postgres: 3,
+    marker: '\0module types',
     name: 'named types, string unions, typed variables and caller()',
   },
-  /** The same. Version 0.3.0 rejects a backup with `DECLARED_KEYS_KEY`. */
-  declaredKeys: { level: 6, entries: 7, disk: 10, postgres: 4, name: 'declared keys' },
+  /** The same. */
+  declaredKeys: { level: 6, entries: 7, disk: 10, postgres: 4, marker: '\0module keys', name: 'declared keys' },
+  /** The same, and write records without maintaining their indexes. Disk format 11 is `PADDED_FORMAT`. */
+  indexes: { level: 7, entries: 8, disk: 12, postgres: 5, marker: '\0module indexes', name: 'indexes and page' },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.declaredKeys
+export const LATEST = FEATURES.indexes
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
+
+/** The features that add syntax to modules. */
+export type SyntaxFeature = {
+  [name in FeatureName]: (typeof FEATURES)[name] extends { marker: string } ? name : never
+}[FeatureName]
+
+export const SYNTAX_FEATURES = NAMES.filter((name): name is SyntaxFeature => 'marker' in FEATURES[name])
 
 /** Converts the flags of a stored record to a set. */
 export function featuresWhere(flags: { readonly [name in FeatureName]?: boolean | undefined }): Set<FeatureName> {

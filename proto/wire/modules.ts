@@ -1,5 +1,11 @@
-import type { DeployModuleRequest, GetModuleRequest, RemoveModuleRequest } from '../gen/decree/v1/store.ts'
-import type { SyntaxFeature } from './entries-format.ts'
+import type {
+  DeployModuleRequest,
+  GetModuleRequest,
+  IndexRequest,
+  RemoveModuleRequest,
+  StoredModule,
+} from '../gen/decree/v1/store.ts'
+import { FEATURES, SYNTAX_FEATURES, type SyntaxFeature } from './features.ts'
 
 /** A request to manage stored modules. Each `type` corresponds to a method of the `Admin` service. */
 export type ModuleRequest =
@@ -7,13 +13,31 @@ export type ModuleRequest =
   | ({ readonly type: 'get' } & GetModuleRequest)
   | ({ readonly type: 'deploy' } & DeployModuleRequest)
   | ({ readonly type: 'remove' } & RemoveModuleRequest)
+  | ({ readonly type: 'index' } & IndexRequest)
 
 /** The rejection of a deployment without a module. Older versions also respond with it to a field that they lack. */
 export const NO_MODULE = 'The request contains no module.'
 
-/** The feature that a deployment needs in addition to `modules`. */
-export function syntaxOf({ typedModule, keyedModule }: DeployModuleRequest): SyntaxFeature | undefined {
+/** The feature that a deployment needs in addition to `modules`. Undefined, too, if this release does not know it. */
+export function syntaxOf({ typedModule, keyedModule, leveledModule }: DeployModuleRequest): SyntaxFeature | undefined {
+  if (leveledModule) return SYNTAX_FEATURES.find((name) => FEATURES[name].level === leveledModule.level)
   return keyedModule ? 'declaredKeys' : typedModule ? 'types' : undefined
+}
+
+export function moduleIn(request: Partial<DeployModuleRequest>): StoredModule | undefined {
+  return request.module ?? request.typedModule ?? request.keyedModule ?? request.leveledModule?.module
+}
+
+/** Puts a module in a field that only the releases with its syntax read. `indexes` contains definitions. */
+export function deploymentOf(
+  module: StoredModule,
+  syntax: SyntaxFeature | undefined,
+  indexes: string[],
+): DeployModuleRequest {
+  if (syntax === undefined) return { module }
+  if (syntax === 'types') return { module: undefined, typedModule: module }
+  if (syntax === 'declaredKeys') return { module: undefined, keyedModule: module }
+  return { module: undefined, leveledModule: { module, level: FEATURES[syntax].level, indexes } }
 }
 
 /** The leader enforces these limits when a module is deployed. */

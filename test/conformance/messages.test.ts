@@ -43,10 +43,10 @@ describe('error messages for incorrect programs', () => {
 })
 
 /**
- * Each of these error codes must be produced by at least one example program. `not_allowed` is excluded, because the
- * examples run without an access token.
+ * Each of these error codes must be produced by at least one example program. Three are excluded, because the examples run
+ * without an access token or an index.
  */
-const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
+const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed' | 'duplicate' | 'unknown_index'>, true> = {
   syntax_error: true,
   unknown_name: true,
   type_error: true,

@@ -52,6 +52,8 @@ const CODES: Record<LanguageErrorCode, true> = {
   missing_parameter: true,
   unknown_parameter: true,
   not_allowed: true,
+  duplicate: true,
+  unknown_index: true,
 }
 
 /** A partially parsed case. */

@@ -83,7 +83,15 @@ export function randomModule(
     if (choices.chance(30)) declare(choices.chance(1) ? 'helper' : name, exportsHelpers && choices.chance(50))
   }
   const parameters = argumentsFor(choices, declare('main', true).parameters)
-  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), types, keys, programs, at: 0 }
+  const module: ModuleNode = {
+    type: 'module',
+    name: choices.pick(['bank', 'module']),
+    types,
+    keys,
+    indexes: [],
+    programs,
+    at: 0,
+  }
   const style = styled ? choices : null
   const laidOut = layOut(module, literals, style)
   const text = render(laidOut.tokens, style)

@@ -268,7 +268,7 @@ return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
   // The module must fit into one batch, and some simulations use tiny batches. The `source` field is never compiled, so
   // we save space by filling it with a short placeholder.
   const programs = [{ name: 'run', canWrite, text }]
-  return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
+  return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version, indexes: [] }
 }
 
 function fail({ id }: ModuleCall, what: string): never {

@@ -1,7 +1,7 @@
 import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
 import { decodeModule, FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
-import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
 import { Failure } from './failure.ts'
 
 /**
@@ -72,7 +72,7 @@ export class ModuleTruth {
       if (key === `${FULL_MODULE_PREFIX}app`) {
         const deployed = value === null ? null : decodeModule(value).description
         if (deployed === LATE_VERSION) throw new Failure('modules', `slot ${slot} undoes a rollback`)
-        if (isTyped(deployed) && !entries.has(TYPES_KEY))
+        if (isTyped(deployed) && !entries.has(FEATURES.types.marker))
           throw new Failure('modules', `slot ${slot} lets older nodes store a module with named types`)
         this.#history.push({ ...this.current, revision, version: deployed })
       }

@@ -62,6 +62,8 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   missing_parameter: 400,
   unknown_parameter: 400,
   unknown_program: 404,
+  unknown_index: 404,
+  duplicate: 409,
   not_allowed: 403,
   timeout: 504,
   // 499 is "Client Closed Request". A call is cancelled only when its HTTP client has disconnected.

@@ -5,5 +5,5 @@ import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 export function storedModule(source: string): StoredModule {
   const module = compileModule(source)
   const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))
-  return { name: module.name, hash: '', deployedMs: 0, programs, source, description: '' }
+  return { name: module.name, hash: '', deployedMs: 0, programs, source, description: '', indexes: [] }
 }

@@ -1,0 +1,140 @@
+// The steps that build, compare and remove an index. Each step sees one state and changes it atomically, and every
+// write between two steps maintains the index, so a step never has to consider concurrent transactions.
+import { type Value, valueBytes } from '../../lang/index.ts'
+import { recordPrefix } from '../../lang/indexes/definition.ts'
+import { entriesIn, entryValue, type Index, recordKeyOf } from '../../lang/indexes/entries.ts'
+import { FIRST_USER_KEY, maxKey } from '../../lang/keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
+import { DamagedRowError, StoreError } from '../store/index.ts'
+import type { Layers } from './layers.ts'
+
+/** A step ends once it has handled this many bytes of values, or this many entries. */
+const STEP_BYTES = 512 * 1024
+const STEP_ENTRIES = 2_000
+/** A step counts each entry as this many bytes, in addition to its key. */
+const ENTRY_BYTES = 64
+
+/** A place where the index differs from the records. */
+export interface Difference {
+  /** The record's key, if it is known. */
+  readonly key: string
+  readonly problem: string
+  /** The write that removes the difference. Absent if only a change to the records can. */
+  readonly write?: readonly [entry: string, value: Value]
+}
+
+export interface Step {
+  /** The number of records or entries that were examined. */
+  readonly count: number
+  /** Where the next step continues, or null if this was the last one. */
+  readonly after: string | null
+  readonly differences: readonly Difference[]
+}
+
+/** Finds the entries that are missing for up to `limit` records. `after` is the last key of the previous step. */
+export function compareRecords(layers: Layers, index: Index, after: string, limit: number): Step {
+  const differences: Difference[] = []
+  const expected: (readonly [entry: string, key: string])[] = []
+  let [count, bytes] = [0, 0]
+  let last: string | null = null
+  const from = maxKey(successorKey(after), FIRST_USER_KEY)
+  for (const [key, { value }] of layers.scan(recordPrefix(index.definition), from)) {
+    // The limit on entries applies to all of a record's indexes together.
+    const { entries, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
+    if (excess !== undefined) differences.push({ key, problem: excess(undefined).message })
+    for (const [entry, owner] of entries ?? []) {
+      if (owner === index) expected.push([entry, key])
+      bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (owner === index ? valueBytes(entryValue(index, key)) : 0)
+    }
+    count += 1
+    bytes += valueBytes(value)
+    if (count < limit && bytes < STEP_BYTES && expected.length < STEP_ENTRIES) continue
+    last = key
+    break
+  }
+  const stored = readAll(
+    expected.map(([entry]) => entry),
+    (entry) => layers.replacedEntry(entry)?.value ?? null,
+  )
+  for (const [entry, key] of expected) {
+    const [found = null, value] = [stored.get(entry), entryValue(index, key)]
+    if (found === value) continue
+    const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
+    if (holder !== undefined && entriesIn(index, holder, layers.get(holder)?.value ?? null).has(entry)) {
+      differences.push({ key, problem: `${JSON.stringify(holder)} and ${JSON.stringify(key)} have the same value` })
+    } else {
+      differences.push({ key, problem: 'the index misses this record', write: [entry, value] })
+      stored.set(entry, value)
+    }
+  }
+  return { count, after: last, differences }
+}
+
+/** Finds those among up to `limit` entries that their records do not have. `after` is relative to the index's prefix. */
+export function compareEntries(layers: Layers, index: Index, after: string, limit: number): Step {
+  const { entries, isLast } = scanEntries(layers, index, after, limit)
+  const keys = entries.map(([entry, value]) => recordKeyOf(index, entry, value) ?? '')
+  let bytes = 0
+  const records = readAll(keys, (key) => {
+    if (bytes >= STEP_BYTES) return undefined
+    const value = key === '' ? null : (layers.get(key)?.value ?? null)
+    const derived = entriesIn(index, key, value)
+    bytes += valueBytes(value) + ENTRY_BYTES * derived.size
+    return derived
+  })
+  const differences: Difference[] = []
+  let count = 0
+  for (const [entry] of entries) {
+    const key = keys[count] ?? ''
+    const derived = records.get(key)
+    if (derived === undefined) break
+    count += 1
+    if (!derived.has(entry)) differences.push({ key, problem: 'the index has an outdated entry', write: [entry, null] })
+  }
+  const isDone = isLast && count === entries.length
+  return { count, after: isDone ? null : (entries[count - 1]?.[0].slice(index.prefix.length) ?? null), differences }
+}
+
+/** Lists up to `limit` entries. A lost entry has the value null, and ends the list. */
+export function scanEntries(layers: Layers, { prefix }: Index, after: string, limit: number) {
+  const entries: (readonly [entry: string, value: Value])[] = []
+  let bytes = 0
+  try {
+    for (const [entry, { value }] of layers.scan(prefix, successorKey(prefix + after))) {
+      bytes += ENTRY_BYTES + Buffer.byteLength(entry)
+      if (entries.push([entry, value]) >= limit || bytes >= STEP_BYTES) return { entries, isLast: false }
+    }
+  } catch (error) {
+    if (!(error instanceof DamagedRowError && error.isLost)) throw error
+    return { entries: [...entries, [error.key, null] as const], isLast: false }
+  }
+  return { entries, isLast: true }
+}
+
+/** Returns the entries to delete together with each of the keys. The entries of a lost record are unknown. */
+export function entriesOfRecords(layers: Layers, keys: readonly string[]): ReadonlyMap<string, readonly string[]> {
+  return readAll(keys, (key) => {
+    const derive = layers.indexes.deriverFor(key)
+    const entries = derive?.(layers.replacedEntry(key)?.value ?? null).entries ?? []
+    // See `maintainIndexes`.
+    const isOwn = ([entry, index]: readonly [string, Index]) =>
+      index.state === 'ready' || layers.replacedEntry(entry)?.value === entryValue(index, key)
+    return [...entries].filter(isOwn).map(([entry]) => entry)
+  })
+}
+
+/** Calls `read` for every key before it throws a StoreError, so that an SQL store fetches the keys together. */
+function readAll<T>(keys: readonly string[], read: (key: string) => T): Map<string, T> {
+  const found = new Map<string, T>()
+  let failure: StoreError | undefined
+  for (const key of new Set(keys)) {
+    try {
+      found.set(key, read(key))
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+      failure ??= error
+    }
+  }
+  if (failure !== undefined) throw failure
+  return found
+}
