@@ -35,13 +35,12 @@ export function leaderCallCounter(access: ClusterAccess): CountCalls {
   }
 }
 
-/** Runs the programs of a bulk command, and rests between them while other clients are active. See `Pacer`. */
-export class BackgroundSession {
+/** Runs the calls of a bulk command, and rests between them while other clients are active. See `Pacer`. */
+export class BackgroundPace {
   /** Whether other clients may be active. Without `countCalls`, this is always true. */
   isBusy = true
   /** The duration of the latest call, without the rest before it. */
   tookMs = 0
-  readonly #session: Pick<Session, 'execute'>
   readonly #countCalls: CountCalls
   readonly #rest: typeof pause
   readonly #pacer = new Pacer()
@@ -51,21 +50,20 @@ export class BackgroundSession {
   /** The bounds on the number of other clients' calls, as of the previous poll. */
   #others: { readonly min: number; readonly max: number } | null = null
 
-  constructor(session: Pick<Session, 'execute'>, countCalls: CountCalls = async () => null, rest = pause) {
+  constructor(countCalls: CountCalls = async () => null, rest = pause) {
     this.#rest = rest
-    this.#session = session
     this.#countCalls = countCalls
   }
 
-  /** Call this for one program at a time. */
-  readonly execute: Session['execute'] = async (...call) => {
+  /** Makes a call that the leader counts. Calls must not overlap. */
+  async run<T>(call: () => Promise<T>): Promise<T> {
     if (performance.now() >= this.#pollAtMs) void this.#poll()
     if (this.isBusy) this.#busyCalls += 1
     const restMs = this.#pacer.restMs(WORK_SHARE * this.tookMs, this.#busyCalls)
     if (restMs > 0) await this.#rest(restMs)
     const beganMs = performance.now()
     try {
-      return await this.#session.execute(...call)
+      return await call()
     } finally {
       this.tookMs = performance.now() - beganMs
       this.#calls += 1
@@ -82,5 +80,15 @@ export class BackgroundSession {
     this.isBusy = before === null || now === null || now.min > before.max || now.max < before.min
     this.#others = now
     this.#pollAtMs = performance.now() + (now === null ? RETRY_MS : POLL_MS)
+  }
+}
+
+/** A `BackgroundPace` for programs. */
+export class BackgroundSession extends BackgroundPace {
+  readonly execute: Session['execute']
+
+  constructor(session: Pick<Session, 'execute'>, countCalls?: CountCalls, rest = pause) {
+    super(countCalls, rest)
+    this.execute = (...call) => this.run(() => session.execute(...call))
   }
 }

@@ -29,6 +29,7 @@ import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
+import { addIndexCommands } from './modules/indexes.ts'
 import { addTypesCommand } from './modules/types.ts'
 import { addVerifyCommand } from './modules/verify.ts'
 import { describeRemarks, reportCommandFailure } from './output.ts'
@@ -154,6 +155,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   command.commandsGroup('Program commands:')
   addDeployCommand(define, streams)
   addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
+  addIndexCommands(group('indexes', 'lists and removes indexes'), streams)
   addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
   const explain = 'shows what a program (-e, --file or standard input) would read, write and cost, without running it'
   defineTool('explain', explain, async (given) =>

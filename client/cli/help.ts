@@ -22,6 +22,8 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'modules list': [''],
   'modules show': ['bank'],
   'modules remove': ['bank'],
+  'indexes list': [''],
+  'indexes remove': ['tracker.byLabel'],
   check: ['bank.decree'],
   types: ['bank.decree'],
   explain: [`-e 'return scan "user/" limit 10;'`],

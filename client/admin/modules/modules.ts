@@ -1,11 +1,12 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
+import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import { type DeployModuleRequest, type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
-import { MODULE_LIMITS, type ModuleRequest, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
+import { deploymentOf, MODULE_LIMITS, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
@@ -17,6 +18,7 @@ import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
+import { type Indexes, type IndexOptions, type Send, type StoredIndex, withIndexes } from './indexes.ts'
 import {
   describeUnreadable,
   type KeyVerification,
@@ -34,20 +36,23 @@ const CHANGE_ADVICE =
  */
 export interface AdminModules {
   /**
-   * Compiles a module and atomically replaces any stored module of the same name. Redeploying the same source has no
-   * effect.
+   * Compiles a module and atomically replaces any stored module of the same name. It first builds the module's new
+   * indexes, while the store stays in use. Repeat an interrupted call to resume it. Redeploying the same source has no
+   * other effect.
    *
    * Throws the compiler's error if compilation fails. Throws `invalid_argument` in these cases:
    * - The compiler warns about probable mistakes.
    * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
    * - The module replaces another version, could break its callers or make stored records unreadable, and `force` is not set.
+   * - The stored records violate a new unique index, or exceed a limit of indexes. The new indexes are then removed.
    * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
   /**
    * Checks the stored records against a module's declared keys, and counts those that the module cannot read. The module
-   * need not be deployed, and the token needs only read access to the keys.
+   * need not be deployed, and the token needs only read access to the keys. Also compares the module's indexes with the
+   * records, which needs an administrator's token, unless `previous` or `prefix` is set.
    */
   verify(source: string, options?: VerifyOptions): Promise<Verification>
   /** Returns all modules, sorted by name. */
@@ -59,10 +64,17 @@ export interface AdminModules {
    * to call its programs.
    */
   remove(name: string, options?: RemoveModuleOptions): Promise<boolean>
+  /** Returns all indexes, including those that no deployed module declares any longer. */
+  listIndexes(options?: CallOptions): Promise<readonly StoredIndex[]>
+  /**
+   * Removes an index, given its id or its name, and returns whether it existed. Throws `invalid_argument` if a deployed
+   * module declares the index. Repeat an interrupted call to resume it.
+   */
+  removeIndex(index: string | number, options?: IndexOptions): Promise<boolean>
 }
 
 /** Options for `AdminModules.deploy`. */
-export interface DeployOptions extends CallOptions, Pick<VerifyOptions, 'onProgress'> {
+export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProgress'> {
   /**
    * Deploys only if the stored module has this hash. Pass null to deploy only if the module does not exist yet. By
    * default, the deployment is unconditional.
@@ -90,6 +102,10 @@ export interface Deployment {
   readonly warnings?: readonly Note[]
   /** The declarations of a new module that cannot read some existing records. Absent if there are none. */
   readonly unreadable?: readonly KeyVerification[]
+  /** The names of the indexes that this call has built. Absent if there are none. */
+  readonly builtIndexes?: readonly string[]
+  /** The indexes that only the previous version declared. They remain in effect until they are removed. Absent if there are none. */
+  readonly unusedIndexes?: readonly StoredIndex[]
 }
 
 /** A stored module, without its source. */
@@ -118,9 +134,6 @@ export interface DeployedProgram {
   readonly doc: string
 }
 
-/** Sends a request to the leader. Throws a `DecreeError` if the request is rejected. */
-type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesResponse>
-
 /** Creates the API for managing stored modules. It reads records through `withSession`. */
 export function administerModules(send: Send, withSession: WithSession): AdminModules {
   const read = async (name: string, options: CallOptions) => {
@@ -146,6 +159,10 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     ]
     throw invalid(problems.filter(Boolean).join('\n'))
   }
+  const onIndexes = <T>(options: IndexOptions, act: (indexes: Indexes) => Promise<T>) =>
+    withIndexes(send, withSession, options, act)
+  const listIndexes = async (options: CallOptions = {}) =>
+    (await onIndexes(options, (indexes) => indexes.list())).map(({ definition, ...index }) => index)
   return {
     async deploy(text, options = {}) {
       const source = normalizeSource(text)
@@ -157,26 +174,53 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       if (found && options.noteWarnings !== false) warn(`${name} contains probable mistakes:${listNotes(findings)}`)
       const { current, revision } = await read(name, options)
       const previousHash = current?.hash ?? null
-      if (current?.source === source) return { name, hash: current.hash, previousHash, ...found }
-      checkHash(name, previousHash, options.ifHash)
-      const unreadable = options.force === true ? [] : await checkCompatible(current, module, options)
+      const isUnchanged = current?.source === source
+      if (isUnchanged && module.indexes.length === 0) return { name, hash: current.hash, previousHash, ...found }
+      if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
+      const unreadable = options.force === true || isUnchanged ? [] : await checkCompatible(current, module, options)
+      const built = module.indexes.length === 0 ? [] : await onIndexes(options, (indexes) => indexes.build(module))
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
-      const field =
-        module.keys.length > 0 ? 'keyedModule' : module.usesTypeSyntax || module.usesCaller ? 'typedModule' : 'module'
-      const request = { type: 'deploy', module: undefined, [field]: encode(module, source), ...conditions } as const
+      const contents = deploymentOf(encode(module, source), module.syntax, module.indexes.map(definitionOf))
+      const request = { type: 'deploy', ...contents, ...conditions } as const
       const [deployed] = (await send(request, options).catch((error) => explainOldLeader(error, request))).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       if (unreadable.length > 0 && options.noteWarnings !== false) warn(describeUnreadable(name, unreadable))
-      return { name, hash: deployed.hash, previousHash, ...found, ...(unreadable.length > 0 && { unreadable }) }
+      const dropped = current?.indexes.filter((id) => !deployed.indexes.includes(id)) ?? []
+      const listed = dropped.length === 0 ? [] : await listIndexes(options)
+      const unusedIndexes = listed.filter(({ id, modules }) => dropped.includes(id) && modules.length === 0)
+      return {
+        name,
+        hash: deployed.hash,
+        previousHash,
+        ...found,
+        ...(unreadable.length > 0 && { unreadable }),
+        ...(built.length > 0 && { builtIndexes: built }),
+        ...(unusedIndexes.length > 0 && { unusedIndexes }),
+      }
     },
     verify: (source, options = {}) =>
       cancellable(options, async () => {
-        checkRange(options.prefix ?? '', {})
-        const { keys } = await compile(normalizeSource(source))
+        const { prefix = '', rebuild } = options
+        checkRange(prefix, {})
+        const module = await compile(normalizeSource(source))
         const previous = options.previous === undefined ? undefined : await compile(normalizeSource(options.previous))
-        return verifyRecords(withSession, keys, previous?.keys, options)
+        const compared = previous === undefined && prefix === '' ? module.indexes : []
+        if (rebuild !== undefined && !compared.some(({ name }) => name === rebuild))
+          throw invalid(
+            compared === module.indexes
+              ? `${module.name} declares no index ${abbreviate(String(rebuild))}`
+              : 'rebuild cannot be combined with previous or prefix',
+          )
+        const records = await verifyRecords(withSession, module.keys, previous?.keys, options)
+        if (compared.length === 0) return records
+        return { ...records, indexes: await onIndexes(options, (indexes) => indexes.verify(compared, rebuild)) }
       }),
+    listIndexes,
+    async removeIndex(given, options = {}) {
+      rejectDryRun(options)
+      return onIndexes(options, (indexes) => indexes.removeNamed(given))
+    },
     async list(options = {}) {
       return (await send({ type: 'list' }, options)).modules.map(summarize)
     },
@@ -252,8 +296,9 @@ function explainOldLeader(error: unknown, request: DeployModuleRequest): never {
 
 /** Explains why a module that compiles cannot be deployed. Returns undefined if it can be. */
 export function deploymentProblem(module: Module, source: string): string | undefined {
-  const { name, programs } = module
-  if (programs.length === 0) return `${name} exports no programs; write "export program" for those that clients call`
+  const { name, programs, indexes } = module
+  if (programs.length + indexes.length === 0)
+    return `${name} exports no programs; write "export program" for those that clients call`
   // The limit includes the two fields that the leader sets.
   const stored = { ...encode(module, source), hash: '0'.repeat(64), deployedMs: Date.now() }
   const bytes = StoredModule.encode(stored).finish().byteLength
@@ -279,6 +324,7 @@ function encode(module: Module, source: string): StoredModule {
     source,
     description: descriptionOf(module),
     programs: programs.map(({ name, canWrite, text }) => ({ name, canWrite, text })),
+    indexes: [],
     hash: '',
     deployedMs: 0,
   }

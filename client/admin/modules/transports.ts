@@ -34,6 +34,8 @@ export function sendToLeader(
         return client.deployModule(request, ...rest)
       case 'remove':
         return client.removeModule(request, ...rest)
+      case 'index':
+        return client.manageIndexes(request, ...rest)
     }
   })
 }
@@ -49,7 +51,7 @@ export function modulesInProcess(
         const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
         // After a temporary failure, the outcome of a deployment or removal is unknown, because the change may still be
         // committed later.
-        const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
+        const outcome = request.type === 'list' || request.type === 'get' ? 'none' : 'unknown'
         return retryTemporaryFailures(
           timeoutMs,
           async () => checkAdminResponse(await attempt(request, timeoutMs), outcome),

@@ -10,22 +10,24 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { invalid } from '../../arguments.ts'
 import { scanPages } from '../../history/entries.ts'
 import type { FoundEntry } from '../../program/scan.ts'
-import type { CallOptions } from '../../session/call.ts'
 import { decodeValue } from '../../value.ts'
 import { asInt, asList, asPairs } from '../../wire/parts.ts'
 import { leaderCallCounter, type WithSession } from '../background.ts'
 import { createThrottledRequest } from '../prefix/programs.ts'
 import { countText } from '../words.ts'
+import type { IndexOptions, IndexVerification } from './indexes.ts'
 
 /** The number of misfits that are named for each declaration, so that one declaration cannot hide the others. */
 const EXAMPLES_MAX = 10
 
 /** Options of `AdminModules.verify`. `timeoutMs` (default 60,000) applies to each page of records. */
-export interface VerifyOptions extends CallOptions {
+export interface VerifyOptions extends IndexOptions {
   /** The source of the version in use. If set, only the records that the change would make unreadable are reported. */
   readonly previous?: string | undefined
   /** Checks only the keys with this prefix. Default: all declared keys. */
   readonly prefix?: string | undefined
+  /** The name of one of the module's indexes. Its missing entries are added, and its outdated ones are deleted. */
+  readonly rebuild?: string | undefined
   /** Called after each page with the number of records checked so far. */
   readonly onProgress?: ((records: number) => void) | undefined
 }
@@ -38,9 +40,11 @@ export interface Verification {
   readonly misfits: number
   /** The same numbers for each declaration that was checked. */
   readonly keys: readonly KeyVerification[]
+  /** The comparison of each index with its records. Absent with `previous` or `prefix`, or if there are no indexes. */
+  readonly indexes?: readonly IndexVerification[]
 }
 
-export interface KeyVerification extends Omit<Verification, 'keys'> {
+export interface KeyVerification extends Pick<Verification, 'records' | 'misfits'> {
   readonly name: string
   /** The first 10 misfits. */
   readonly examples: readonly { readonly key: string; readonly problem: string }[]

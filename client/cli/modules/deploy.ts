@@ -10,6 +10,7 @@ import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Str
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
 import { locate, reportProblems } from './check-file.ts'
+import { describeUnused, showIndexProgress } from './indexes.ts'
 import { showChecked } from './verify.ts'
 
 interface ModuleCommandOptions extends SharedOptions {
@@ -19,7 +20,7 @@ interface ModuleCommandOptions extends SharedOptions {
 }
 
 export function addDeployCommand(define: Define, streams: Streams): void {
-  const description = 'stores a module in the cluster and prints its hash (-: standard input)'
+  const description = 'builds the indexes of a module, stores the module, and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
     const { encoding, force, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
@@ -28,12 +29,19 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     const progress = progressFor(given, streams.stderr)
     try {
       const deployment = await modules
-        .deploy(source, { ...options, noteWarnings: false, onProgress: showChecked(progress) })
+        .deploy(source, {
+          ...options,
+          noteWarnings: false,
+          onProgress: showChecked(progress),
+          onIndexProgress: showIndexProgress(progress),
+        })
         .finally(progress.clear)
-      const { name, hash, previousHash, warnings = [], unreadable } = deployment
+      const { name, hash, previousHash, warnings = [], unreadable, builtIndexes = [], unusedIndexes = [] } = deployment
       if (!json) reportProblems(locate(file, source, 'warning', warnings), false, streams)
       if (!json && unreadable) streams.stderr.write(`warning: ${describeUnreadable(name, unreadable)}\n`)
-      const text = `${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
+      if (!json) for (const index of unusedIndexes) streams.stderr.write(`warning: ${describeUnused(index)}\n`)
+      const built = builtIndexes.map((index) => `the index ${index} is built\n`).join('')
+      const text = `${built}${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
       streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
       return 0
     } catch (error) {

@@ -2,36 +2,51 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeKeyVerification } from '../../admin/modules/verify.ts'
 import { countText } from '../../admin/words.ts'
-import { type Progress, runAndReport } from '../command-result.ts'
+import { INCOMPLETE_STATUS, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { readSource } from './check-file.ts'
+import { describeIndexVerification, showIndexProgress } from './indexes.ts'
 
 interface VerifyCommandOptions extends SharedOptions {
   readonly previous?: string
   readonly prefix?: string
+  readonly rebuild?: string
 }
 
 export function addVerifyCommand(define: Define, streams: Streams): void {
-  const description = "checks the stored records against a module's declared keys, and names those that do not fit"
+  const description = "checks the stored records against a module's declared keys and indexes"
   define<VerifyCommandOptions>('verify <file>', description, async (given, [file = '']) => {
     const source = readSource(file, given.encoding)
     const previous = given.previous === undefined ? undefined : readSource(given.previous, given.encoding)
     const prefix = checkArgument(given.prefix ?? '', '--prefix')
-    let hasMisfits = false
+    let [hasMisfits, isIncomplete] = [false, false]
     const status = await runAndReport(given, streams, async (progress) => {
       const options = { previous, prefix, timeoutMs: explicitTimeoutOf(given), onProgress: showChecked(progress) }
-      const found = await modulesOf(clusterOf(given)).verify(source, options)
-      hasMisfits = found.misfits > 0
-      const lines = found.keys.flatMap(describeKeyVerification)
+      const found = await modulesOf(clusterOf(given)).verify(source, {
+        ...options,
+        rebuild: given.rebuild,
+        onIndexProgress: showIndexProgress(progress),
+      })
+      const { misfits, keys, indexes = [] } = found
+      hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
+      isIncomplete = indexes.some(({ state }) => state === 'building')
+      const lines = [...keys.flatMap(describeKeyVerification), ...indexes.flatMap(describeIndexVerification)]
       const text =
         escapeInvisible(lines.join('\n')) || `no declaration has changed${prefix === '' ? '' : ' under this prefix'}`
-      return { text, fields: { ...(hasMisfits && { status: 'misfits' }), ...found } }
+      return {
+        text,
+        fields: { ...(isIncomplete && { status: 'incomplete' }), ...(hasMisfits && { status: 'misfits' }), ...found },
+      }
     })
-    return hasMisfits ? 1 : status
+    return hasMisfits ? 1 : isIncomplete ? INCOMPLETE_STATUS : status
   })
     .option('--previous <file>', 'the version in use; report only the records that the change makes unreadable')
-    .option('--prefix <text>', 'check only the keys with this prefix')
+    .option('--prefix <text>', 'check only the keys with this prefix, and no indexes')
+    .option(
+      '--rebuild <index>',
+      'add the missing entries of this index and delete its outdated ones, while it stays in use',
+    )
 }
 
 export function showChecked(progress: Progress): (records: number) => void {

@@ -1,0 +1,216 @@
+import type { DeclaredIndex } from '../../../lang/ast.ts'
+import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
+import type { Module } from '../../../lang/module/module.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
+import type { IndexReport, IndexRequest, ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
+import type { ModuleRequest } from '../../../proto/wire/modules.ts'
+import { invalid } from '../../arguments.ts'
+import { DecreeError } from '../../errors.ts'
+import { unexpectedResponse } from '../../program/requests.ts'
+import type { CallOptions } from '../../session/call.ts'
+import { BackgroundPace, leaderCallCounter, type WithSession } from '../background.ts'
+import { cancellable } from '../cancellable.ts'
+import { ADMIN_RETRY_MS_MAX, retryTemporaryFailures, withLeader } from '../leader-client.ts'
+import { BatchSize } from '../migration/batch-size.ts'
+
+/** The number of differences that are named for each index. */
+const EXAMPLES_MAX = 10
+
+/** An index in the store. */
+export interface StoredIndex {
+  /** Distinguishes indexes with the same name. The store reuses the ids of removed indexes. */
+  readonly id: number
+  /** The name under which the index was last deployed, such as `tracker.byStatus`. */
+  readonly name: string
+  /** `building` and `removing` last until the command has finished, so they remain if it is interrupted. */
+  readonly state: 'building' | 'ready' | 'removing'
+  readonly isUnique: boolean
+  /** The indexed keys and their columns, such as `user/*: email`. */
+  readonly description: string
+  /** The deployed modules that declare the index. */
+  readonly modules: readonly string[]
+}
+
+export interface IndexOptions extends CallOptions {
+  /** Called after each step with the number of records or entries that this call has handled for the index. */
+  readonly onIndexProgress?: ((progress: IndexProgress) => void) | undefined
+}
+
+export interface IndexProgress {
+  readonly name: string
+  readonly action: 'building' | 'comparing' | 'removing'
+  readonly count: number
+}
+
+/** The result of comparing an index with its records. */
+export interface IndexVerification {
+  readonly name: string
+  /** An index that is `absent` or not `ready` has not been compared. */
+  readonly state: StoredIndex['state'] | 'absent'
+  readonly entries: number
+  /** The number of differences that remain. */
+  readonly faults: number
+  /** The number of differences that a rebuild has removed. */
+  readonly repaired: number
+  /** The first 10 faults. */
+  readonly examples: readonly { readonly key: string; readonly problem: string }[]
+}
+
+/** Sends a request to the leader. Throws a `DecreeError` if the request is rejected. */
+export type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesResponse>
+
+/** Runs `act` with a connection for index requests. */
+export function withIndexes<T>(
+  send: Send,
+  withSession: WithSession,
+  options: IndexOptions,
+  act: (indexes: Indexes) => Promise<T>,
+): Promise<T> {
+  const { timeoutMs, signal } = options
+  return cancellable({ timeoutMs, signal }, () =>
+    withSession({ timeoutMs, signal }, (_, cluster) => {
+      if (cluster === undefined)
+        return act(new Indexes((request) => send({ type: 'index', ...request }, { timeoutMs, signal }), options))
+      // Unlike `send`, this keeps one connection for all steps.
+      return withLeader(cluster, (leader) => {
+        const sendStep = (request: IndexRequest) => {
+          const attempt = () =>
+            leader.attempt<ModulesResponse>((client, ...rest) => client.manageIndexes(request, ...rest))
+          return retryTemporaryFailures(timeoutMs ?? ADMIN_RETRY_MS_MAX, attempt, signal)
+        }
+        return act(new Indexes(sendStep, options, leaderCallCounter(cluster)))
+      })
+    }),
+  )
+}
+
+/** Builds, compares and removes indexes in steps, and rests between the steps while other clients are active. */
+export class Indexes {
+  readonly #send: (request: IndexRequest) => Promise<ModulesResponse>
+  readonly #options: IndexOptions
+  readonly #pace: BackgroundPace
+  #steps = 0
+
+  constructor(
+    send: (request: IndexRequest) => Promise<ModulesResponse>,
+    options: IndexOptions,
+    countCalls: () => Promise<number | null> = async () => null,
+  ) {
+    this.#send = send
+    this.#options = options
+    // The leader does not count the steps as calls, but `BackgroundPace` expects it to.
+    this.#pace = new BackgroundPace(async () => {
+      const calls = await countCalls()
+      return calls === null ? null : calls + this.#steps
+    })
+  }
+
+  async list(): Promise<readonly (StoredIndex & { readonly definition: string })[]> {
+    return (await this.#request({ action: 'list' })).indexes.map((index) => {
+      const { layout, columns, isUnique } = parseDefinition(index.definition)
+      const keys = layout.map((part) => (typeof part === 'string' ? '*' : part.join('|'))).join('/')
+      const names = columns.map((column) => (typeof column === 'number' ? `part ${column + 1}` : String(column)))
+      return {
+        ...index,
+        state: index.state as StoredIndex['state'],
+        isUnique,
+        description: `${keys}: ${names.join(', ')}`,
+      }
+    })
+  }
+
+  /** Makes all of a module's indexes ready. If the records do not allow one, removes those that were not ready before. */
+  async build(module: Module): Promise<readonly string[]> {
+    const before = new Map((await this.list()).map((index) => [index.definition, index]))
+    const nameOf = (index: DeclaredIndex) => `${module.name}.${index.name}`
+    const missing = module.indexes.filter((index) => before.get(definitionOf(index))?.state !== 'ready')
+    for (const [done, index] of missing.entries()) {
+      const [name, definition] = [nameOf(index), definitionOf(index)]
+      if (before.get(definition)?.state === 'removing') await this.#remove(name, definition)
+      await this.#request({ action: 'add', name, definition })
+      const [obstacle] = (await this.#repeat('building', { action: 'build', name, definition })).examples
+      if (obstacle === undefined) continue
+      for (const added of missing.slice(0, done + 1)) await this.#remove(nameOf(added), definitionOf(added))
+      const problem = `${module.name} was not deployed, because the index ${index.name} cannot be built: ${obstacle.problem}`
+      throw invalid(escapeInvisible(`${problem}. Change or delete ${quoted(obstacle.key)}, and deploy again.`))
+    }
+    for (const index of module.indexes) {
+      const known = before.get(definitionOf(index))
+      const isRenamed = known?.name !== nameOf(index) && known?.modules.every((name) => name === module.name)
+      if (isRenamed) await this.#request({ action: 'add', name: nameOf(index), definition: definitionOf(index) })
+    }
+    return missing.map(({ name }) => name)
+  }
+
+  /** Removes the index with this id or name, and returns whether it existed. Of several with a name, it takes the unused one. */
+  async removeNamed(given: string | number): Promise<boolean> {
+    const named = (await this.list()).filter(({ id, name }) => name === given || String(id) === String(given))
+    const unused = named.filter(({ modules }) => modules.length === 0)
+    if (unused.length > 1)
+      throw invalid(
+        `several indexes are named ${given}; specify one of the ids ${unused.map(({ id }) => id).join(', ')}`,
+      )
+    const index = unused[0] ?? named[0]
+    if (index !== undefined) await this.#remove(index.name, index.definition)
+    return index !== undefined
+  }
+
+  async #remove(name: string, definition: string): Promise<void> {
+    await this.#repeat('removing', { action: 'remove', name, definition })
+  }
+
+  /** Compares indexes with their records. In the index named `rebuild`, also corrects the entries. */
+  async verify(indexes: readonly DeclaredIndex[], rebuild: string | undefined): Promise<readonly IndexVerification[]> {
+    const stored = await this.list()
+    const results: IndexVerification[] = []
+    for (const index of indexes) {
+      const [{ name }, definition] = [index, definitionOf(index)]
+      const state = stored.find((each) => each.definition === definition)?.state ?? 'absent'
+      if (state !== 'ready' && name === rebuild)
+        throw invalid(`the index ${name} is not ready; deploy the module to build it`)
+      const none = { entries: 0, faults: 0, repaired: 0, examples: [] }
+      results.push({
+        name,
+        state,
+        ...(state === 'ready' ? await this.#compare(name, definition, name === rebuild) : none),
+      })
+    }
+    return results
+  }
+
+  async #compare(name: string, definition: string, repairs: boolean) {
+    const records = await this.#repeat('comparing', { action: 'compareRecords', name, definition, repairs })
+    const entries = await this.#repeat('comparing', { action: 'compareEntries', name, definition, repairs })
+    return {
+      entries: entries.count,
+      faults: records.faults + entries.faults,
+      repaired: records.repaired + entries.repaired,
+      examples: [...records.examples, ...entries.examples].slice(0, EXAMPLES_MAX),
+    }
+  }
+
+  /** Sends steps until the last one, and adds up their reports. */
+  async #repeat(action: IndexProgress['action'], request: Partial<IndexRequest> & { readonly name: string }) {
+    const total = { count: 0, faults: 0, repaired: 0, examples: [] as IndexReport['examples'] }
+    const size = new BatchSize()
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const step = { ...request, after, limit: size.keys }
+      const report: IndexReport = await this.#pace.run(() => this.#request(step).finally(() => (this.#steps += 1)))
+      size.succeeded(this.#pace.tookMs, this.#pace.isBusy)
+      for (const field of ['count', 'faults', 'repaired'] as const) total[field] += report[field]
+      total.examples = [...total.examples, ...report.examples].slice(0, EXAMPLES_MAX)
+      this.#options.onIndexProgress?.({ name: request.name, action, count: total.count })
+      after = report.after
+    }
+    return total
+  }
+
+  async #request(request: Partial<IndexRequest>): Promise<IndexReport> {
+    if (this.#options.signal?.aborted)
+      throw new DecreeError('cancelled', 'the call was cancelled', { outcome: 'unknown' })
+    const defaults = { action: '', name: '', definition: '', after: '', limit: 0, repairs: false }
+    const { report } = await this.#send({ ...defaults, ...request })
+    if (report === undefined) throw unexpectedResponse('a request about indexes')
+    return report
+  }
+}

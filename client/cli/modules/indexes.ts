@@ -1,0 +1,74 @@
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
+import type { IndexProgress, IndexVerification, StoredIndex } from '../../admin/modules/indexes.ts'
+import { modulesOf } from '../../admin/modules/transports.ts'
+import { countText, entriesText } from '../../admin/words.ts'
+import { invalid } from '../../arguments.ts'
+import { confirm, type Progress, runAndReport } from '../command-result.ts'
+import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
+import { table } from '../table.ts'
+
+/** Registers the `indexes` subcommands. */
+export function addIndexCommands(define: Define, streams: Streams): void {
+  const list = (given: SharedOptions) =>
+    runAndReport(given, streams, async () => {
+      const indexes = await modulesOf(clusterOf(given)).listIndexes({ timeoutMs: explicitTimeoutOf(given) })
+      return { text: formatList(indexes), fields: { indexes } }
+    })
+  define('list', 'lists the indexes and the modules that declare them (the default)', list, { isDefault: true })
+
+  const description = 'removes an index that no deployed module declares, given its name or id'
+  define<SharedOptions & { readonly yes?: boolean }>('remove <index>', description, (given, [index = '']) =>
+    runAndReport(given, streams, async (progress) => {
+      const warning = `Programs that are sent as text will fail if they read ${quoted(index)}.`
+      if (!given.yes) await confirm(warning, 'remove it', given.json ?? false, streams)
+      const options = { timeoutMs: explicitTimeoutOf(given), onIndexProgress: showIndexProgress(progress) }
+      if (!(await modulesOf(clusterOf(given)).removeIndex(index, options)))
+        throw invalid(`there is no index ${quoted(index)}; decree-client indexes lists the names and ids`)
+      return { text: `the index ${index} is removed`, fields: { index } }
+    }),
+  ).option('--yes', 'do not ask for confirmation')
+}
+
+function formatList(indexes: readonly StoredIndex[]): string {
+  if (indexes.length === 0) return 'No indexes are deployed.'
+  const rows = indexes.map(({ id, name, state, isUnique, description, modules }) => ({
+    cells: [
+      String(id),
+      name,
+      state,
+      `${isUnique ? 'unique ' : ''}${escapeInvisible(description)}`,
+      modules.join(' ') || 'none',
+    ],
+  }))
+  return table(['id', 'name', 'state', 'keys and columns', 'declared by'], rows).join('\n')
+}
+
+export function showIndexProgress(progress: Progress): (step: IndexProgress) => void {
+  return ({ action, name, count }) => progress.show(`${action} ${name}: ${count.toLocaleString('en-US')} done`)
+}
+
+export function describeUnused({ id, name, isUnique }: StoredIndex): string {
+  const effect = isUnique ? 'still rejects duplicates' : 'is still maintained'
+  return `the index ${name} is no longer declared, but ${effect}; to remove it, run decree-client indexes remove ${id}`
+}
+
+/** Formats an index's numbers, followed by its faults. */
+export function describeIndexVerification(index: IndexVerification): readonly string[] {
+  const { name, state, entries, faults, repaired, examples } = index
+  if (state !== 'ready')
+    return [
+      `index ${name}: not compared, because it is ${state === 'building' ? 'not completely built' : 'not deployed'}`,
+    ]
+  const numbers = [
+    entriesText(entries),
+    ...(repaired > 0 ? [`${countText(repaired, 'fault')} repaired`] : []),
+    faults > 0 ? countText(faults, 'fault') : 'agrees with the records',
+  ]
+  return [
+    `index ${name}: ${numbers.join(', ')}`,
+    ...examples.map(({ key, problem }) => `  ${quoted(key)}: ${problem}`),
+    ...(faults > 0
+      ? [`  to correct the entries, run this command with --rebuild ${name}; a duplicate needs a change to its record`]
+      : []),
+  ]
+}
