@@ -3,6 +3,7 @@ import '../proto/transport/load-grpc.ts'
 import { join } from 'node:path'
 import { createMemoryNetwork, type DataLocation, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
+import { disableFastApiCalls } from '../proto/util/platform.ts'
 import { describeArgument, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
 import { addressesIn, addressOf, SINGLE_NODE_ADDRESS, storedMembers } from './in-process/addresses.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
@@ -91,6 +92,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   if (storage !== undefined && typeof storage !== 'function') {
     throw invalid('storage must be a function from an address to a storage')
   }
+  disableFastApiCalls()
   const places = new Map<string, DataLocation>()
   const placeOf = (address: string): DataLocation => {
     const place = places.get(address) ?? placeIn(options, address)

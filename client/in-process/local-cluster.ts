@@ -7,6 +7,7 @@ import {
   type Log,
   type Network,
 } from '../../node/runtime/local.ts'
+import { disableFastApiCalls } from '../../proto/util/platform.ts'
 import { tokenFrom } from '../access.ts'
 import type { WithSession } from '../admin/background.ts'
 import { createMigrator } from '../admin/migration/migrate.ts'
@@ -324,6 +325,7 @@ export function startSingleNode(
   place: DataLocation,
   { timeoutMs = START_MS, history = false, log = SILENT }: SingleNodeOptions = {},
 ): Promise<LocalCluster> {
+  disableFastApiCalls()
   const options = {
     addresses: [SINGLE_NODE_ADDRESS],
     network: createMemoryNetwork(),

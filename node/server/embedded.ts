@@ -1,3 +1,4 @@
+import { disableFastApiCalls } from '../../proto/util/platform.ts'
 import type { Log } from '../runtime/node.ts'
 import { readOptions, type SettingOptions } from '../settings/options.ts'
 import type { Extensions } from './extensions.ts'
@@ -27,6 +28,7 @@ export type EmbeddedServer = Awaited<ReturnType<typeof startEmbedded>>
  * cannot start. All resources are released on failure.
  */
 export async function startEmbedded(settings: SettingOptions, options: EmbeddedOptions) {
+  disableFastApiCalls()
   const { log: given, ...extensions } = options
   const read = readOptions(settings)
   const all = { ...read, ...extensions, ...(extensions.storage === undefined ? {} : { dataDirectory: null }) }

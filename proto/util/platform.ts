@@ -10,7 +10,7 @@ export function exitOnWindows(): void {
 /**
  * Newer versions of V8 abort the process if they discard optimized code during a fast call into Node.js, such as
  * `Buffer.compare`. Node.js 26.15 does so, and Node.js 20 does not. The setting affects the whole process, so the library
- * must not call this function.
+ * calls this function only before it runs a node or an engine in the application's process.
  */
 export function disableFastApiCalls(): void {
   if (!process.versions.node.startsWith('20.')) setFlagsFromString('--no-turbo-fast-api-calls')

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { CLIENT, runCommand, SERVER } from '../support/commands.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { CLIENT, projectRoot, runCommand, SERVER } from '../support/commands.ts'
 
 /**
  * Runs when the command exits. The optimized loop depends on a function that is garbage, so the next full collection
@@ -24,19 +25,28 @@ const PROVOKE_ABORT = `process.on('exit', () => {
   console.log('sum', compareAll(many, null))
 })`
 
-// .ci/run repeats this test on the newest Node.js, because Node.js 20 does not have the bug.
+async function expectNoAbort(...args: readonly string[]): Promise<void> {
+  const preload = `--import=data:text/javascript,${encodeURIComponent(PROVOKE_ABORT)}`
+  const command = [process.execPath, '--allow-natives-syntax', preload, ...args]
+  const { status, stdout, stderr } = await runCommand(command, { cwd: projectRoot() })
+  expect(status, stderr.slice(0, 200)).toBe(0)
+  expect(stdout).toContain('sum -1500000')
+}
+
+// .ci/run repeats these tests on the newest Node.js, because the program does not abort Node.js 20, 22 or 24.
 it.each([
   ['server', SERVER],
   ['client', CLIENT],
-])('the %s survives a deoptimization during Buffer.compare', async (_, script) => {
-  const preload = `--import=data:text/javascript,${encodeURIComponent(PROVOKE_ABORT)}`
-  const { status, stdout, stderr } = await runCommand([
-    process.execPath,
-    '--allow-natives-syntax',
-    preload,
-    script,
-    '--version',
-  ])
-  expect(status, stderr.slice(0, 200)).toBe(0)
-  expect(stdout).toContain('sum -1500000')
+])('the %s survives a deoptimization during Buffer.compare', (_, script) => expectNoAbort(script, '--version'))
+
+it.each([
+  ['startCluster', 'local', 'await (await startCluster({ nodes: 1 })).close()'],
+  ['openLocal', 'local', 'await (await openLocal()).close()'],
+  ['startServer', 'server', 'await (await startServer({ myIp: address, nodeIps: [address], memory: true })).stop()'],
+  // No database listens at the address. The engine is prepared before it connects.
+  ['connectPostgres', 'postgres', "await rejects(connectPostgres('postgres://' + address, { timeoutMs: 100 }))"],
+])('an application that calls %s needs no V8 flag', async (name, entry, statement) => {
+  const [address] = await freeAddresses(1)
+  const imports = `import { rejects } from 'node:assert'; import { ${name} } from 'decree/${entry}'`
+  await expectNoAbort('--input-type=module', '--eval', `${imports}; const address = '${address}'; ${statement}`)
 })

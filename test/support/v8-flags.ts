@@ -1,4 +1,4 @@
-// Tests run nodes inside their own process, which therefore needs the server's V8 settings.
+// Tests run parts of a node inside their own process, which therefore needs the server's V8 settings.
 
 import { disableFastApiCalls } from '../../proto/util/platform.ts'
 
