@@ -30,7 +30,14 @@ export async function bundle(directory) {
     collectPackageModules(modules),
   ]
   /** @type {BuildOptions} */
-  const options = { platform: 'node', external: isExternal, checks: { pluginTimings: false }, plugins }
+  const options = {
+    platform: 'node',
+    external: isExternal,
+    // The default build of glob has its dependencies built in, which would hide them from the list of bundled packages.
+    resolve: { alias: { glob: 'glob/raw' } },
+    checks: { pluginTimings: false },
+    plugins,
+  }
   /** @type {OutputOptions} */
   const output = {
     dir: directory,

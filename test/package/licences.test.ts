@@ -41,6 +41,11 @@ test('the package lists the licence and the version of every bundled dependency'
   expect(urls.join()).not.toContain('/vitest@')
 })
 
+test('the package lists the dependencies that glob builds into its minified file', () => {
+  for (const name of ['minimatch', 'brace-expansion', 'path-scurry', 'lru-cache', 'minipass'])
+    expect(LICENCES).toMatch(new RegExp(`^${name} \\d`, 'm'))
+})
+
 test('every licence includes its text and a copyright notice', () => {
   const parts = LICENCES.split(/^=+$/m).slice(1)
   expect(parts.filter((part) => !/copyright/i.test(part) || part.length < 500)).toEqual([])
