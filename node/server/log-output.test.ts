@@ -99,8 +99,8 @@ describe('LogOutput', () => {
 })
 
 // Linux is the only platform on which `writerTo` can reopen a pipe in non-blocking mode.
-describe.runIf(process.platform === 'linux')('a full pipe', () => {
-  it('fails a write immediately, but remains blocking for other processes', () => {
+if (process.platform === 'linux') {
+  it('a full pipe fails a write immediately, but remains blocking for other processes', () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))
     const path = join(directory, 'pipe')
     spawnSync('mkfifo', [path])
@@ -121,4 +121,4 @@ describe.runIf(process.platform === 'linux')('a full pipe', () => {
       rmSync(directory, { recursive: true })
     }
   })
-})
+}
