@@ -132,11 +132,11 @@ function figuresTable(figures: readonly Figures[]): Table {
     ['system', ({ contestant }) => contestant],
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
-    ['transactions/s', (row) => formatMedian(row.transactionsPerSecond, 0)],
-    ...(hasSpread ? [['min to max', (row: Figures) => formatRange(row.transactionsPerSecond, 0)] as const] : []),
-    ['p50 ms', (row) => formatMedian(row.p50Ms, 2)],
-    ['p99 ms', (row) => formatMedian(row.p99Ms, 2)],
-    ['p99.9 ms', (row) => formatMedian(row.p999Ms, 2)],
+    ['transactions/s', (row) => rounded(row.transactionsPerSecond.median)],
+    ...(hasSpread ? [['min to max', (row: Figures) => formatRange(row.transactionsPerSecond)] as const] : []),
+    ['p50 ms', (row) => rounded(row.p50Ms.median)],
+    ['p99 ms', (row) => rounded(row.p99Ms.median)],
+    ['p99.9 ms', (row) => rounded(row.p999Ms.median)],
     ['client µs', (row) => formatMedian(row.clientUs, 1)],
     ['servers µs', (row) => formatMedian(row.serversUs, 1)],
     ['all µs', (row) => formatMedian(row.processorUs, 1)],
@@ -155,10 +155,10 @@ export function ratiosTable(ratios: readonly Ratio[]): Table {
     ['compared with', (row) => row.with],
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
-    ['transactions/s, times', ({ throughput }) => formatMedian(throughput, 2)],
-    ['min to max', ({ throughput }) => formatRange(throughput, 2)],
-    ['p50, times', ({ p50 }) => formatMedian(p50, 2)],
-    ['p50 min to max', ({ p50 }) => formatRange(p50, 2)],
+    ['transactions/s, times', ({ throughput }) => rounded(throughput.median)],
+    ['min to max', ({ throughput }) => formatRange(throughput)],
+    ['p50, times', ({ p50 }) => rounded(p50.median)],
+    ['p50 min to max', ({ p50 }) => formatRange(p50)],
     ['servers µs, times', ({ serversUs }) => formatMedian(serversUs, 2)],
   ]
   return tableOf(2, columns, ratios)
@@ -168,6 +168,11 @@ function formatMedian(spread: Spread | null, digits: number, factor = 1): string
   return spread === null ? ABSENT : (spread.median * factor).toFixed(digits)
 }
 
-function formatRange({ least, most }: Spread, digits: number): string {
-  return `${least.toFixed(digits)} to ${most.toFixed(digits)}`
+function formatRange({ least, most }: Spread): string {
+  return `${rounded(least)} to ${rounded(most)}`
+}
+
+/** Rounds to two significant digits, because rounds usually differ in the second one. The JSON report is exact. */
+function rounded(figure: number): string {
+  return figure < 10 ? figure.toPrecision(2) : String(Number(figure.toPrecision(2)))
 }

@@ -15,7 +15,7 @@ import { type MeasuredTask, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 
 const SEPARATE_KEYS_NOTE = 'Each caller uses separate keys, so callers never conflict.'
-const ETCD_WRITE_NOTE = `A write compares the revision and puts the value in one round trip. ${SEPARATE_KEYS_NOTE} No comparison fails.`
+const ETCD_WRITE_NOTE = `put and rmw are one Put, which returns the old value for rmw. Other writes compare revisions in one Txn. ${SEPARATE_KEYS_NOTE}`
 const BASIC_WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'mixed']
 const ETCD_WORKLOADS: readonly Workload[] = [...BASIC_WORKLOADS, 'update']
 const ALL_WORKLOADS: readonly Workload[] = [...WORKLOADS, 'update']

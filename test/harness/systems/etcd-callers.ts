@@ -11,18 +11,25 @@ export interface EtcdAnswer {
   readonly entries: readonly { readonly key: string; readonly value: string; readonly modRevision: number }[]
 }
 
-/** A write to one key. If `modRevision` is set, the write succeeds only if the key is still at that revision. */
+export interface EtcdPutAnswer {
+  readonly revision: number
+  readonly previous: string | undefined
+}
+
+/** A write to one key. It succeeds only if the key is still at `modRevision`. */
 export interface EtcdWrite {
   readonly key: string
   readonly value: string
-  /** The expected revision of the key's last write, or null to write unconditionally. */
-  readonly modRevision: number | null
+  /** The expected revision of the key's last write, or 0 if the key must be absent. */
+  readonly modRevision: number
 }
 
 /** A client for etcd. */
 export interface EtcdChannel {
   /** Performs a linearizable read of one key, or of the keys from `key` to `end` (exclusive). */
   range(key: string, end?: string): Promise<EtcdAnswer>
+  /** Writes one key unconditionally, which costs etcd less than a transaction. `prevKv` asks for the old value. */
+  put(key: string, value: string, prevKv: boolean): Promise<EtcdPutAnswer>
   /** Writes all keys if none of them has changed since the given revisions. */
   transact(writes: readonly EtcdWrite[]): Promise<EtcdAnswer>
   /** See `Driver.watch`. */
@@ -42,10 +49,10 @@ interface CachedKey {
 }
 
 /**
- * Executes the benchmark's operations on etcd. Each key is written by only one caller, so that caller already knows the
- * key's value and revision. A read-modify-write therefore takes one round trip: a write that succeeds only if the
- * revision is unchanged. This is the best case for etcd. If callers shared keys, they would have to read first and
- * retry after conflicts.
+ * Executes the benchmark's operations on etcd, with the cheapest requests that do the same job. Each key is written by
+ * only one caller, so that caller already knows the key's value and revision. A transfer therefore takes one round trip:
+ * a write that succeeds only if the revisions are unchanged. This is the best case for etcd. If callers shared keys, they
+ * would have to read first and retry after conflicts.
  *
  * Requests that load the initial data or read back the final values are not measured, and are retried if they fail.
  */
@@ -101,17 +108,13 @@ export class EtcdCallers implements Driver {
         const { number, revision } = await this.#read(operation.key)
         return { revision, read: number }
       }
-      case 'put': {
-        const { key, value } = operation
-        const write = { key: this.#keys.nameOf(key), value: textOf(value), modRevision: null }
-        const { revision } = await this.#channel.transact([write])
-        this.#known.set(key, { modRevision: revision, number: this.#keys.numberOf(key, value) })
-        return { revision }
-      }
+      case 'put':
       case 'rmw': {
-        const was = await this.#knownOf(operation.key)
-        const revision = await this.#replace([[operation.key, was, operation.value]])
-        return { revision, read: was.number }
+        const { type, key, value } = operation
+        const { revision, previous } = await this.#channel.put(this.#keys.nameOf(key), textOf(value), type === 'rmw')
+        if (type === 'put') return { revision }
+        if (previous === undefined) throw new BenchmarkError(`${this.#keys.nameOf(key)} is missing from etcd.`)
+        return { revision, read: this.#keys.numberOf(key, previous) }
       }
       case 'get-and-put': {
         const was = await this.#read(operation.key)
@@ -186,10 +189,7 @@ export class EtcdCallers implements Driver {
     return { revision, modRevision: entry.modRevision, value: entry.value }
   }
 
-  /**
-   * Caches the revisions of all keys up front. Otherwise the first read-modify-write of each key would need an extra
-   * read.
-   */
+  /** Caches the revisions of all keys up front. Otherwise the first transfer of each key would need an extra read. */
   async #prime(): Promise<void> {
     // Read all keys that start with `key ` or `account `. Each range ends at `!`, which is the ASCII character after
     // the space.

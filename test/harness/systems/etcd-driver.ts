@@ -3,6 +3,7 @@ import {
   Compare,
   Compare_CompareTarget,
   PutRequest,
+  PutResponse,
   RangeRequest,
   RangeResponse,
   TxnRequest,
@@ -18,6 +19,7 @@ import { GrpcConnection } from './grpc-connection.ts'
 
 const WATCH = '/etcdserverpb.Watch/Watch'
 const RANGE = '/etcdserverpb.KV/Range'
+const PUT_METHOD = '/etcdserverpb.KV/Put'
 const TRANSACTION = '/etcdserverpb.KV/Txn'
 /** The number of connections. They are used in round-robin order. */
 const CONNECTIONS = 4
@@ -49,11 +51,16 @@ export async function openEtcd({ addresses: [address = ''], keys }: DriverOption
       return { revision: Number(header?.revision), succeeded: true, entries }
     },
 
+    async put(key, value, prevKv) {
+      const request = encoded(PutRequest, { ...PUT, key: Buffer.from(key), value: Buffer.from(value), prevKv })
+      const response = PutResponse.decode(await next().call(PUT_METHOD, request))
+      return { revision: Number(response.header?.revision), previous: response.prevKv?.value.toString() }
+    },
+
     async transact(writes) {
-      const compare = writes.flatMap(({ key, modRevision }) => {
-        if (modRevision === null) return []
+      const compare = writes.map(({ key, modRevision }) => {
         const targetUnion = { $case: 'modRevision', value: BigInt(modRevision) } as const
-        return [{ ...COMPARE_MOD_REVISION, key: Buffer.from(key), targetUnion }]
+        return { ...COMPARE_MOD_REVISION, key: Buffer.from(key), targetUnion }
       })
       const success = writes.map(({ key, value }) => {
         const put = { ...PUT, key: Buffer.from(key), value: Buffer.from(value) }

@@ -10,11 +10,18 @@ const REQUEST_MS_MAX = 300
 /** Pause in ms after a rejected request, to avoid a tight loop. */
 const PAUSE_MS = 5
 
-/** The response of etcd's HTTP gateway to a `range` or `txn` request. False and empty fields are omitted. */
+/** The response of etcd's HTTP gateway to a `range`, `put` or `txn` request. False and empty fields are omitted. */
 interface Answer {
   readonly header: { readonly revision: string }
   readonly succeeded?: boolean
-  readonly kvs?: readonly { readonly key: string; readonly value: string; readonly mod_revision: string }[]
+  readonly kvs?: readonly KeyValue[]
+  readonly prev_kv?: KeyValue
+}
+
+interface KeyValue {
+  readonly key: string
+  readonly value: string
+  readonly mod_revision: string
 }
 
 /** Uses etcd's HTTP gateway (JSON with bytes in base64). Fails over to the next server after an error. */
@@ -29,7 +36,7 @@ export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<
         signal: AbortSignal.timeout(REQUEST_MS_MAX),
       })
       if (!response.ok) throw new Error(`etcd answered ${response.status}`)
-      const { header, succeeded = false, kvs = [] } = (await response.json()) as Answer
+      const { header, succeeded = false, prev_kv, kvs = prev_kv ? [prev_kv] : [] } = (await response.json()) as Answer
       const entries = kvs.map(({ key, value, mod_revision }) => {
         return { key: decode(key), value: decode(value), modRevision: Number(mod_revision) }
       })
@@ -43,10 +50,13 @@ export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<
   const channel: EtcdChannel = {
     /** Reads a key or a key range. The read is linearizable, which is etcd's default. */
     range: (key, end) => post('range', { key: encode(key), ...(end !== undefined && { range_end: encode(end) }) }),
+    put: async (key, value, prevKv) => {
+      const { revision, entries } = await post('put', { key: encode(key), value: encode(value), prev_kv: prevKv })
+      return { revision, previous: entries[0]?.value }
+    },
     transact: (writes) => {
-      const compared = writes.filter(({ modRevision }) => modRevision !== null)
       return post('txn', {
-        compare: compared.map(({ key, modRevision }) => {
+        compare: writes.map(({ key, modRevision }) => {
           return { target: 'MOD', result: 'EQUAL', key: encode(key), mod_revision: modRevision }
         }),
         success: writes.map(({ key, value }) => ({ requestPut: { key: encode(key), value: encode(value) } })),

@@ -41,9 +41,6 @@ var task struct {
 	LastNumber               int64
 }
 
-// The last known state of a key. Each key has only one caller.
-type state struct{ revision, number int64 }
-
 // These constants match ledger.ts and keys.ts.
 const nothing, unread, digits = -1, -2, 12
 
@@ -75,35 +72,33 @@ func numberOf(value []byte) int64 {
 }
 
 // Performs one operation like EtcdCallers does.
-func perform(client *clientv3.Client, name string, known *state, number int64) (revision, read, written int64) {
+func perform(client *clientv3.Client, name string, number int64) (revision, read, written int64) {
 	ctx := context.Background()
 	switch task.Workload {
 	case "put":
 		return must(client.Put(ctx, name, valueOf(number))).Header.Revision, unread, number
-	case "read", "update":
-		response := must(client.Get(ctx, name))
-		*known = state{response.Kvs[0].ModRevision, numberOf(response.Kvs[0].Value)}
-		if task.Workload == "read" {
-			return response.Header.Revision, known.number, nothing
-		}
-		number = known.number + 1
+	case "rmw":
+		response := must(client.Put(ctx, name, valueOf(number), clientv3.WithPrevKV()))
+		return response.Header.Revision, numberOf(response.PrevKv.Value), number
 	}
-	unchanged := clientv3.Compare(clientv3.ModRevision(name), "=", known.revision)
-	response := must(client.Txn(ctx).If(unchanged).Then(clientv3.OpPut(name, valueOf(number))).Commit())
+	found := must(client.Get(ctx, name))
+	read = numberOf(found.Kvs[0].Value)
+	if task.Workload == "read" {
+		return found.Header.Revision, read, nothing
+	}
+	unchanged := clientv3.Compare(clientv3.ModRevision(name), "=", found.Kvs[0].ModRevision)
+	response := must(client.Txn(ctx).If(unchanged).Then(clientv3.OpPut(name, valueOf(read+1))).Commit())
 	if !response.Succeeded {
 		log.Fatalf("%s has changed", name)
 	}
-	read, *known = known.number, state{response.Header.Revision, number}
-	return known.revision, read, number
+	return response.Header.Revision, read, read + 1
 }
 
 func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &task))
 	client := must(clientv3.New(clientv3.Config{Endpoints: []string{task.Address}}))
-	known := make([]state, task.Keys)
-	for _, entry := range must(client.Get(context.Background(), task.Prefix, clientv3.WithPrefix())).Kvs {
-		known[must(strconv.Atoi(string(entry.Key[len(task.Prefix):])))] = state{entry.ModRevision, numberOf(entry.Value)}
-	}
+	// Connect before the first call is timed.
+	must(client.Get(context.Background(), task.Prefix))
 
 	var lock sync.Mutex
 	var running sync.WaitGroup
@@ -122,7 +117,7 @@ func main() {
 			started := time.Now()
 			key := caller + task.Callers*rand.Intn((task.Keys-caller+task.Callers-1)/task.Callers)
 			id := atomic.AddInt64(&task.LastNumber, 1)*int64(task.Of) + int64(task.Index)
-			revision, read, written := perform(client, task.Prefix+strconv.Itoa(key), &known[key], id)
+			revision, read, written := perform(client, task.Prefix+strconv.Itoa(key), id)
 			lock.Lock()
 			latenciesMs = append(latenciesMs, time.Since(started).Seconds()*1000)
 			operations = append(operations, revision, id, int64(key), read, written)

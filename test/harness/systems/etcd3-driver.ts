@@ -15,13 +15,16 @@ export async function openEtcd3({ addresses: [address = ''], keys }: DriverOptio
       return { revision: Number(header.revision), succeeded: true, entries }
     },
 
+    async put(key, value, prevKv) {
+      const response = await client.kv.put({ key: Buffer.from(key), value: Buffer.from(value), prev_kv: prevKv })
+      return { revision: Number(response.header.revision), previous: response.prev_kv?.value.toString() }
+    },
+
     async transact(writes) {
       const { header, succeeded } = await client.kv.txn({
-        compare: writes.flatMap(({ key, modRevision }) =>
-          modRevision === null
-            ? []
-            : [{ target: 'Mod', result: 'Equal', key: Buffer.from(key), mod_revision: modRevision }],
-        ),
+        compare: writes.map(({ key, modRevision }) => {
+          return { target: 'Mod', result: 'Equal', key: Buffer.from(key), mod_revision: modRevision }
+        }),
         success: writes.map(({ key, value }) => ({
           request_put: { key: Buffer.from(key), value: Buffer.from(value) },
         })),
