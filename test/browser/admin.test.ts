@@ -35,12 +35,12 @@ describe('the Admin page', () => {
   })
 
   it('shows the stored programs with their signatures and source', async () => {
-    const source = fileIn('docs/operating/stored-programs.md', 'bank.decree')
+    const source = fileIn('docs/first-module.md', 'bank.decree')
     const { hash } = await administer(stage.cluster.addresses).modules.deploy(source)
     const page = await stage.visit('#/admin/')
     await page.getByText('deposit, transfer').click()
     await page
-      .getByRole('row', { name: 'bank.transfer(from: string, to: string, cents: int): int Moves money' })
+      .getByRole('row', { name: 'bank.transfer(from: string, to: string, cents: int): Account Moves money' })
       .waitFor()
     const lines = page.getByRole('list', { name: 'Source of bank' }).locator('li')
     expect(await lines.allTextContents()).toEqual(source.trimEnd().split('\n'))

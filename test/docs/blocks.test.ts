@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
-import { type Block, type Page, pages, ROOT, TUTORIAL } from './blocks.ts'
+import { type Block, fileIn, type Page, pages, ROOT, TUTORIAL } from './blocks.ts'
 import { HttpStage } from './curl.ts'
 import { type Example, examplesOf, isAsShown, isExampleTable, runExample } from './examples.ts'
 import { commandsOf, runDocumentedCommand } from './shell.ts'
@@ -12,7 +12,8 @@ import { runSnippet, typeErrors, writeSnippet } from './snippets.ts'
 import { Stage } from './stage.ts'
 import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
-const PAGES = pages().filter(({ path }) => !TUTORIAL.includes(path))
+// path.test.ts and readme.test.ts follow the other pages from start to end.
+const PAGES = pages().filter(({ path }) => ![...TUTORIAL, 'README.md'].includes(path))
 let stage: Stage
 let http: HttpStage
 
@@ -22,6 +23,8 @@ beforeAll(async () => {
   for (const page of PAGES) {
     for (const { note, text } of fileBlocks(page)) writeFileSync(join(stage.folder(page), note), text)
   }
+  for (const path of ['docs/reference/modules.md', 'docs/operating/stored-programs.md'])
+    writeFileSync(join(stage.folder(pageOf(path)), 'bank.decree'), fileIn('docs/first-module.md', 'bank.decree'))
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
 })
 

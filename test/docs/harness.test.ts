@@ -81,7 +81,7 @@ describe('the documentation parser', () => {
   })
 
   it('reads the blocks of a real page', () => {
-    expect(readPage('README.md').blocks.length).toBeGreaterThan(5)
+    expect(readPage('docs/tour.md').blocks.length).toBeGreaterThan(5)
   })
 })
 

@@ -11,7 +11,7 @@ import { waitFor } from '../support/wait.ts'
 import { fileIn } from './blocks.ts'
 
 const PAGE = 'docs/other-languages.md'
-const BANK = fileIn('docs/operating/stored-programs.md', 'bank.decree')
+const BANK = fileIn('docs/first-module.md', 'bank.decree')
 const LONG_TIMEOUT = { timeoutMs: 30_000 }
 const CENTS = 1_000_000
 
@@ -68,7 +68,7 @@ it('lock.py waits for a lock that the library holds, and releases it', async () 
 it('transfer.py runs each transfer once and watch.py keeps up, despite node crashes and redeployments', async () => {
   const { cluster } = nodes
   await admin.modules.deploy(BANK, LONG_TIMEOUT)
-  await db.call('bank.deposit', { to: 'ann', cents: CENTS })
+  await db.call('bank.deposit', { name: 'ann', cents: CENTS })
   const watcher = await startScript('watch.py', { name: 'auditor', read: ['account/'] })
   // Run several payers, so that killing a node almost certainly interrupts a transfer that has committed but has not
   // yet been acknowledged.
@@ -103,10 +103,10 @@ it('transfer.py runs each transfer once and watch.py keeps up, despite node cras
   for (const { input } of payers) input.end()
   for (const { exitStatus } of payers) expect(await exitStatus).toBe(0)
 
-  const expected = Array.from({ length: sent }, (_, index) => `committed ${CENTS - index - 1}`)
+  const expected = Array.from({ length: sent }, (_, index) => `committed {'cents': ${CENTS - index - 1}}`)
   expect(payers.flatMap(({ lines }) => lines).sort()).toEqual(expected.sort())
   const balances = { 'account/ann': CENTS - sent, 'account/ben': sent }
-  for (const [key, cents] of Object.entries(balances)) expect(await db.get(key)).toBe(cents)
+  for (const [key, cents] of Object.entries(balances)) expect(await db.get(key)).toEqual({ cents })
   await expect
     .poll(() => JSON.parse(watcher.lines.at(-1) ?? '{}'), { timeout: LONG_TIMEOUT.timeoutMs })
     .toEqual(balances)

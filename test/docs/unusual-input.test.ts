@@ -38,7 +38,6 @@ function adapter<T>(name: string): T {
 }
 
 it.each([
-  ['README.md', '$amount', { from: 'ann', to: 'ben', amount: -5 }],
   ['docs/recipes.md', '$from = "ann"', { from: 'ann', to: 'ben', amount: -5 }],
 
   ['docs/recipes.md', '$request', { request: 'r', item: 'apples', count: -5 }],
