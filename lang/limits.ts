@@ -33,7 +33,7 @@ export const limits = {
   indexDefinitionBytesMax: 4 * KiB,
   /** Maximum size of the encoded values in one index entry. With the record's key, they must fit into a stored key. */
   indexedBytesMax: 768,
-  /** Maximum number of entries that one record has in all indexes together. One decree must be able to delete them. */
+  /** Maximum number of entries that one record has in all indexes together, counting each element of a list. One decree must be able to delete them. */
   indexEntriesMax: 1_000,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,

@@ -100,6 +100,8 @@ function* readableChunks(
     entries += rows.length
     yield encodeRows([])
   }
+  // An index without some of its entries would return incomplete results. Readers skip the entries of a missing record.
+  const dropsIndexes = [...skipped].some(isIndexKey) || (warnings.length > 0 && indexEntries > 0)
   // Half of a module would be unusable after a restore.
   for (const name of new Set([...moduleKeys, ...skipped].flatMap((key) => moduleOf(key) ?? []))) {
     if (keysOfModule(name).every((key) => moduleKeys.has(key))) continue
@@ -110,11 +112,11 @@ function* readableChunks(
   if (skipped.has(ACCESS_KEY)) {
     warnings.push('The access tokens were skipped. A restored cluster accepts every client until you add a token.')
   }
-  // An index without some of its entries would return incomplete results.
-  const dropsIndexes = [...skipped].some(isIndexKey) || (warnings.length + skipped.size > 0 && indexEntries > 0)
   if (dropsIndexes) {
     entries -= indexEntries
-    warnings.push('The indexes were skipped. Deploy their modules again after the restore.')
+    warnings.push(
+      'The indexes were skipped. Deploy their modules again before you allow writes, which could create duplicates.',
+    )
   }
   const isSaved = (key: string) => !skipped.has(key) && !(dropsIndexes && isIndexKey(key))
   const keys = [...skipped]

@@ -23,6 +23,8 @@ export interface Index {
 export interface Derived {
   /** The entries' keys, each with its index. */
   readonly entries: Map<string, Index>
+  /** The number of entries, if a list's repeated and invalid elements counted too. The work depends on this number. */
+  count: number
   /** Set if the record exceeds a limit. It cannot be written then, and `entries` omits those that cannot exist. */
   excess?: (at: number | undefined) => TokenError
 }
@@ -32,15 +34,17 @@ export const ENTRY_KEY_BYTES_MAX = 16 + limits.indexedBytesMax + limits.keyBytes
 
 /**
  * Derives a record's entries in the indexes that cover its key, which consists of `parts`. Writing, building, reading
- * and comparing all rely on this function, and stored entries depend on its result never changing.
+ * and comparing all rely on this function, and stored entries depend on its result never changing. With `only`, the
+ * result may omit all entries except that one.
  */
 export function deriveEntries(
   indexes: readonly Index[],
   key: string,
   parts: readonly KeyPart[],
   value: Value,
+  only?: string,
 ): Derived {
-  const derived: Derived = { entries: new Map() }
+  const derived: Derived = { entries: new Map(), count: 0 }
   if (value === null) return derived
   const tooMany = (count: number) => (at: number | undefined) =>
     exceeded('indexEntriesMax', `indexing ${JSON.stringify(key)} with ${count} entries`, count, at)
@@ -48,31 +52,30 @@ export function deriveEntries(
     const columns = columnsOf(index.definition, parts, value)
     if (columns === undefined) continue
     const { before, elements, after } = columns
-    if (elements.length > limits.indexEntriesMax) derived.excess = tooMany(elements.length)
-    else
-      for (const element of elements) {
-        const middle = element === NO_LIST ? '' : encodeValue(element)
-        if (middle === undefined) continue
-        const values = before + middle + after
-        if (fitsInEntry(values))
-          derived.entries.set(index.prefix + values + (index.definition.isUnique ? '' : key), index)
-        else
-          derived.excess = (at) => valuesTooLarge(`the values of ${JSON.stringify(key)} in ${index.name}`, values, at)
-      }
+    if (elements.length > limits.indexEntriesMax) {
+      derived.excess = tooMany(elements.length)
+      continue
+    }
+    derived.count += elements.length
+    for (const element of elements) {
+      const middle = element === NO_LIST ? '' : encodeValue(element)
+      if (middle === undefined || only?.startsWith(middle, index.prefix.length + before.length) === false) continue
+      const values = before + middle + after
+      if (fitsInEntry(values))
+        derived.entries.set(index.prefix + values + (index.definition.isUnique ? '' : key), index)
+      else derived.excess = (at) => valuesTooLarge(`the values of ${JSON.stringify(key)} in ${index.name}`, values, at)
+      if (only !== undefined) break
+    }
   }
-  if (derived.entries.size > limits.indexEntriesMax) derived.excess = tooMany(derived.entries.size)
+  if (derived.count > limits.indexEntriesMax) derived.excess = tooMany(derived.count)
   return derived
 }
 
 /** Returns a record's entries in one index, which need not cover the key. */
-export function entriesIn(index: Index, key: string, value: Value): Derived['entries'] {
+export function entriesIn(index: Index, key: string, value: Value, only?: string): Derived {
   const parts = partsOf(key)
-  return deriveEntries(
-    parts !== undefined && hasLayout(parts, index.definition) ? [index] : [],
-    key,
-    parts ?? [],
-    value,
-  ).entries
+  const indexes = parts !== undefined && hasLayout(parts, index.definition) ? [index] : []
+  return deriveEntries(indexes, key, parts ?? [], value, only)
 }
 
 const NO_LIST = Symbol('no list')

@@ -88,7 +88,8 @@ describe('the scanner and the grammar', () => {
       expect(grammar.match(word, 'name').succeeded()).toBe(false)
     }
     const words = Object.keys(grammar.rules).filter(
-      (rule) => !/^(module|export|program|string|type|key)Word$/.test(rule) && /^[a-z]+Word$/.test(rule),
+      (rule) =>
+        !/^(module|export|program|string|type|key|index|unique|of|page)Word$/.test(rule) && /^[a-z]+Word$/.test(rule),
     )
     const free = words.filter((rule) => !NOT_RESERVED.includes(rule)).map((rule) => rule.slice(0, -'Word'.length))
     expect(free.sort()).toEqual([...reservedWords].sort())

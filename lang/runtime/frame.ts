@@ -420,7 +420,7 @@ export class Frame implements CallContext, IndexedState {
     return this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)?.value ?? null
   }
 
-  writeEntry(entry: string, assumed: Value, value: Value): void {
+  writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void {
     this.#hasWrittenEntries = true
     let known = this.#keys.get(entry)
     if (known === undefined) {
@@ -428,7 +428,7 @@ export class Frame implements CallContext, IndexedState {
       this.#keys.set(entry, known)
     }
     this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, valueBytes(value), this.#at)
-    if (value === (known.before?.value ?? null)) this.writes.delete(entry)
+    if (!isSecret && value === (known.before?.value ?? null)) this.writes.delete(entry)
   }
 
   finishDeletion(key: string, at: number): void {

@@ -11,8 +11,8 @@ export interface IndexedState {
   mayRead(key: string): boolean
   /** Returns a key's current value. */
   peek(key: string): Value
-  /** Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. */
-  writeEntry(entry: string, assumed: Value, value: Value): void
+  /** Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. If `isSecret` is true, the write stays even if it restores the stored value. */
+  writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void
   /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
   finishDeletion(key: string, at: number): void
 }
@@ -25,21 +25,21 @@ export function maintainIndexes(
   at: number,
 ): void {
   const isReadable = state.mayRead(key)
-  const { entries: old } = derive(isReadable ? before : spendRead(before, state.spend))
-  const { entries, excess } = derive(after)
+  const { entries: old, count: oldCount } = derive(isReadable ? before : spendRead(before, state.spend))
+  const { entries, count, excess } = derive(after)
   if (excess !== undefined) throw excess(at)
   // Unchanged entries count too. Otherwise a caller without read access could test guesses against the limits.
-  state.spend(costs.indexEntry * (old.size + entries.size))
+  state.spend(costs.indexEntry * (oldCount + count))
   for (const [entry, index] of old) {
     if (isReadable && entries.has(entry)) continue
     const own = entryValue(index, key)
     // Until the build has reached this record, its entry is absent, or belongs to a duplicate.
-    if (index.state === 'ready' || state.peek(entry) === own) state.writeEntry(entry, own, null)
+    if (index.state === 'ready' || state.peek(entry) === own) state.writeEntry(entry, own, null, !isReadable)
   }
   for (const [entry, index] of entries) {
     if (isReadable && old.has(entry)) continue
     if (index.definition.isUnique) checkUnique(state, index, entry, key, at)
-    state.writeEntry(entry, null, entryValue(index, key))
+    state.writeEntry(entry, null, entryValue(index, key), !isReadable)
   }
 }
 
@@ -48,7 +48,7 @@ function checkUnique(state: IndexedState, index: Index, entry: string, key: stri
   const holder = recordKeyOf(index, entry, state.peek(entry))
   if (holder === undefined || holder === key) return
   state.finishDeletion(holder, at)
-  if (!entriesIn(index, holder, state.peek(holder)).has(entry)) return
+  if (recordOf(state, index, entry, holder) === undefined) return
   const other = state.mayRead(holder) ? JSON.stringify(holder) : 'another key'
   const sentence = `${JSON.stringify(key)} would have the same value as ${other} in the unique index ${index.name}`
   throw new TokenError('duplicate', sentence, at).withParameter(index.name)
@@ -68,7 +68,7 @@ export function recordOf(
   if (key === undefined) return undefined
   state.spend(costs.get)
   const value = state.peek(key)
-  const entries = entriesIn(index, key, value)
-  state.spend(costs.entry * entries.size)
+  const { entries, count } = entriesIn(index, key, value, entry)
+  state.spend(costs.entry + 2 * costs.step * count)
   return entries.has(entry) ? [key, value] : undefined
 }

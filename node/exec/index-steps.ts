@@ -3,7 +3,7 @@
 import { type Value, valueBytes } from '../../lang/index.ts'
 import { recordPrefix } from '../../lang/indexes/definition.ts'
 import { entriesIn, entryValue, type Index, recordKeyOf } from '../../lang/indexes/entries.ts'
-import { FIRST_USER_KEY, maxKey } from '../../lang/keys.ts'
+import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../lang/keys.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
 import { DamagedRowError, StoreError } from '../store/index.ts'
 import type { Layers } from './layers.ts'
@@ -38,16 +38,18 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
   let [count, bytes] = [0, 0]
   let last: string | null = null
   const from = maxKey(successorKey(after), FIRST_USER_KEY)
-  for (const [key, { value }] of layers.scan(recordPrefix(index.definition), from)) {
+  for (const [key, record] of layers.scan(recordPrefix(index.definition), from)) {
+    // A program that deletes an owner removes its entries immediately, even if the owner itself remains for a while.
+    const value = lifecycleOf(record) === 'beingDeleted' ? null : record.value
     // The limit on entries applies to all of a record's indexes together.
-    const { entries, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
+    const { entries, count: derived = 0, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
     if (excess !== undefined) differences.push({ key, problem: excess(undefined).message })
     for (const [entry, owner] of entries ?? []) {
       if (owner === index) expected.push([entry, key])
       bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (owner === index ? valueBytes(entryValue(index, key)) : 0)
     }
     count += 1
-    bytes += valueBytes(value)
+    bytes += valueBytes(record.value) + ENTRY_BYTES * (derived - (entries?.size ?? 0))
     if (count < limit && bytes < STEP_BYTES && expected.length < STEP_ENTRIES) continue
     last = key
     break
@@ -60,7 +62,7 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     const [found = null, value] = [stored.get(entry), entryValue(index, key)]
     if (found === value) continue
     const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
-    if (holder !== undefined && entriesIn(index, holder, layers.get(holder)?.value ?? null).has(entry)) {
+    if (holder !== undefined && entriesIn(index, holder, layers.get(holder)?.value ?? null, entry).entries.has(entry)) {
       differences.push({ key, problem: `${JSON.stringify(holder)} and ${JSON.stringify(key)} have the same value` })
     } else {
       differences.push({ key, problem: 'the index misses this record', write: [entry, value] })
@@ -79,8 +81,8 @@ export function compareEntries(layers: Layers, index: Index, after: string, limi
     if (bytes >= STEP_BYTES) return undefined
     const value = key === '' ? null : (layers.get(key)?.value ?? null)
     const derived = entriesIn(index, key, value)
-    bytes += valueBytes(value) + ENTRY_BYTES * derived.size
-    return derived
+    bytes += valueBytes(value) + ENTRY_BYTES * derived.count
+    return derived.entries
   })
   const differences: Difference[] = []
   let count = 0
@@ -116,9 +118,10 @@ export function entriesOfRecords(layers: Layers, keys: readonly string[]): Reado
   return readAll(keys, (key) => {
     const derive = layers.indexes.deriverFor(key)
     const entries = derive?.(layers.replacedEntry(key)?.value ?? null).entries ?? []
-    // See `maintainIndexes`.
+    // A build may not have reached the record. And the unique value of an owner that is being deleted may have been reused.
     const isOwn = ([entry, index]: readonly [string, Index]) =>
-      index.state === 'ready' || layers.replacedEntry(entry)?.value === entryValue(index, key)
+      (index.state === 'ready' && !index.definition.isUnique) ||
+      layers.replacedEntry(entry)?.value === entryValue(index, key)
     return [...entries].filter(isOwn).map(([entry]) => entry)
   })
 }

@@ -45,8 +45,8 @@ export interface IndexProgress {
 /** The result of comparing an index with its records. */
 export interface IndexVerification {
   readonly name: string
-  /** An index that is `absent` or not `ready` has not been compared. */
-  readonly state: StoredIndex['state'] | 'absent'
+  /** Only a `ready` index has been compared. The store lacks an index that is `absent` although this source is deployed, or `new`. */
+  readonly state: StoredIndex['state'] | 'absent' | 'new'
   readonly entries: number
   /** The number of differences that remain. */
   readonly faults: number
@@ -160,12 +160,16 @@ export class Indexes {
   }
 
   /** Compares indexes with their records. In the index named `rebuild`, also corrects the entries. */
-  async verify(indexes: readonly DeclaredIndex[], rebuild: string | undefined): Promise<readonly IndexVerification[]> {
+  async verify(
+    indexes: readonly DeclaredIndex[],
+    rebuild: string | undefined,
+    isDeployed: boolean,
+  ): Promise<readonly IndexVerification[]> {
     const stored = await this.list()
     const results: IndexVerification[] = []
     for (const index of indexes) {
       const [{ name }, definition] = [index, definitionOf(index)]
-      const state = stored.find((each) => each.definition === definition)?.state ?? 'absent'
+      const state = stored.find((each) => each.definition === definition)?.state ?? (isDeployed ? 'absent' : 'new')
       if (state !== 'ready' && name === rebuild)
         throw invalid(`the index ${name} is not ready; deploy the module to build it`)
       const none = { entries: 0, faults: 0, repaired: 0, examples: [] }
@@ -213,4 +217,9 @@ export class Indexes {
     if (report === undefined) throw unexpectedResponse('a request about indexes')
     return report
   }
+}
+
+export function describeUnused({ id, name, isUnique }: StoredIndex): string {
+  const effect = isUnique ? 'still rejects duplicates' : 'is still maintained'
+  return `no deployed module declares the index ${name}, but it ${effect}; to remove it, run decree-client indexes remove ${id}`
 }

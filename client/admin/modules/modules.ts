@@ -16,9 +16,10 @@ import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import { AdminRejection } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
-import { type Indexes, type IndexOptions, type Send, type StoredIndex, withIndexes } from './indexes.ts'
+import { describeUnused, type Indexes, type IndexOptions, type Send, type StoredIndex, withIndexes } from './indexes.ts'
 import {
   describeUnreadable,
   type KeyVerification,
@@ -183,7 +184,12 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const contents = deploymentOf(encode(module, source), module.syntax, module.indexes.map(definitionOf))
       const request = { type: 'deploy', ...contents, ...conditions } as const
-      const [deployed] = (await send(request, options).catch((error) => explainOldLeader(error, request))).modules
+      const explain = async (error: unknown) => {
+        if (!(error instanceof AdminRejection) || built.length === 0) return explainOldLeader(error, request)
+        const isLeft = (index: StoredIndex) => index.modules.length === 0 && index.name.startsWith(`${name}.`)
+        throw invalid([error.message, ...(await listIndexes(options)).filter(isLeft).map(describeUnused)].join('\n'))
+      }
+      const [deployed] = (await send(request, options).catch(explain)).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       if (unreadable.length > 0 && options.noteWarnings !== false) warn(describeUnreadable(name, unreadable))
       const dropped = current?.indexes.filter((id) => !deployed.indexes.includes(id)) ?? []
@@ -203,6 +209,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       cancellable(options, async () => {
         const { prefix = '', rebuild } = options
         checkRange(prefix, {})
+        if (rebuild !== undefined) rejectDryRun(options)
         const module = await compile(normalizeSource(source))
         const previous = options.previous === undefined ? undefined : await compile(normalizeSource(options.previous))
         const compared = previous === undefined && prefix === '' ? module.indexes : []
@@ -214,7 +221,11 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
           )
         const records = await verifyRecords(withSession, module.keys, previous?.keys, options)
         if (compared.length === 0) return records
-        return { ...records, indexes: await onIndexes(options, (indexes) => indexes.verify(compared, rebuild)) }
+        const isDeployed = (await read(module.name, options)).current?.source === normalizeSource(source)
+        return {
+          ...records,
+          indexes: await onIndexes(options, (indexes) => indexes.verify(compared, rebuild, isDeployed)),
+        }
       }),
     listIndexes,
     async removeIndex(given, options = {}) {

@@ -1,16 +1,17 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
+import { describeUnused } from '../../admin/modules/indexes.ts'
 import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
-import type { DecreeError } from '../../errors.ts'
+import { DecreeError } from '../../errors.ts'
 import { confirm, progressFor, runAndReport } from '../command-result.ts'
 import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
 import { locate, reportProblems } from './check-file.ts'
-import { describeUnused, showIndexProgress } from './indexes.ts'
+import { showIndexProgress } from './indexes.ts'
 import { showChecked } from './verify.ts'
 
 interface ModuleCommandOptions extends SharedOptions {
@@ -77,13 +78,23 @@ export function addModuleCommands(define: Define, streams: Streams): void {
     runAndReport(given, streams, async () => {
       const { ifHash, json = false, yes } = given
       if (!yes) await confirm(`Calls of the programs in ${quoted(name)} will fail.`, 'remove it', json, streams)
-      const existed = await modulesOf(clusterOf(given)).remove(name, { ifHash, timeoutMs: explicitTimeoutOf(given) })
-      if (!existed) throw notDeployed(name)
+      const [modules, timeoutMs] = [modulesOf(clusterOf(given)), explicitTimeoutOf(given)]
+      const indexes = await modules.listIndexes({ timeoutMs }).catch(noneIfUnavailable)
+      if (!(await modules.remove(name, { ifHash, timeoutMs }))) throw notDeployed(name)
+      const unused = json ? [] : indexes.filter((index) => String(index.modules) === name)
+      for (const index of unused) streams.stderr.write(`warning: ${describeUnused(index)}\n`)
       return { text: `${name} is removed`, fields: { name } }
     }),
   )
     .option('--if-hash <hash>', 'only if the module has this hash')
     .option('--yes', 'do not ask for confirmation')
+}
+
+/** An older leader has no indexes. A damaged module makes the list fail, but must remain removable. */
+function noneIfUnavailable(error: unknown): readonly never[] {
+  if (error instanceof DecreeError && (error.code === 'version_mismatch' || error.code === 'invalid_argument'))
+    return []
+  throw error
 }
 
 function formatList(modules: readonly ModuleSummary[]): string {

@@ -47,11 +47,6 @@ export function showIndexProgress(progress: Progress): (step: IndexProgress) => 
   return ({ action, name, count }) => progress.show(`${action} ${name}: ${count.toLocaleString('en-US')} done`)
 }
 
-export function describeUnused({ id, name, isUnique }: StoredIndex): string {
-  const effect = isUnique ? 'still rejects duplicates' : 'is still maintained'
-  return `the index ${name} is no longer declared, but ${effect}; to remove it, run decree-client indexes remove ${id}`
-}
-
 /** Formats an index's numbers, followed by its faults. */
 export function describeIndexVerification(index: IndexVerification): readonly string[] {
   const { name, state, entries, faults, repaired, examples } = index
