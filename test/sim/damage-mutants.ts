@@ -7,12 +7,7 @@ const REPAIR = 'node/engine/repair.ts'
 /** Deliberate bugs in the handling of damaged disks. Run them with `--mutants damage:`. */
 export const DAMAGE_MUTANTS: readonly Mutant[] = [
   // Damage never causes a wrong answer.
-  mutant(
-    'outdated row accepted',
-    CHECKED,
-    'storedChecksum(sealed)) ? value : null',
-    'storedChecksum(sealed)) ? value : value',
-  ),
+  mutant('outdated row accepted', CHECKED, 'value, sealed) ? value : null', 'value, sealed) ? value : value'),
   mutant(
     'row treated as absent',
     'node/store/merged-table.ts',

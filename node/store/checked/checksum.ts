@@ -65,6 +65,16 @@ export function storedChecksum(sealed: Uint8Array): number {
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
 }
 
+/** The checksum that the manifest lists for a stored row. `value` is the result of `verifyChecksum`. */
+export function listedChecksum(
+  table: FileTable,
+  key: Uint8Array,
+  value: Uint8Array | null,
+  sealed: Uint8Array,
+): number {
+  return value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed)
+}
+
 /** Returns the row in its stored form. */
 export function sealedRow(table: FileTable, key: Uint8Array, value: Uint8Array): FileRow {
   return { table, key, value: appendChecksum(table, key, value) }

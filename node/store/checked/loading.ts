@@ -2,9 +2,9 @@ import { StoreError } from '../errors.ts'
 import { readState, STATE_KEY } from '../state.ts'
 import { forEachTable, isUnknownRow, type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
 import {
-  checksumOf,
   type FileChange,
   type FileTable,
+  listedChecksum,
   predatesManifest,
   sealedRow,
   storedChecksum,
@@ -52,8 +52,7 @@ export function* loadManifest(place: string, rowsOf: (table: FileTable) => Itera
       const value = verifyChecksum(table, key, sealed)
       if (value === null && !isNew) continue
       const original = value === null ? originalKey(table, key, sealed) : null
-      if (original === null)
-        manifest.set(table, key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
+      if (original === null) manifest.set(table, key, listedChecksum(table, key, value, sealed))
       else {
         flipped.push(original)
         changes.push({ table, key: Buffer.from(key), value: null })
@@ -89,7 +88,7 @@ export function* verifyRows(
       counts[table] += 1
       const value = verifyChecksum(table, key, sealed)
       if (value === null || isUnknownRow(value)) continue
-      sum = (sum + (value.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))) >>> 0
+      sum = (sum + listedChecksum(table, key, value, sealed)) >>> 0
     }
   }
   if (isNew || changes.length > 0 || summaryOf(counts, sum) !== manifest.summary)

@@ -13,7 +13,15 @@ import {
   type Tables,
 } from '../tables.ts'
 import { type Item, itemsOf } from './block.ts'
-import { checksumOf, type FileChange, type FileTable, sealedRow, storedChecksum, verifyChecksum } from './checksum.ts'
+import {
+  checksumOf,
+  type FileChange,
+  type FileTable,
+  listedChecksum,
+  sealedRow,
+  storedChecksum,
+  verifyChecksum,
+} from './checksum.ts'
 import type { LoadedManifest } from './loading.ts'
 import { checksumIn, itemsIn, type Manifest, rowOfBlock } from './manifest.ts'
 
@@ -315,7 +323,7 @@ export class CheckedTables implements Tables, Integrity {
 function matching(table: FileTable, { key, checksum }: Item, sealed: Uint8Array | undefined): Uint8Array | null {
   const value = sealed === undefined ? null : verifyChecksum(table, key, sealed)
   if (sealed === undefined || value === null) return null
-  return checksum === (value.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed)) ? value : null
+  return checksum === listedChecksum(table, key, value, sealed) ? value : null
 }
 
 /** A row whose value is read on demand, so that a scan can skip a row even if it is damaged. */
