@@ -57,7 +57,7 @@ export class ServerRun {
   /** Stops the node. `start` replaces this stub with the real function. */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
-  /** The restart on a copied data file, for which `stop` must wait. */
+  /** The latest restart, for which `stop` must wait. */
   #restarting: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
   /** Whether there is a leader to handle requests. Always true for a PostgreSQL gateway, which needs no leader. */
@@ -276,15 +276,14 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  async #restartOnCopy(): Promise<void> {
-    this.#log.info({}, 'copied the data file; restarting the node')
-    // The caller of `start` may still be waiting for this promise.
-    await this.#httpReady
-    if (this.#stopping === null) this.#restarting = this.#restart()
-  }
-
   /** Restarts the node in-process, because its data file has been replaced. */
   async #restart(): Promise<void> {
+    // The caller of `start` may still be waiting for this promise.
+    await this.#httpReady
+    if (this.#stopping === null) this.#restarting = this.#releaseAndStart()
+  }
+
+  async #releaseAndStart(): Promise<void> {
     const released = this.#release(this.#stopNode)
     this.#stopNode = () => released
     try {
@@ -310,7 +309,10 @@ export class ServerRun {
       this.#onEnd({ type: 'removed', why })
       return
     }
-    if (error instanceof ReplacedError) return void this.#restartOnCopy()
+    if (error instanceof ReplacedError) {
+      log.info({}, 'copied the data file; restarting the node')
+      return void this.#restart()
+    }
     if (error instanceof RewrittenError) {
       this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: true, why: '' }
       log.warn({}, 'the deleted files were rewritten; restarting the node')
