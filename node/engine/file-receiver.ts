@@ -10,10 +10,17 @@ type Options = Pick<EngineOptions, 'id' | 'log' | 'core' | 'seed' | 'receivesFil
 
 /** The number of parts that may be requested but not yet written. It hides the round trips of a distant link. */
 const WINDOW_PARTS = 32
-/** The limits on a source's silence, in election timeouts. */
-const TIMEOUTS = { firstResponse: 3, repeatRequests: 9, giveUp: 21 }
+/** A source that is silent for this many election timeouts is presumed dead. */
+const SILENT_TIMEOUTS_MAX = 3
+/** A source that has responded gets at least 3 s, because its disk may stall, and the next source starts over. */
+const PATIENCE_TICKS_MIN = 300
 /** A source may take this many election timeouts to write its checkpoint, which is 45 s by default. */
 const PREPARING_TIMEOUTS_MAX = 150
+
+/** How long a receiver waits for the next part. It repeats its requests halfway through. */
+export function patienceTicksOf({ core }: Pick<Options, 'core'>): number {
+  return Math.max(PATIENCE_TICKS_MIN, SILENT_TIMEOUTS_MAX * (core?.suspectTicksMax ?? DEFAULT_OPTIONS.suspectTicksMax))
+}
 
 /** The attempt to get the file from one member. */
 interface Attempt {
@@ -82,11 +89,12 @@ export class FileReceiver {
     if (attempt === null || attempt.download?.awaited.size === 0) return
     const [{ download, hasResponded }, timeout] = [attempt, this.#timeoutTicks]
     const [ticks, silentTicks] = [++attempt.ticks, ++attempt.silentTicks]
-    if (silentTicks >= timeout * (hasResponded ? TIMEOUTS.giveUp : TIMEOUTS.firstResponse))
+    const patienceTicks = patienceTicksOf(this.#options)
+    if (silentTicks >= (hasResponded ? patienceTicks : SILENT_TIMEOUTS_MAX * timeout))
       return this.#giveUp(attempt, 'it does not respond')
     if (download === null && ticks >= timeout * PREPARING_TIMEOUTS_MAX) return this.#askNext()
     if (download === null && ticks % Math.ceil(timeout / 3) === 0) this.#request(attempt, 0)
-    if (silentTicks % (timeout * TIMEOUTS.repeatRequests) === 0)
+    if (silentTicks === Math.ceil(patienceTicks / 2))
       for (const offset of download?.awaited ?? []) this.#request(attempt, offset)
   }
 

@@ -1,12 +1,16 @@
 import type { Core, NodeId } from '../core/index.ts'
 import type { FileBody } from '../peer/index.ts'
 import type { Log } from './event-log.ts'
-import type { FileHost } from './host.ts'
+import { patienceTicksOf } from './file-receiver.ts'
+import type { EngineOptions, FileHost } from './host.ts'
 
 type FileRequest = Extract<FileBody, { type: 'fileRequest' }>
 
-/** The file is released if the new node has sent no request for this long. */
-const IDLE_TICKS_MAX = 1_000
+/**
+ * The file is released if the new node has sent no request for this multiple of its own patience. A new node also stops
+ * requesting parts while its disk is busy.
+ */
+const IDLE_FACTOR = 4
 const PART_BYTES_MAX = 2 ** 20
 const NOTHING = new Uint8Array()
 
@@ -36,10 +40,12 @@ interface Host {
 export class FileSource {
   readonly #log: Log
   readonly #host: Host
+  readonly #idleTicksMax: number
   #transfer: Transfer | null = null
 
-  constructor(log: Log, host: Host) {
-    this.#log = log
+  constructor(options: Pick<EngineOptions, 'log' | 'core'>, host: Host) {
+    this.#log = options.log
+    this.#idleTicksMax = IDLE_FACTOR * patienceTicksOf(options)
     this.#host = host
   }
 
@@ -112,7 +118,7 @@ export class FileSource {
     if (transfer === null) return
     // No page can be reused during the transfer, so every checkpoint makes the file grow.
     if (this.#host.freeBytes() < transfer.freeBytes / 2) this.#abandon(transfer, new Error('the disk is filling up'))
-    else if (tick - transfer.requestedAt > IDLE_TICKS_MAX) this.stop()
+    else if (tick - transfer.requestedAt > this.#idleTicksMax) this.stop()
   }
 
   stop(): void {

@@ -72,7 +72,7 @@ export class Replica {
     })
     const [{ files }, send] = [host, this.send.bind(this)]
     this.fileReceiver = new FileReceiver(options, this.core.state, files, send)
-    this.#fileSource = new FileSource(options.log, { files, send, uuid: () => host.uuid(), freeBytes: parts.freeBytes })
+    this.#fileSource = new FileSource(options, { files, send, uuid: () => host.uuid(), freeBytes: parts.freeBytes })
   }
 
   get config(): Config {
