@@ -13,7 +13,6 @@ export class DecreeStore implements Store {
   readonly #server: string
   readonly #client: string
   #connection: Database | undefined
-  #restarted = ''
 
   constructor(addresses: readonly string[], checkout: string) {
     // etcd does not rotate its leader either.
@@ -59,17 +58,13 @@ export class DecreeStore implements Store {
     }
   }
 
-  async stopFollower(): Promise<() => Promise<unknown>> {
-    const { nodes } = this
-    const leader = await leaderOf(nodes.addresses)
-    // Each call stops another follower, which must then catch up from the one that has just restarted.
-    const follower = nodes.addresses.find((address) => address !== leader && address !== this.#restarted) ?? ''
-    this.#restarted = follower
-    await nodes.kill(follower, 'SIGTERM')
-    return () => {
-      nodes.start(follower, { server: this.#server })
-      return waitFor('the node to respond', () => statusOf(follower, false), WAIT_MS_MAX)
-    }
+  leader(): Promise<string> {
+    return leaderOf(this.nodes.addresses)
+  }
+
+  startAgain(address: string): Promise<unknown> {
+    this.nodes.start(address, { server: this.#server })
+    return waitFor('the node to respond', () => statusOf(address, false), WAIT_MS_MAX)
   }
 
   backup(file: string): Promise<unknown> {

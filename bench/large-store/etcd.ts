@@ -20,7 +20,6 @@ export class EtcdStore implements Store {
   readonly nodes: EtcdNodes
   #connections: readonly GrpcConnection[] = []
   #calls = 0
-  #restarted = ''
 
   constructor(addresses: readonly string[]) {
     this.nodes = new EtcdNodes(addresses)
@@ -84,16 +83,13 @@ export class EtcdStore implements Store {
     }
   }
 
-  async stopFollower(): Promise<() => Promise<unknown>> {
-    const { nodes } = this
-    const leader = await nodes.leader()
-    const follower = nodes.addresses.find((address) => address !== leader && address !== this.#restarted) ?? ''
-    this.#restarted = follower
-    await nodes.kill(follower, 'SIGTERM')
-    return () => {
-      nodes.start(follower)
-      return waitFor('the member to respond', () => statusOf(follower), WAIT_MS_MAX)
-    }
+  leader(): Promise<string> {
+    return this.nodes.leader()
+  }
+
+  startAgain(address: string): Promise<unknown> {
+    this.nodes.start(address)
+    return waitFor('the member to respond', () => statusOf(address), WAIT_MS_MAX)
   }
 
   backup(file: string): Promise<unknown> {

@@ -22,7 +22,13 @@ export const timed: Observe = async (work) => `${(await secondsOf(work)).toFixed
 /** The phases, in the order in which they run. */
 export const PHASES = {
   return: async (trial) => {
-    for (const what of ['a node returns', 'another node returns directly afterwards']) await restart(trial, what)
+    let follower = ''
+    // The second follower must catch up from the one that has just restarted.
+    for (const what of ['a node returns', 'another node returns directly afterwards']) {
+      const spared = [follower, await trial.store.leader()]
+      follower = trial.store.nodes.addresses.find((address) => !spared.includes(address)) ?? ''
+      await restart(trial, what, follower)
+    }
   },
   join: (trial) => addNode(trial, 'join', timed),
   'far-join': async (trial) => {
@@ -54,13 +60,14 @@ async function underLoad(trial: Trial): Promise<Observe> {
   return (work) => trial.writeDuring(work, STEADY_RATE, p99MsMax)
 }
 
-function restart(trial: Trial, what: string): Promise<void> {
+function restart(trial: Trial, what: string, address: string): Promise<void> {
+  const { store } = trial
   return trial.measure(what, async () => {
     let times = ''
     const latencies = await trial.writeDuring(async () => {
-      const start = await trial.store.stopFollower()
+      await store.nodes.kill(address, 'SIGTERM')
       await pause(ABSENT_SECONDS * 1_000)
-      times = `start-up ${await timed(start)}, catching up ${await timed(() => trial.store.catchUp())}`
+      times = `start-up ${await timed(() => store.startAgain(address))}, catching up ${await timed(() => store.catchUp())}`
     }, ABSENT_RATE)
     return `${times}; in all ${latencies}`
   })

@@ -21,8 +21,10 @@ export interface Store {
   put(key: string, value: string): Promise<unknown>
   /** Starts a fourth node, and waits until it is a member with all the data. Returns a function that removes it. */
   join(node: NewNode): Promise<() => Promise<void>>
-  /** Stops a follower. Returns a function that starts it again, and waits until it responds. */
-  stopFollower(): Promise<() => Promise<unknown>>
+  /** Waits for a leader, and returns its address. */
+  leader(): Promise<string>
+  /** Starts a node that has stopped, and waits until it responds. */
+  startAgain(address: string): Promise<unknown>
   backup(file: string): Promise<unknown>
   stop(): Promise<void>
 }
