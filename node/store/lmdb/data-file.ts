@@ -20,9 +20,6 @@ import type { DataFileEvents } from './progress.ts'
 import { rewrite } from './rewrite.ts'
 import type { LmdbSnapshot, LmdbTables } from './tables.ts'
 
-/** The amount of data to check in one turn of the event loop, which takes a few milliseconds. */
-const VERIFIED_BYTES_PER_TURN = 2 ** 20
-
 /** The file that `trustOnce` has described, until the next file is opened. */
 let trusted: { readonly identity: string; readonly manifest: Manifest } | null = null
 
@@ -97,7 +94,7 @@ async function mendAtStartup(
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
-    const fault = await findFault(pages, !(await fillPageCache(path, pages)))
+    const fault = await pages.inSteps(pages.verify(!(await fillPageCache(path, pages))))
     if (fault === null && !isCrashing) return false
     try {
       const { manifest, isNew } = await manifestOf(directory, pages)
@@ -136,15 +133,6 @@ async function fillPageCache(path: string, pages: PageFile): Promise<boolean> {
     return true
   } catch (thrown) {
     throw unreadable(path, thrown)
-  }
-}
-
-async function findFault(pages: PageFile, readsValues = false): Promise<string | null> {
-  const steps = pages.verify(readsValues)
-  for (let count = 1; ; count += 1) {
-    const step = steps.next()
-    if (step.done === true) return step.value
-    if ((count * pages.pageBytes) % VERIFIED_BYTES_PER_TURN === 0) await nextTurn()
   }
 }
 
@@ -224,7 +212,7 @@ export class DataFile implements RowFile {
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = this.#headerFault() ?? (await findFault(pages))
+      const fault = this.#headerFault() ?? (await pages.inSteps(pages.verify()))
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true

@@ -1,4 +1,5 @@
 import { fstatSync } from 'node:fs'
+import { nextTurn } from '../../../proto/util/timers.ts'
 import { FILE_TABLES, type FileTable } from '../checked/checksum.ts'
 import type { Pausable, Row } from '../tables.ts'
 import {
@@ -35,6 +36,8 @@ const PAGE_COUNTS = [8, 16, 24]
 const DEPTH_MAX = 32
 const BAD_SECTORS_MAX = 64
 const CHUNK_BYTES = 2 ** 20
+/** The amount of data to check in one turn of the event loop, which takes a few milliseconds. */
+const BYTES_PER_TURN = 2 ** 19
 /** A run of zeros that is longer than any commit, so that lmdb cannot have left it between pages that are in use. */
 const HOLE_BYTES = 128 * CHUNK_BYTES
 
@@ -100,6 +103,17 @@ export class PageFile {
     const isReadable = (position: number, length: number) => read(this.#descriptor, position, length) !== null
     if (failed.length === 0) return false
     return failed.length > BAD_SECTORS_MAX || !isReadable(0, 1) || failed.some((range) => isReadable(...range))
+  }
+
+  /** Runs `work`, which reads this file, in short steps. Stops if `pause` rejects. */
+  async inSteps<T>(work: Pausable<T>, pause: () => Promise<unknown> = nextTurn): Promise<T> {
+    for (let pausedAt = this.readBytes; ; ) {
+      const { done, value } = work.next()
+      if (done) return value
+      if (this.readBytes - pausedAt < BYTES_PER_TURN) continue
+      pausedAt = this.readBytes
+      await pause()
+    }
   }
 
   /** An estimate of the space that the tables use. */

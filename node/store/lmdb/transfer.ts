@@ -1,13 +1,13 @@
 import { fstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { EVENT_LOOP } from '../../shared/event-loop.ts'
+import { nextTurn } from '../../../proto/util/timers.ts'
 import { loadManifest, verifyRows } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
 import { closedError, StoreError } from '../errors.ts'
 import type { OfferedFile, ReceivedFile } from '../file-transfer.ts'
-import { type Pausable, runInTurns, type Tables } from '../tables.ts'
+import type { Pausable, Tables } from '../tables.ts'
 import { DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
 import { type DataFile, openDataFile, trustOnce } from './data-file.ts'
 import { META_PAGES, read } from './meta.ts'
@@ -15,9 +15,6 @@ import { PageFile } from './pages.ts'
 
 /** The temporary directory for a data file that another member is sending. */
 export const RECEIVED_DIRECTORY = 'received.tmp'
-
-/** The checks of a received file pause after reading this much. */
-const VERIFIED_BYTES_PER_TURN = 2 ** 19
 
 /**
  * Offers the data file as of now, without copying it. While a snapshot is open, lmdb overwrites none of its pages except
@@ -87,7 +84,7 @@ export class ReceivedDataFile implements ReceivedFile {
   }
 
   async open(): Promise<Tables> {
-    const verifying = Promise.all([runInTurns(this.#verify(), EVENT_LOOP), this.#handle.sync()])
+    const verifying = Promise.all([this.#verify(), this.#handle.sync()])
     this.#opening = verifying.then(async ([manifest]) => ({
       ...(await openDataFile(this.#directory, {}, () => undefined, manifest)),
       manifest,
@@ -96,27 +93,18 @@ export class ReceivedDataFile implements ReceivedFile {
   }
 
   /** lmdb trusts its pages, so the file is read without lmdb first. */
-  *#verify(): Pausable<Manifest> {
+  async #verify(): Promise<Manifest> {
     const place = this.#directory
     const pages = new PageFile(this.#handle.fd)
     this.#pages = pages
-    const fault = yield* this.#inSteps(pages, pages.verify())
+    const run = <T>(work: Pausable<T>) =>
+      pages.inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
+    const fault = await run(pages.verify())
     if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
     const rowsOf = pages.rows.bind(pages)
-    const loaded = yield* this.#inSteps(pages, loadManifest(place, rowsOf))
-    yield* this.#inSteps(pages, verifyRows(place, loaded, rowsOf))
+    const loaded = await run(loadManifest(place, rowsOf))
+    await run(verifyRows(place, loaded, rowsOf))
     return loaded.manifest
-  }
-
-  *#inSteps<T>(pages: PageFile, work: Pausable<T>): Pausable<T> {
-    for (let pausedAt = pages.readBytes; this.#discarding === undefined; ) {
-      const { done, value } = work.next()
-      if (done) return value
-      if (pages.readBytes - pausedAt < VERIFIED_BYTES_PER_TURN) continue
-      pausedAt = pages.readBytes
-      yield
-    }
-    throw closedError(this.#directory)
   }
 
   async install(): Promise<void> {
