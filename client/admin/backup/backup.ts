@@ -153,11 +153,26 @@ export async function restoreFile(
     const isLatest = backup.recovered !== undefined && point.at === undefined
     const warning = isLatest ? undefined : await warnOfRevokedTokens(path, backup)
     if (isPostgres && backup.head.tracked && backup.mayHaveOwners) await checkFitsPostgres(backup.read())
-    await restoreBackup(backup, send, onProgress, aheadMs)
+    let hasBegun = false
+    const report: OnEntries = (progress) => {
+      hasBegun = true
+      onProgress(progress)
+    }
+    await restoreBackup(backup, send, report, aheadMs).catch((error: unknown) => {
+      throw hasBegun ? explainInvalidEntry(error) : error
+    })
     return { entries: backup.trailer.entries, ...backup.recovered, ...(warning && { warning }) }
   } finally {
     await backup.close()
   }
+}
+
+/** Adds the remedy to an error about an entry that the reader or the leader has rejected, so that a retry cannot help. */
+function explainInvalidEntry(error: unknown): unknown {
+  if (!(error instanceof DecreeError) || !/ is damaged: line |^these entries cannot be restored/.test(error.message))
+    return error
+  const remedy = 'The cluster rejects all programs until you run `decree-client restore --undo`.'
+  return new DecreeError(error.code, `${error.message.replace(/\.$/, '')}. ${remedy}`, { cause: error })
 }
 
 /**

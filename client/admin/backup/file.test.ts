@@ -14,10 +14,11 @@ import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
+import type { BackupEntry, BackupPiece, BackupState, RestoreRequest } from '../../../proto/gen/decree/v1/store.ts'
+import { DecreeError } from '../../errors.ts'
 import { encodeValue, float, type Input } from '../../value.ts'
-import { writeBackup } from './backup.ts'
+import { restoreFile, writeBackup } from './backup.ts'
 import { formatHead, parseHead } from './format.ts'
 import { openBackup, openValidBackup } from './reader.ts'
 import { writeWholeFile } from './whole-file.ts'
@@ -183,6 +184,16 @@ describe('a backup file', () => {
     ['no value', [HEAD, A.replace('"value":1,', '')], 'line 2 has no value'],
     ['a negative version', [HEAD, A.replace('"version":0', '"version":-1')], 'line 2 has no version'],
     ['a fractional revision', [HEAD, A.replace('"revision":3', '"revision":3.5')], 'line 2 has no revision'],
+    [
+      'a string with a fractional revision',
+      [HEAD, A.replace('1,', '"s",').replace('3', '3.0')],
+      'line 2 has no revision',
+    ],
+    [
+      'a string with an unsafe revision',
+      [HEAD, A.replace('1,', '"s",').replace('3', '9007199254740993')],
+      'line 2 has no revision',
+    ],
     ['a lone surrogate', [HEAD, A.replace('1,', '"\\ud800",')], 'line 2 is invalid: its value is a string with a lone'],
     ['a line after the trailer', [HEAD, '{"entries":0,"sha256":""}', A], 'line 3 follows the end'],
     ['too few entries', [HEAD, '{"entries":1,"sha256":""}'], 'it has 0 of 1 entries'],
@@ -190,6 +201,18 @@ describe('a backup file', () => {
   ])('is rejected if it has %s', async (_, lines, why) => {
     forge(lines, !lines.some((line) => line.startsWith('{"entries"')))
     await expect(openValidBackup(file)).rejects.toThrow(why)
+  })
+
+  test('needs an undo if an invalid entry stops its restore after the first chunk', async () => {
+    const valid = Array.from({ length: 30_000 }, (_, n) => A.replace('"a"', `"a${100_000 + n}"`))
+    const accept = async ({ from, patch }: RestoreRequest) => from + Patch.decode(patch).entries.length
+    const rejection = new DecreeError('invalid_argument', 'these entries cannot be restored: "a" has no value.')
+    const rejectLater = (request: RestoreRequest) => (request.from === 0 ? accept(request) : Promise.reject(rejection))
+    forge([HEAD, ...valid, A])
+    await expect(restoreFile(file, {}, accept)).rejects.toThrow(/line 30002 has a key .*backup\. The .*restore --undo/)
+    await expect(restoreFile(file, {}, rejectLater)).rejects.toThrow(/has no value\. The .*restore --undo/)
+    forge([HEAD, A, A])
+    await expect(restoreFile(file, {}, accept)).rejects.toThrow(/use another backup$/)
   })
 
   test('is rejected without parsing if an entry was changed', async () => {

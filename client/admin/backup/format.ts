@@ -9,7 +9,13 @@ import { encodeValue } from '../../value.ts'
 
 // A backup is a gzipped file of JSON lines: a header, the entries in key order, and a trailer.
 
+/** The hidden key that stores the access tokens. */
+export const ACCESS_KEY = '\0access'
+
 const PLAIN_KEY = /^\{"key":"([^"\\]*)"/
+/** An entry whose value is a string. `JSON.parse` is exact for such a line, and three times as fast as our parser. */
+const STRING_ENTRY =
+  /^\{"key":"[^"]*","value":"[^"]*","version":\d+,"revision":\d+(,"expires":\d+)?(,"created":\d+)?\}$/
 
 /** The header of a backup: metadata about the snapshot. */
 export type BackupHead = Omit<BackupState, 'entries'>
@@ -83,7 +89,7 @@ export function parseTrailer(line: string): BackupTrailer | null {
  * entry is invalid or out of order.
  */
 export function parseEntry(line: string, previousKey: string): PatchEntry {
-  const { key, value, version, revision, expires = 0n, created = 0n, owner = '' } = parsedEntry(line)
+  const { key, value, version, revision, expires = 0, created = 0, owner = '' } = parsedEntry(line)
   const problem = typeof key === 'string' ? backupKeyProblem(key) : 'is missing'
   if (typeof key !== 'string' || problem !== undefined) throw new LineError(`has a key that ${problem}`)
   if (compareKeys(previousKey, key) >= 0) throw new LineError(`has a key that is out of order`)
@@ -112,7 +118,7 @@ export function parseKey(line: string): string {
  */
 function countOf(value: unknown, what: string): number {
   const count = Number(value)
-  if (typeof value === 'bigint' && isCount(count)) return count
+  if ((typeof value === 'bigint' || typeof value === 'number') && isCount(count)) return count
   throw new LineError(`has no ${what}`)
 }
 
@@ -126,7 +132,7 @@ function backupKeyProblem(key: string): string | undefined {
 
 function parsedEntry(line: string): Readonly<Record<string, unknown>> {
   try {
-    const parsed = parseEncoding(line, 1)
+    const parsed: unknown = STRING_ENTRY.test(line) ? JSON.parse(line) : parseEncoding(line, 1)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Readonly<Record<string, unknown>>
   } catch {
     // Fall through to the generic error, because the JSON parser's message would not help the user.

@@ -59,9 +59,10 @@ it('reports an unknown outcome if a request times out without a response', async
 it('adds no hint to other rejections', async () => {
   const error = rejection(NO_TOKEN, 'unknown')
   // The hint applies only if the restore may have activated the backup's access tokens. Here, the first restore fails
-  // too early to activate them, and the second uses a backup without tokens.
+  // too early to activate them, and the others use backups without tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
+  await expect(restore(MANY, 1_000, error, '\0x hidden')).rejects.toBe(error)
   // This restore cannot have completed, because its only request was rejected and had no effect.
   const first = rejection(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)

@@ -3,13 +3,13 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { encoded } from '../../../proto/wire/encode.ts'
-import { formatFor, isModuleKey } from '../../../proto/wire/entries-format.ts'
+import { formatFor } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { countedBytes } from '../../wire/size.ts'
 import { type Failure, type LeaderClient, retryTemporaryFailures } from '../leader-client.ts'
 import { newRequestId } from '../tokens.ts'
-import type { BackupHead } from './format.ts'
+import { ACCESS_KEY, type BackupHead } from './format.ts'
 import type { BackupFile } from './reader.ts'
 import { isUnreachable, shiftExpiry } from './source.ts'
 
@@ -85,11 +85,10 @@ export async function restoreBackup(
   for await (const entries of pages) {
     for (const entry of entries) {
       read += 1
-      // Internal records (keys that start with U+0000) hold either access tokens or modules.
-      hasTokens ||= entry.key.startsWith('\0') && !isModuleKey(entry.key)
+      hasTokens ||= entry.key === ACCESS_KEY
       if (read <= restored) continue
       next.push(shiftExpiry(entry, aheadMs))
-      bytes += entry.key.length + countedBytes(entry.value)
+      bytes += Buffer.byteLength(entry.key + entry.owner) + countedBytes(entry.value)
       while (next.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await sendNext()
     }
   }

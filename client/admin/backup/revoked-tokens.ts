@@ -4,11 +4,10 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { DecreeError } from '../../errors.ts'
 import { decodeValue } from '../../value.ts'
 import { listText } from '../words.ts'
+import { ACCESS_KEY } from './format.ts'
 import type { BackupFile } from './reader.ts'
 import { recover } from './recovery.ts'
 import { parseName } from './series.ts'
-
-const ACCESS_KEY = '\0access'
 
 type Token = { readonly name: string; readonly hash: string }
 

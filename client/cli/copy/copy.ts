@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
-import { formatEntry } from '../../admin/backup/format.ts'
+import { ACCESS_KEY, formatEntry } from '../../admin/backup/format.ts'
 import {
   checkFitsPostgres,
   type OnEntries,
@@ -190,7 +190,7 @@ export async function verifyCopy(
 
 /** The keys of the hidden entries that store access tokens or mark a feature as used. */
 const UNCOMPARED_KEYS: ReadonlySet<string> = new Set([
-  '\0access',
+  ACCESS_KEY,
   `${MODULE_KEY_PREFIX} grants`,
   ...SYNTAX_MARKERS.keys(),
 ])
