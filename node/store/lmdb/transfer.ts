@@ -16,6 +16,9 @@ import { PageFile } from './pages.ts'
 /** The temporary directory for a data file that another member is sending. */
 export const RECEIVED_DIRECTORY = 'received.tmp'
 
+/** A received file is synced in steps of this size, because one large sync would stall all other users of the disk. */
+const UNSYNCED_BYTES_MAX = 2 * 2 ** 20
+
 /**
  * Offers the data file as of now, without copying it. While a snapshot is open, lmdb overwrites none of its pages except
  * the meta pages, so only those are kept in memory. Free pages may change, but nothing refers to them.
@@ -52,6 +55,7 @@ export class ReceivedDataFile implements ReceivedFile {
   readonly #bytes: number
   /** Called before the file takes the place of the node's own. */
   readonly #replacing: () => void
+  #unsyncedBytes = 0
   #pages: PageFile | null = null
   #opening: Promise<Awaited<ReturnType<typeof openDataFile>> & { readonly manifest: Manifest }> | undefined
   #closing: Promise<void> | undefined
@@ -81,6 +85,10 @@ export class ReceivedDataFile implements ReceivedFile {
   async write(offset: number, bytes: Uint8Array): Promise<void> {
     const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, offset)
     if (bytesWritten < bytes.length) throw new StoreError('unusable', `the disk of ${this.#home} is full.`)
+    this.#unsyncedBytes += bytesWritten
+    if (this.#unsyncedBytes < UNSYNCED_BYTES_MAX) return
+    this.#unsyncedBytes = 0
+    await this.#handle.datasync()
   }
 
   async open(): Promise<Tables> {
