@@ -1,0 +1,58 @@
+import { expect, it, vi } from 'vitest'
+import type { Core } from '../core/index.ts'
+import type { FileBody } from '../peer/index.ts'
+import { FileReceiver } from './file-receiver.ts'
+import { FileSource } from './file-source.ts'
+import type { EngineOptions, FileHost } from './host.ts'
+
+const settle = () => new Promise((resolve) => setImmediate(resolve))
+
+it.each([
+  [30, 300],
+  [600, 1_800],
+])(
+  'with an election timeout of %i ticks, a new node leaves a silent source after %i, before the source releases its file',
+  async (suspectTicksMax, patienceTicks) => {
+    const log = { info: vi.fn(), warn: vi.fn() }
+    const options = {
+      id: 'new',
+      log,
+      core: { suspectTicksMax },
+      seed: 1,
+      receivesFile: true,
+    } as unknown as EngineOptions
+    const config = { members: [{ id: 'first' }, { id: 'second' }], change: { add: { id: 'new' } } }
+    const common = { id: 'new', config, leader: 'second', sync: null, syncMark: null, marks: { complete: 1 } }
+    const stateAt = (tick: number) => ({ ...common, tick }) as unknown as Core['state']
+    const release = vi.fn(async () => undefined)
+    const files = {
+      partBytes: 10,
+      mayReceive: () => true,
+      offer: async () => ({ bytes: 10, keys: 1, release }),
+      receive: async () => ({}),
+      discard: async () => undefined,
+    } as unknown as FileHost
+    const requests: { readonly tick: number; readonly to: string; readonly body: FileBody }[] = []
+    let tick = 0
+    const receiver = new FileReceiver(options, stateAt(0), files, (to, body) => requests.push({ tick, to, body }))
+    const send = (_: string, body: FileBody) => body.type !== 'fileRequest' && receiver.receive('first', body)
+    const source = new FileSource(options, { files, send, uuid: () => 'tag', freeBytes: () => 1 })
+
+    // Only the first request arrives.
+    receiver.tick(stateAt(0))
+    source.receive('new', requests[0]?.body as Parameters<FileSource['receive']>[1], stateAt(0))
+    await settle()
+    for (tick = 1; tick <= patienceTicks; tick += 1) {
+      receiver.tick(stateAt(tick))
+      source.tick(tick)
+    }
+    expect(requests.filter((request) => request.tick > 0)).toMatchObject([
+      { tick: patienceTicks / 2, to: 'first', body: { offset: 0 } },
+      { tick: patienceTicks, to: 'first', body: { offset: 10 } },
+      { tick: patienceTicks, to: 'second' },
+    ])
+    expect(release).not.toHaveBeenCalled()
+    source.tick(5 * patienceTicks)
+    expect(release).toHaveBeenCalledOnce()
+  },
+)
