@@ -6,16 +6,14 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { Relay } from '../../test/support/relay.ts'
 import { mebibytes } from '../resource-usage.ts'
 import { DecreeStore } from './decree.ts'
-import { CALLERS, STEADY_RATE, secondsOf, type Trial } from './trial.ts'
+import { measureIndexes } from './indexes.ts'
+import { CALLERS, type Observe, STEADY_RATE, secondsOf, type Trial } from './trial.ts'
 
 const ROUND_TRIP_MS = 50
 /** A returning node has been down for this long, at this many writes per second. */
 const [ABSENT_SECONDS, ABSENT_RATE] = [10, 500]
 /** The factor by which background work may raise the p99 of Decree's clients. */
 const SLOWDOWN_MAX = 2
-
-/** Runs `work`, and describes how it went. */
-type Observe = (work: () => Promise<unknown>) => Promise<string>
 
 export const timed: Observe = async (work) => `${(await secondsOf(work)).toFixed(1)} s`
 
@@ -43,6 +41,9 @@ export const PHASES = {
   peak: (trial) => write(trial, `peak with ${CALLERS} callers`, trial.options.peakSeconds),
   migrate: (trial) => migrate(trial, false),
   'busy-migrate': (trial) => migrate(trial, true),
+  indexes: async (trial) => {
+    if (trial.store instanceof DecreeStore) await measureIndexes(trial, trial.store, () => underLoad(trial))
+  },
   restore,
 } satisfies Record<string, (trial: Trial) => Promise<void>>
 

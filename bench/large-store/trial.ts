@@ -12,10 +12,14 @@ export interface TrialOptions {
   readonly keys: number
   readonly sorted?: boolean
   readonly migrateKeys: number
+  readonly indexKeys: number
   readonly steadySeconds: number
   readonly peakSeconds: number
   readonly quietSeconds: number
 }
+
+/** Runs `work`, and describes how it went. */
+export type Observe = (work: () => Promise<unknown>) => Promise<string>
 
 export const HEADER = `| system | measurement | result | CPU time per node, s | peak anonymous memory per node, MiB |
 |---|---|---|---|---|`
