@@ -82,11 +82,12 @@ export class Stage {
     }
   }
 
-  /** Deletes all keys and modules, so that a page does not depend on the previous ones. */
+  /** Deletes all keys, modules and indexes, so that a page does not depend on the previous ones. */
   async reset(): Promise<void> {
     await this.clear()
     const { modules } = administer(this.cluster.addresses)
     for (const { name } of await modules.list()) await modules.remove(name)
+    for (const { id } of await modules.listIndexes()) await modules.removeIndex(id)
   }
 
   async close(): Promise<void> {
