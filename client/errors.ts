@@ -94,6 +94,7 @@ export class DecreeError extends Error {
    *
    * - `limit_exceeded`: the name of the language limit.
    * - `unknown_parameter` and `type_error`: the name of the parameter.
+   * - `duplicate`: the name of the unique index, such as `tracker.byEmail`.
    * - `not_allowed`: the string `token`, if the credentials are missing or invalid.
    */
   declare readonly subject?: string

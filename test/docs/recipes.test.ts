@@ -201,53 +201,6 @@ describe('the election', () => {
   })
 })
 
-describe('the unique index', () => {
-  const email = 'ann@example.org'
-
-  it('lets exactly one of many users claim an address, and stores nothing for the rest', async () => {
-    const added = await concurrently(10, (n) => run('add-user', { id: `u${n}`, email, name: `Ann ${n}` }, n))
-    expect(added.filter(({ status }) => status === 'committed')).toHaveLength(1)
-    const winner = added.findIndex(({ status }) => status === 'committed')
-    expect(added[(winner + 1) % 10]).toMatchObject({ status: 'aborted', value: 'this address is taken' })
-    expect(await valueFrom('user-by-email', { email })).toEqual({ email, name: `Ann ${winner}` })
-    expect(await stored(`user/u${(winner + 1) % 10}`)).toBe(null)
-  })
-
-  it('stays unique when addresses change', async () => {
-    await concurrently(5, (n) => run('add-user', { id: `v${n}`, email: `v${n}@example.org`, name: `V ${n}` }, n))
-    const wanted = 'v@example.org'
-    const changed = await concurrently(5, (n) => run('change-email', { id: `v${n}`, email: wanted }, n))
-    expect(changed.filter(({ status }) => status === 'committed')).toHaveLength(1)
-    const winner = changed.findIndex(({ status }) => status === 'committed')
-    expect(await valueFrom('user-by-email', { email: wanted })).toEqual({ email: wanted, name: `V ${winner}` })
-    expect(await valueFrom('user-by-email', { email: `v${winner}@example.org` })).toBe(null)
-    expect((await run('change-email', { id: `v${winner}`, email: wanted })).status).toBe('committed')
-    expect(await run('change-email', { id: 'nobody', email: 'x' })).toMatchObject({ value: 'no such user' })
-    expect(await valueFrom('remove-user', { id: `v${winner}` })).toBe(true)
-    expect(await valueFrom('remove-user', { id: `v${winner}` })).toBe(false)
-    expect((await run('add-user', { id: 'w', email: wanted, name: 'W' })).status).toBe('committed')
-  })
-})
-
-describe('the secondary index', () => {
-  it('lists each person once, under the current city, after many concurrent moves', async () => {
-    const cities = ['Oslo', 'Rome', 'Lima']
-    const person = (n: number, city: string) => ({ id: `p${n % 6}`, person: { name: `P${n % 6}`, city } })
-    await concurrently(60, (n) => valueFrom('put-person', person(n, cities[(n + Math.floor(n / 6)) % 3] ?? ''), n))
-    const found = await Promise.all(cities.map((city) => valueFrom('people-in-city', { city })))
-    const people = found.flat() as { name: string; city: string }[]
-    expect(people.map(({ name }) => name).sort()).toEqual(['P0', 'P1', 'P2', 'P3', 'P4', 'P5'])
-    expect(found).toEqual(cities.map((city) => people.filter((each) => each.city === city)))
-  })
-
-  it('distinguishes cities whose names contain the separator', async () => {
-    const person = { name: 'Eva', city: 'Biel/Bienne' }
-    await valueFrom('put-person', { id: 'eva', person })
-    expect(await valueFrom('people-in-city', { city: 'Biel' })).toEqual([])
-    expect(await valueFrom('people-in-city', { city: person.city })).toEqual([person])
-  })
-})
-
 describe('the bank', () => {
   it('rejects a transfer to null', async () => {
     await put('account/eva', 5)
@@ -489,8 +442,11 @@ describe('pagination', () => {
     const names = Array.from({ length: 20 }, (_, n) => `page/${String(n).padStart(2, '0')}`)
     expect(await valueFrom('load', { entries: names.map((name, n) => [name, n]) })).toBe(20)
     for (const [size, pages] of [
+      [1, 20],
       [7, 3],
-      [10, 3],
+      [10, 2],
+      [19, 2],
+      [20, 1],
       [50, 1],
     ] as const) {
       const seen: Value[] = []
@@ -504,6 +460,11 @@ describe('pagination', () => {
       } while (after !== null)
       expect({ size, count, seen }).toEqual({ size, count: pages, seen: names })
     }
+  })
+
+  it('returns an empty range as one empty page, and rejects a size below 1', async () => {
+    expect(await valueFrom('page', { prefix: 'nothing/', after: null, size: 1 })).toEqual({ entries: [], next: null })
+    expect((await run('page', { prefix: 'page/', after: null, size: 0 })).status).toBe('aborted')
   })
 })
 
