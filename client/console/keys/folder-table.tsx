@@ -11,6 +11,8 @@ import { type Counts, KeyCount } from './counts.tsx'
 import { EntryRows, tableOf } from './entry-table.tsx'
 import { groupRows } from './groups.ts'
 import { ColumnsDialog, isHidden } from './hidden-columns.tsx'
+import { IndexChoice } from './index-choice.tsx'
+import { INDEX_ROWS_MAX, type IndexQuery, queriesIn, readIndexPage } from './index-rows.ts'
 import { withoutPadding } from './key-text.ts'
 import { useLayouts } from './layouts.ts'
 import { useChangeListener } from './live.ts'
@@ -31,6 +33,10 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
   const { filter } = currentUrlState()
   const layouts = useLayouts()
   const [isChoosing, setChoosing] = useState(false)
+  const [chosen, setChosen] = useState<IndexQuery | null>(null)
+  const offered = queriesIn(folder, layouts)
+  // A deployment can remove or redefine the chosen index.
+  const indexQuery = offered.some(({ index }) => index.declarations === chosen?.index.declarations) ? chosen : null
   return (
     <>
       <header class="row">
@@ -46,16 +52,19 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
             autocapitalize="off"
             spellcheck={false}
             maxLength={FILTER_LENGTH_MAX}
+            disabled={indexQuery !== null}
             value={filter}
             onInput={({ currentTarget }) => navigate(urlWith({ folder, filter: currentTarget.value }), false)}
           />
           <Button onClick={() => setChoosing(true)}>Columns</Button>
         </div>
       </header>
+      {offered.length > 0 && <IndexChoice offered={offered} query={indexQuery} onChange={setChosen} />}
       <Pages
-        key={`${folder}\0${filter}`}
+        key={JSON.stringify([filter, indexQuery?.index.name, indexQuery?.values, indexQuery?.isReverse])}
         folder={folder}
-        filter={filter}
+        filter={indexQuery === null ? filter : ''}
+        indexQuery={indexQuery}
         counts={counts}
         layouts={layouts}
         onCloseColumns={isChoosing ? () => setChoosing(false) : null}
@@ -66,18 +75,21 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
 
 interface PagesProps extends FolderTableProps {
   readonly filter: string
+  readonly indexQuery: IndexQuery | null
   readonly layouts: readonly KeyLayout[]
   /** Null unless the dialog for choosing columns is open. */
   readonly onCloseColumns: (() => void) | null
 }
 
-function Pages({ folder, filter, counts, layouts, onCloseColumns }: PagesProps) {
+function Pages({ folder, filter, indexQuery, counts, layouts, onCloseColumns }: PagesProps) {
   /** A stack of pagination cursors: the last key of each page before the current page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
+  const skipped = cursors.length * PAGE_ROWS
+  const read = () => (indexQuery === null ? readPage(folder, filter, after) : readIndexPage(indexQuery, skipped))
   // `DataPage` replaces `counts` whenever the console may have missed changes. List `counts` as a dependency to force a
   // reload in that case.
-  const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
+  const query = useMemo(() => new LiveQuery(read), [cursors, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipCooldown(), [ownChanges.value])
   useChangeListener((changes) => {
@@ -85,19 +97,22 @@ function Pages({ folder, filter, counts, layouts, onCloseColumns }: PagesProps) 
   })
   const { rows = [], hasMore = false, reads = 0 } = query.result.value ?? {}
   const problem = query.problem.value
-  const skipped = cursors.length * PAGE_ROWS
+  const isAtLimit = indexQuery !== null && hasMore && skipped + PAGE_ROWS >= INDEX_ROWS_MAX
   const range = rows.length === 0 ? '' : `Rows ${countText(skipped + 1)}–${countText(skipped + rows.length)}`
   const progress =
     outage.value !== null ? OUTAGE_PLACEHOLDER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
   // During a long search, this component re-renders after every request. Most requests find no new rows, so memoize the
   // tables. "All keys" is a single list in key order.
   const tables = useMemo(
-    () => groupRows(rows, folder === '' ? [] : layouts).map((group) => tableOf(group, folder, rows)),
+    () =>
+      groupRows(rows, indexQuery ? [indexQuery.layout] : folder === '' ? [] : layouts).map((group) =>
+        tableOf(group, folder, rows),
+      ),
     [rows.at(-1), layouts],
   )
   const body = useMemo(
     () => (
-      <div key={after} class="entry-tables">
+      <div key={skipped} class="entry-tables">
         {tables.map((table) => (
           <Fragment key={table.name}>
             {(table.layout || tables.length > 1) && <h3 class="code muted">{table.layout?.signature ?? table.name}</h3>}
@@ -121,11 +136,12 @@ function Pages({ folder, filter, counts, layouts, onCloseColumns }: PagesProps) 
         <span class="hint">
           {query.isComplete.value || problem !== null ? range : progress}
           {hidden > 0 && `, ${hidden} ${hidden === 1 ? 'column' : 'columns'} hidden`}
+          {isAtLimit && '. To see other rows, enter more values or reverse the order.'}
         </span>
         <Button disabled={after === null} onClick={() => setCursors(cursors.slice(0, -1))}>
           Previous
         </Button>
-        <Button disabled={!hasMore} onClick={() => setCursors([...cursors, rows.at(-1)?.key ?? ''])}>
+        <Button disabled={!hasMore || isAtLimit} onClick={() => setCursors([...cursors, rows.at(-1)?.key ?? ''])}>
           Next
         </Button>
       </footer>

@@ -111,7 +111,7 @@ export function DataPage() {
             All folders
           </a>
           {folder !== null || readable.value.includes('') ? (
-            <FolderTable folder={folder ?? ''} counts={counts} />
+            <FolderTable key={folder ?? ''} folder={folder ?? ''} counts={counts} />
           ) : (
             <Empty title="Nothing is selected">Choose a folder to see its entries.</Empty>
           )}

@@ -1,6 +1,6 @@
-import type { Type } from '../../../lang/ast.ts'
+import type { DeclaredIndex, IndexColumn, Type } from '../../../lang/ast.ts'
 import { ResolvedModule } from '../../../lang/module/resolve.ts'
-import { formatKey } from '../../../lang/module/signature.ts'
+import { formatDefinition, formatIndex, formatKey } from '../../../lang/module/signature.ts'
 import { parseShape, treeOf } from '../../../lang/parse/parse.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 
@@ -13,6 +13,15 @@ export interface KeyLayout {
   readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
   /** The fields in the declared order. Empty if the value is not a record. */
   readonly fields: readonly { readonly name: string; readonly isRequired: boolean }[]
+  readonly indexes: readonly IndexLayout[]
+}
+
+export interface IndexLayout {
+  /** The name and columns, with the module: `bank.byOwner(owner)`. */
+  readonly name: string
+  readonly columns: readonly IndexColumn[]
+  /** The source of a key `record` and an index `chosen` with the same definition. */
+  readonly declarations: string
 }
 
 /** Returns the keys that a deployed module declares. Does not check the module's programs. */
@@ -20,7 +29,8 @@ export function declaredKeys(source: string): readonly KeyLayout[] {
   const { shape, literals } = scan(source)
   const tree = treeOf(parseShape({ type: 'parse', shape }))
   if (tree.type !== 'module') return []
-  return Array.from(new ResolvedModule(tree, literals).keys.values(), (key) => ({
+  const { keys, indexes } = new ResolvedModule(tree, literals)
+  return Array.from(keys.values(), (key) => ({
     name: `${tree.name}.${key.name}`,
     signature: `${tree.name}.${formatKey(key)}`,
     parts: key.parts,
@@ -28,5 +38,25 @@ export function declaredKeys(source: string): readonly KeyLayout[] {
       name,
       isRequired: type.kind !== 'optional' && type.kind !== 'any',
     })),
+    indexes: [...indexes.values()]
+      .filter((index) => index.key === key)
+      .map((index) => ({
+        name: `${tree.name}.${formatIndex(index)}`,
+        columns: index.columns,
+        declarations: declarationsOf(index),
+      })),
   }))
+}
+
+/** Declares only the indexed fields, and no unions in the value, so that most records that do not fit can be read too. */
+function declarationsOf(index: DeclaredIndex): string {
+  const parts = index.key.parts.map((part) =>
+    typeof part === 'string' ? JSON.stringify(part) : `${part.name}: ${formatDefinition(part.type)}`,
+  )
+  const fields = index.columns.flatMap(({ name, type: { kind }, part, isList }) => {
+    const type = kind === 'union' ? 'string' : kind
+    return part === undefined ? `${JSON.stringify(name)}: ${isList ? `[${type}?]` : type}` : []
+  })
+  const key = `key record(${parts}): ${fields.length > 0 ? `{${fields}}` : 'any'};`
+  return `${key} ${index.isUnique ? 'unique ' : ''}index ${formatIndex({ ...index, name: 'chosen of record' })};`
 }
