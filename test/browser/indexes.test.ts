@@ -105,7 +105,10 @@ describe('browsing by an index', () => {
     await page.getByRole('link', { name: '7', exact: true }).click()
     await page.getByRole('textbox', { name: 'Value' }).fill('{"e-mail": "8@example.org", "isActive": true}')
     await page.getByRole('button', { name: 'Save' }).click()
-    await page.getByRole('alert').getByText('in the unique index tracker.byEmail').waitFor()
+    await page
+      .getByRole('alert')
+      .getByText(/in the unique index tracker\.byEmail$/)
+      .waitFor()
     expect(await stage.db.get(key('user', 'free', 7))).toMatchObject({ 'e-mail': '7@example.org' })
     await stage.leave(page)
   })

@@ -36,7 +36,10 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
   const [chosen, setChosen] = useState<IndexQuery | null>(null)
   const offered = queriesIn(folder, layouts)
   // A deployment can remove or redefine the chosen index.
-  const indexQuery = offered.some(({ index }) => index.declarations === chosen?.index.declarations) ? chosen : null
+  const { name, declarations } = chosen?.index ?? {}
+  const indexQuery = offered.some(({ index }) => index.name === name && index.declarations === declarations)
+    ? chosen
+    : null
   return (
     <>
       <header class="row">

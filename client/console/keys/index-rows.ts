@@ -8,7 +8,7 @@ import { PAGE_ROWS, type TablePage } from './rows.ts'
 
 /**
  * The table needs the records' keys, which `page` does not return, and a scan of an index cannot continue after a key.
- * Each request therefore skips the earlier pages. This many rows stay well within the cost limit.
+ * Each request therefore skips the earlier pages. This many rows fit into the cost limit, unless the records are large.
  */
 export const INDEX_ROWS_MAX = 1_000
 

@@ -3,6 +3,9 @@ import { Problem } from '../api/ask.ts'
 import { askForToken } from '../api/token.ts'
 import { Button } from './button.tsx'
 
+/** A position in one of the console's own programs would mislead. The Programs page passes its errors as text. */
+const POSITION = / \(line \d+, column \d+\)$/
+
 interface ProblemMessageProps {
   readonly error: unknown
   /** The handler for the “Try again” button. The button is shown only if a handler is given. */
@@ -14,7 +17,7 @@ export function ProblemMessage({ error, onRetry }: ProblemMessageProps) {
   const isAccess = error instanceof Problem && (error.status === 401 || error.status === 403)
   return (
     <p class="message bad" role="alert">
-      <span>{error instanceof Error ? error.message : String(error)}</span>
+      <span>{error instanceof Error ? error.message.replace(POSITION, '') : String(error)}</span>
       {isAccess && <Button onClick={askForToken}>Enter an access token</Button>}
       {!isAccess && onRetry !== undefined && <Button onClick={onRetry}>Try again</Button>}
     </p>
