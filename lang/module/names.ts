@@ -1,5 +1,6 @@
 import { SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { splitDeclarations } from '../parse/declarations.ts'
 import { isModule, skipSpace } from '../parse/header.ts'
 import { scan } from '../parse/scan.ts'
 
@@ -37,9 +38,7 @@ export function programName(text: string): string | undefined {
     if (error instanceof SourceTextError) return undefined
     throw error
   }
-  const exported = tokens.filter(
-    (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
-  )
+  const [entry, other] = splitDeclarations(tokens).filter(({ kind, hasModifier }) => kind === 'program' && hasModifier)
   // The text has not been parsed, so the names may be invalid (e.g. `module 42`). Let `calledName` check them.
-  return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
+  return entry && !other ? calledName(`call ${tokens[1]}.${tokens[entry.nameAt] ?? ''}`) : undefined
 }

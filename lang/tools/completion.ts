@@ -1,5 +1,6 @@
 import { builtins } from '../builtins/index.ts'
 import { SourceTextError } from '../errors.ts'
+import { DECLARATIONS, declarationWords } from '../parse/declarations.ts'
 import { scan } from '../parse/scan.ts'
 import { scanWords } from '../parse/words.ts'
 import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highlight.ts'
@@ -101,29 +102,35 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
   const before = textOf(text, last)
   const outline = outlineOf(text, spans)
-  if (outline?.place === 'top')
-    return before === 'export' ? words('program') : words('export', 'program', 'type', 'key')
+  const whole = outline && outlineOf(text, highlight(text))
+  const [keys, indexes] = [calls(whole?.keys), calls(whole?.indexes)]
+  const modified = DECLARATIONS.find(({ modifier }) => modifier === before)
+  if (outline?.place === 'top') return modified ? words(modified.kind) : words(...declarationWords)
+  if (outline?.place === 'of') return words('of')
+  if (outline?.place === 'index') return last.look === 'keyword' ? keys : []
   if (outline !== undefined && outline.place !== 'body')
-    return outline.expectsType ? words(...typeWords, ...(outlineOf(text, highlight(text))?.types ?? [])) : []
+    return outline.expectsType ? words(...typeWords, ...(whole?.types ?? [])) : []
   if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []
 
   const current = outline?.programs.at(-1)
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current && [...current.parameters, ...current.variables])
-  const whole = current && outlineOf(text, highlight(text))
   // Recursion is not allowed, so the current program is left out.
   const others = whole?.programs.filter(({ name }) => name !== current?.name) ?? []
   const programs = others.map(({ name }): Candidate => ({ text: `${name}(`, kind: 'program' }))
-  const keys = (whole?.keys ?? []).map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
+  if (before === 'page' && last.look === 'keyword') return [...keys, ...indexes]
   // The user most likely wants an existing key here. Functions would crowd out the keys, so offer them only once the
   // user starts typing a word.
-  if (expectsKey(text, spans)) return [...keys, ...(isBegun ? [...KEY_FUNCTIONS, ...programs] : []), ...names]
+  const readable = ['get', 'exists', 'scan'].includes(before) ? indexes : []
+  if (expectsKey(text, spans))
+    return [...keys, ...readable, ...(isBegun ? [...KEY_FUNCTIONS, ...programs] : []), ...names]
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
   const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && before !== 'reverse'
   if (isOperator || before.endsWith('{') || isAfterPutKey(text, spans)) {
-    return [...(before === 'ttl' ? words('keep') : []), ...EXPRESSIONS, ...FUNCTIONS, ...keys, ...programs, ...names]
+    const special = [...(before === 'ttl' ? words('keep') : []), ...(keys.length > 0 ? words('page') : [])]
+    return [...special, ...EXPRESSIONS, ...FUNCTIONS, ...keys, ...programs, ...names]
   }
   return isInList(text, spans) ? [...words('for', 'if'), ...AFTER_OPERANDS] : AFTER_OPERANDS
 }
@@ -177,10 +184,14 @@ function words(...texts: readonly string[]): readonly Candidate[] {
   return texts.map((text) => ({ text, kind: 'word' }))
 }
 
+function calls(names: readonly string[] = []): readonly Candidate[] {
+  return names.map((name) => ({ text: `${name}(`, kind: 'function' }))
+}
+
 const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'else')
 const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'scan', 'true', 'false', 'null')
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
-const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
+const FUNCTIONS = calls([...builtins.keys()])
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /**
  * How many tokens before a string literal to examine when deciding whether the literal is a key. One is not enough,

@@ -1,5 +1,6 @@
 import { builtins } from '../builtins/index.ts'
 import { SourceTextError } from '../errors.ts'
+import { declarationWords } from '../parse/declarations.ts'
 import { isModule } from '../parse/header.ts'
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
 import { clauseWords, constantWords, reservedWords, scanWords, wordsBeforeKey } from '../parse/words.ts'
@@ -105,7 +106,8 @@ class Spans implements ScanListener {
     this.#outline?.add(written, this.#offset + start)
     if (kind === 'string' && depthChange(written) > 0) this.#quotes.push(written.charAt(1))
     if (kind === 'string' && depthChange(written) < 0) this.#quotes.pop()
-    if (written === 'scan') for (const word of scanWords) this.#clauses.add(word)
+    if (written === 'scan' || (written === 'page' && look === 'keyword'))
+      for (const word of scanWords) this.#clauses.add(word)
     if (written === 'put') this.#clauses.add('ttl')
     // Words such as `ttl` and `limit` stop being keywords at the end of the statement or the start of a block. A `{`
     // after an operand starts a block rather than a map.
@@ -143,6 +145,7 @@ class Spans implements ScanListener {
     if (reservedWords.has(word)) return 'keyword'
     if (this.#clauses.has(word) && this.#isAfterOperand) return 'keyword'
     if (word === 'expires' && this.#isExpiresOperator(next)) return 'keyword'
+    if (word === 'page' && this.#isPageOperator(next, end)) return 'keyword'
     if (JUMPS.has(word) && BEFORE_STATEMENT.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
     // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
@@ -158,6 +161,13 @@ class Spans implements ScanListener {
     if (/^\w/.test(next)) return !reservedWords.has(next) && !clauseWords.has(next)
     // If the text ends after `expires`, assume that the user is about to type a key.
     return next === '' || KEY_SIGNS.has(next)
+  }
+
+  /** Like `isExpiresOperator`, for the word `page` that ends at the offset `end`. */
+  #isPageOperator(next: string, end: number): boolean {
+    if (this.#outline === undefined || this.#keyDepth === 0 || BEFORE_STATEMENT.has(this.#previous)) return false
+    if (next === '') return end < this.#text.length
+    return /^\w/.test(next) && !reservedWords.has(next) && !scanWords.has(next) && !clauseWords.has(next)
   }
 
   /**
@@ -191,7 +201,9 @@ class Spans implements ScanListener {
 function styleInDeclaration(word: string, next: string, { place, expectsType, types }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
-  if (place === 'top') return ['export', 'program', 'type', 'key'].includes(word) ? 'keyword' : 'name'
+  if (place === 'top') return declarationWords.includes(word) ? 'keyword' : 'name'
+  if (place === 'of') return word === 'of' ? 'keyword' : 'name'
+  if (place === 'index') return next === '(' ? 'function' : 'name'
   return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'
 }
 

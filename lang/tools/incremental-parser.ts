@@ -1,5 +1,6 @@
 import type { ModuleNode } from '../ast.ts'
 import { Lru } from '../lru.ts'
+import { splitDeclarations } from '../parse/declarations.ts'
 import { type ParseJob, type ParseOutcome, parseShape } from '../parse/parse.ts'
 import { LITERAL_MARKS, SEPARATOR } from '../parse/shape-writer.ts'
 import { tokensOf } from '../parse/tokens.ts'
@@ -10,20 +11,15 @@ const HEADER_TOKENS = 3
 const TOKEN_BYTES = 100
 const parsed = new Lru<ParseOutcome>(32 * 1024 * 1024)
 
-/** Whether these tokens, which follow a `;` or `}`, begin a declaration. No statement can begin in the same way. */
-export function beginsDeclaration(tokens: readonly string[]): boolean {
-  return /^(export program|(program|key) \w+ \(|type \w+ =)/.test(tokens.join(' '))
-}
-
 /** Like `parseShape` for a module, but parses only the declarations that it has not seen recently. */
 export function parseIncrementally(job: ParseJob): ParseOutcome {
   const tokens = tokensOf(job.shape)
   const header = tokens.slice(0, HEADER_TOKENS)
   const parts: ModuleNode[] = []
-  let [start, slots] = [HEADER_TOKENS, 0]
-  for (let end = start + 1; end <= tokens.length; end += 1) {
-    const isBoundary = ';}'.includes(tokens[end - 1] ?? '') && beginsDeclaration(tokens.slice(end, end + 3))
-    if (!isBoundary && end < tokens.length) continue
+  let slots = 0
+  for (const { start: first, end } of splitDeclarations(tokens)) {
+    const start = Math.max(first, HEADER_TOKENS)
+    if (end <= start) continue
     const own = tokens.slice(start, end)
     const shape = [...header, ...own].join(SEPARATOR)
     const outcome = parsed.get(shape) ?? parseShape({ type: 'parse', shape })
@@ -33,12 +29,12 @@ export function parseIncrementally(job: ParseJob): ParseOutcome {
     if (outcome.type === 'fault') return { ...outcome, at: Math.min((outcome.at ?? 0) + skipped, end - 1) }
     parts.push(shift(outcome.tree, skipped, slots) as ModuleNode)
     slots += own.filter((token) => LITERAL_MARKS.has(token)).length
-    start = end
   }
   if (parts[0] === undefined) return parseShape(job)
   const types = parts.flatMap((part) => part.types)
   const keys = parts.flatMap((part) => part.keys)
-  return { type: 'tree', tree: { ...parts[0], types, keys, programs: parts.flatMap((part) => part.programs) } }
+  const indexes = parts.flatMap((part) => part.indexes)
+  return { type: 'tree', tree: { ...parts[0], types, keys, indexes, programs: parts.flatMap((part) => part.programs) } }
 }
 
 /** Copies a tree to a later place in a module. Every number in a tree is a token index or a literal's slot. */

@@ -1,3 +1,5 @@
+import { DECLARATIONS } from '../parse/declarations.ts'
+
 /** The words that name a type in a signature. */
 export const typeWords: ReadonlySet<string> = new Set(['string', 'int', 'float', 'bool', 'bytes', 'any'])
 
@@ -19,12 +21,13 @@ export class Outline {
   readonly types: string[] = []
   /** The names of the declared keys. */
   readonly keys: string[] = []
+  readonly indexes: string[] = []
   /**
    * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
-   * after the keyword `program` or `key`. `type` is the rest of a type or key declaration, and `variable` is the type of
-   * a variable.
+   * after the keyword `program`, `key` or `index`. `type` is the rest of a type or key declaration, and `variable` is the
+   * type of a variable. `of` follows the name of an index, and `index` is the rest of its declaration.
    */
-  place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'variable' = 'header'
+  place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'variable' | 'of' | 'index' = 'header'
   /** The open brackets, outermost first. A block is recorded as `;`, to tell it from a map. */
   #brackets = ''
   #previous = ''
@@ -53,12 +56,15 @@ export class Outline {
     else if (')]}'.includes(token)) this.#brackets = this.#brackets.slice(0, -1)
     switch (this.place) {
       case 'header':
+      case 'index':
         if (token === ';') this.place = 'top'
         break
       case 'top':
         this.#isExported = this.#previous === 'export'
-        if (token === 'program' || token === 'key') this.place = 'name'
-        if (token === 'type') this.place = 'type'
+        if (DECLARATIONS.some(({ kind }) => kind === token)) this.place = token === 'type' ? 'type' : 'name'
+        break
+      case 'of':
+        this.place = token === ';' ? 'top' : 'index'
         break
       case 'type':
         if (token === '=') this.types.push(this.#previous)
@@ -69,8 +75,9 @@ export class Outline {
         break
       case 'name':
         if (this.#previous === 'key') this.keys.push(token)
+        else if (this.#previous === 'index') this.indexes.push(token)
         else this.programs.push({ name: token, isExported: this.#isExported, variables: [], parameters: [], start })
-        this.place = this.#previous === 'key' ? 'type' : 'signature'
+        this.place = this.#previous === 'key' ? 'type' : this.#previous === 'index' ? 'of' : 'signature'
         break
       case 'signature':
         if (token === ':' && this.#brackets === '(') this.programs.at(-1)?.parameters.push(this.#previous)

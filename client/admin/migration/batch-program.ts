@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto'
+import { splitDeclarations } from '../../../lang/parse/declarations.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
@@ -123,7 +124,7 @@ export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt
   return state;
 }`
 
-/** A program with one of these names would replace a function that the batch calls. */
+/** A program, key or index with one of these names would replace a function that the batch calls. */
 const RESERVED_NAMES = ['entry', 'starts', BATCH]
 
 export type BatchProgram = Awaited<ReturnType<typeof compileBatch>>
@@ -162,15 +163,13 @@ export async function compileBatch(source: string, isDryRun: boolean) {
 function withoutExport(text: string): string {
   const tokens: { readonly start: number; readonly word: string }[] = []
   scan(text, { token: (start, end) => tokens.push({ start, word: text.slice(start, end) }) })
-  let [depth, result] = [0, text]
-  for (const [index, { start, word }] of tokens.entries()) {
-    depth += Number(word === '{') - Number(word === '}')
-    if (depth > 0) continue
-    const next = tokens[index + 1]?.word ?? ''
-    if ((word === 'program' || word === 'key') && RESERVED_NAMES.includes(next))
-      throw invalid(`a migration cannot contain a ${word} named ${next}; rename it`)
-    if (word === 'export' && next === 'program')
-      result = text.slice(0, start) + ' '.repeat(word.length) + text.slice(start + word.length)
+  let result = text
+  for (const { kind, start, nameAt, hasModifier } of splitDeclarations(tokens.map(({ word }) => word))) {
+    const [name, offset] = [tokens[nameAt]?.word ?? '', tokens[start]?.start ?? 0]
+    if (kind !== 'type' && RESERVED_NAMES.includes(name))
+      throw invalid(`a migration cannot contain ${kind === 'index' ? 'an' : 'a'} ${kind} named ${name}; rename it`)
+    if (kind === 'program' && hasModifier)
+      result = text.slice(0, offset) + text.slice(offset).replace('export', '      ')
   }
   return result
 }

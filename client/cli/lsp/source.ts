@@ -1,7 +1,7 @@
 import { SourceTextError } from '../../../lang/errors.ts'
+import { DECLARATIONS, type DeclarationRange, splitDeclarations } from '../../../lang/parse/declarations.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 import { depthChange, highlight } from '../../../lang/tools/highlight.ts'
-import { beginsDeclaration } from '../../../lang/tools/incremental-parser.ts'
 import type { Lexeme } from '../../../lang/tools/lexemes.ts'
 
 export interface Token extends Lexeme {
@@ -10,7 +10,7 @@ export interface Token extends Lexeme {
 
 /** A declaration, which may be unfinished. The header of a module, or a whole plain program, has the kind `other`. */
 export interface Section extends Lexeme {
-  readonly kind: 'program' | 'key' | 'type' | 'other'
+  readonly kind: DeclarationRange['kind']
   readonly name: Token | undefined
   readonly tokens: readonly Token[]
   /** The index of the `{` that begins a program's body. Otherwise the number of tokens. */
@@ -45,12 +45,11 @@ export class Source {
     }))
     this.tokens = tokens
     const words = tokens.map((token) => token.text)
-    const starts = tokens.flatMap(({ start }, at) => {
-      const previous = words[at - 1] ?? ''
-      const mayBegin = ';}'.includes(previous) || (text[start - 1] === '\n' && previous !== 'export')
-      return at === 0 || (mayBegin && beginsDeclaration(words.slice(at, at + 3))) ? [at] : []
-    })
-    this.sections = starts.map((start, index) => sectionOf(tokens.slice(start, starts[index + 1])))
+    const ranges =
+      tokens.length === 0 ? [] : splitDeclarations(words, (at) => text[(tokens[at]?.start ?? 0) - 1] === '\n')
+    this.sections = ranges.map(({ kind, start, end, nameAt }) =>
+      sectionOf(kind, tokens[nameAt], tokens.slice(start, end)),
+    )
   }
 
   sectionAt(offset: number): Section | undefined {
@@ -78,16 +77,14 @@ export class Source {
   }
 }
 
-function sectionOf(tokens: readonly Token[]): Section {
+function sectionOf(kind: Section['kind'], name: Token | undefined, tokens: readonly Token[]): Section {
   const words = tokens.map(({ text }) => text)
-  const first = Number(words[0] === 'export')
-  const kind = (['program', 'key', 'type'] as const).find((word) => word === words[first]) ?? 'other'
   // In a signature, a brace begins a type, so it follows `:` or `[`.
   const body =
     kind === 'program' ? words.findIndex((word, at) => word === '{' && !':['.includes(words[at - 1] ?? '')) : -1
   return {
     kind,
-    name: kind === 'other' ? undefined : tokens[first + 1],
+    name,
     tokens,
     body: body === -1 ? tokens.length : body,
     mentions: new Set(words),
@@ -96,9 +93,12 @@ function sectionOf(tokens: readonly Token[]): Section {
   }
 }
 
+const HEADS = DECLARATIONS.map(({ kind, modifier }) => (modifier === null ? kind : `(${modifier} )?${kind}`))
+const DECLARATION_LINE = new RegExp(`^(${HEADS.join('|')}) \\w`, 'gm')
+
 /** Tokenizes each declaration separately, so that an unclosed string does not swallow the rest of the file. */
 function guessTokens(text: string): readonly Lexeme[] {
-  const starts = [0, ...Array.from(text.matchAll(/^(export program|program|type|key) \w/gm), ({ index }) => index)]
+  const starts = [0, ...Array.from(text.matchAll(DECLARATION_LINE), ({ index }) => index)]
   return starts.flatMap((from, index) =>
     highlight(text.slice(from, starts[index + 1]).trimEnd())
       .filter(({ look }) => look !== 'comment')
