@@ -67,6 +67,12 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
     /[;}] key \w+ (\( [^)]*(\) )?)?@ (?![[|?])/,
     'a key is declared outside programs, as in key user("user", id: string): User;',
   ],
+  [DECLARATION, /export @ (unique|index) /, 'an index cannot be exported; leave out "export"'],
+  [
+    ANYWHERE,
+    /[;{}] (unique @ \w|(unique )?index (@ \w+ of |\w+ [^;=]*@))/,
+    'an index is declared outside programs, as in unique index byEmail of user(email);',
+  ],
   [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
   [DECLARATION, /@ module /, 'a file can contain only one module'],
@@ -124,8 +130,13 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
   [ANYWHERE, / ttl @|@ (, )?ttl | put [^;]*@ (ex|px|expires?) /i, 'an expiring key is written put key value ttl 60s'],
   [
     OPERATOR,
-    new RegExp(` scan [^;]*@ ${anyOf(scanWords)} `),
+    new RegExp(` (scan|page \\w+ \\() [^;]*@ ${anyOf(scanWords)} `),
     'the order of clauses is from, to, after, reverse, limit',
+  ],
+  [
+    OPERATOR,
+    / page @ (""|"\{|\w+ (?!=))/,
+    'page takes an index or a declared key, as in page user() after cursor limit 50',
   ],
   [OPERATOR, / scan [^;]*@ where /i, 'to filter, write [v for k, v in scan prefix if condition]'],
   [ANYWHERE, / for (\w+ (, \w+ )?)?@/, 'write for x in list, or for k, v in scan prefix'],

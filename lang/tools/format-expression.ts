@@ -195,7 +195,7 @@ export class ExpressionLayouts {
       const layout = isOpen ? ['(', this.of(operand), ')'] : this.of(operand, PRECEDENCE.postfix)
       return indent([line, word, ' ', layout])
     })
-    return group('scan ', this.key(scan.prefix), ...layouts)
+    return group(scan.isPage ? 'page ' : 'scan ', this.key(scan.prefix), ...layouts)
   }
 
   #path({ target, steps }: Path): Layout {

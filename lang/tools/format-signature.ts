@@ -1,4 +1,4 @@
-import type { DeclarationNode, FieldNode, KeyDeclaration, Literal, TypeNode } from '../ast.ts'
+import type { DeclarationNode, FieldNode, IndexDeclaration, KeyDeclaration, Literal, TypeNode } from '../ast.ts'
 import type { ExpressionLayouts } from './format-expression.ts'
 import { bracketed, closing, group, indent, type Layout, line, separated } from './layout.ts'
 
@@ -17,6 +17,12 @@ export function signatureLayout(
 /** Returns the layout of a key declaration, without its semicolon. */
 export function keyLayout({ name, parts, value }: KeyDeclaration, layouts: ExpressionLayouts): Layout {
   return [fieldsLayout(`key ${name}(`, parts, ')', layouts), ': ', typeLayout(value, layouts)]
+}
+
+/** Returns the layout of an index declaration, without its semicolon. */
+export function indexLayout({ name, isUnique, of, columns }: IndexDeclaration, layouts: ExpressionLayouts): Layout {
+  const labels = columns.map((column) => (column.quoted ? layouts.of(column.quoted) : column.name))
+  return bracketed(`${isUnique ? 'unique ' : ''}index ${name} of ${of.name}(`, separated(labels), closing(','), ')')
 }
 
 function fieldsLayout(

@@ -1,4 +1,14 @@
-import type { Block, DeclarationNode, For, If, KeyDeclaration, Statement, Tree, TypeDeclaration } from '../ast.ts'
+import type {
+  Block,
+  DeclarationNode,
+  For,
+  If,
+  IndexDeclaration,
+  KeyDeclaration,
+  Statement,
+  Tree,
+  TypeDeclaration,
+} from '../ast.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { Suppressions } from '../diagnostics/suppressions.ts'
 import { exceeded } from '../errors.ts'
@@ -8,7 +18,7 @@ import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
-import { keyLayout, signatureLayout, typeLayout } from './format-signature.ts'
+import { indexLayout, keyLayout, signatureLayout, typeLayout } from './format-signature.ts'
 import { group, INDENT, indent, type Layout, renderLayout } from './layout.ts'
 import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 
@@ -64,7 +74,10 @@ function placeholder({ written, kind }: WrittenLiteral): string {
 
 /** A syntax element that starts on a new line in the formatted output. */
 type Part = Statement | Header | (DeclarationNode & { readonly type: 'declaration' }) | TypePart
-type TypePart = (TypeDeclaration & { readonly type: 'type' }) | (KeyDeclaration & { readonly type: 'key' })
+type TypePart =
+  | (TypeDeclaration & { readonly type: 'type' })
+  | (KeyDeclaration & { readonly type: 'key' })
+  | (IndexDeclaration & { readonly type: 'index' })
 
 /** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
 interface Header {
@@ -78,15 +91,16 @@ function header(text: string): Header {
 }
 
 function isTypePart({ type }: Part): boolean {
-  return type === 'type' || type === 'key'
+  return type === 'type' || type === 'key' || type === 'index'
 }
 
 function partsOf(tree: Tree): readonly Part[] {
   if (tree.type === 'program') return tree.body
   const types = tree.types.map((type): Part => ({ ...type, type: 'type' }))
   const keys = tree.keys.map((key): Part => ({ ...key, type: 'key' }))
+  const indexes = tree.indexes.map((index): Part => ({ ...index, type: 'index' }))
   const programs = tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))
-  return [header(`module ${tree.name}`), ...types, ...keys, ...programs].sort((a, b) => a.at - b.at)
+  return [header(`module ${tree.name}`), ...types, ...keys, ...indexes, ...programs].sort((a, b) => a.at - b.at)
 }
 
 /** A formatted statement or comment, which takes up one or more complete output lines. */
@@ -319,12 +333,17 @@ function simpleStatementLayout(statement: Exclude<Statement, If | For> | TypePar
       return [`type ${statement.name} = `, typeLayout(statement.definition, layouts)]
     case 'key':
       return keyLayout(statement, layouts)
+    case 'index':
+      return indexLayout(statement, layouts)
     case 'getStatement':
       return layouts.of(statement.get)
     case 'callStatement':
       return layouts.of(statement.call)
     case 'delete':
-      return ['delete ', statement.key.type === 'scan' ? layouts.of(statement.key) : layouts.key(statement.key)]
+      return [
+        'delete ',
+        statement.key.type === 'scan' && !statement.key.isPage ? layouts.of(statement.key) : layouts.key(statement.key),
+      ]
     case 'put':
       return layouts.put(statement)
     case 'assignment':

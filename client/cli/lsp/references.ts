@@ -22,7 +22,8 @@ export function findReferences(source: Source, token: Token): readonly Token[] {
 export function rename(source: Source, token: Token, name: string): readonly Token[] {
   const at = source.tokens.indexOf(token)
   const { meaning, tokens } = occurrencesOf(source, at)
-  if (meaning === undefined) throw new Rejection('only programs, keys, types, parameters and variables can be renamed')
+  if (meaning === undefined)
+    throw new Rejection('only programs, keys, indexes, types, parameters and variables can be renamed')
   if (meaning.startsWith('field'))
     throw new Rejection('a field cannot be renamed here, because stored values contain its name')
   if (!isWord(name)) throw new Rejection(`${JSON.stringify(name)} is not a valid name`)
@@ -50,7 +51,8 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
   /** The fields of the record that ends at each token, and of the record that the literal at each token should be. */
   const [records, literals] = [new Map<number, Fields>(), new Map<number, Fields>()]
   if (!isModule(text)) compile(text)
-  else
+  const compiled =
+    isModule(text) &&
     compileModule(
       text,
       (at, type, isExpected) => {
@@ -92,7 +94,17 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
   }
   for (const { at, name, isExported } of module.programs) meanings.set(at + (isExported ? 2 : 1), `call ${name}`)
 
-  const callable = new Set([...module.keys, ...module.programs].map(({ name }) => name))
+  const indexes = compiled ? compiled.indexes : []
+  for (const { at, name, isUnique, key, columns } of indexes) {
+    const nameAt = at + (isUnique ? 2 : 1)
+    meanings.set(nameAt, `call ${name}`).set(nameAt + 2, `call ${key.name}`)
+    for (const column of columns) {
+      if (column.part !== undefined) meanings.set(column.at, `part ${key.at} ${column.name}`)
+      else if (key.value.kind === 'record') addField(column.at, key.value.fields)
+    }
+  }
+
+  const callable = new Set([...module.keys, ...indexes, ...module.programs].map(({ name }) => name))
   const programs = tree.type === 'module' ? tree.programs : [{ ...tree, parameters: [], result: null }]
   for (const { at: scope, parameters, result, body } of programs) {
     const nodes = flatten(body)

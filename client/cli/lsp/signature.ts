@@ -21,12 +21,10 @@ export function describeCall(source: Source, cursor: number): CallHelp | undefin
     const called = isCall ? describeCallable(source, tokens[open - 1]?.text ?? '') : undefined
     if (called === undefined) continue
     const { tokens: signature } = new Source(called.detail)
-    // A call omits the fixed strings of a key.
-    const parameters = itemsOf(
-      signature,
-      signature.findIndex(({ text }) => text === '('),
-    )
-      .filter(([first]) => isName(first) || first?.text === '.')
+    const list = signature.findIndex(({ text }) => text === '(')
+    // A call omits the fixed strings of a key. In an index, a string names a field.
+    const parameters = itemsOf(signature, list)
+      .filter(([first]) => isName(first) || first?.text === '.' || (first && signature[list - 2]?.text === 'of'))
       .map((item): [number, number] => [item[0]?.start ?? 0, item.at(-1)?.end ?? 0])
     const last = called.detail.includes('...') ? parameters.length - 1 : Number.POSITIVE_INFINITY
     return { ...called, parameters, active: Math.min(itemsOf(tokens, open).length - 1, last) }

@@ -4,7 +4,7 @@ import { completionOf } from '../../../lang/tools/completion.ts'
 import { caseOf, describe } from '../../../lang/types/inferred.ts'
 import { infer, statementStart } from './infer.ts'
 import { completeLabel, completeString } from './literals.ts'
-import { isDot, isName, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
+import { isDot, isName, itemsOf, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
 import type { Description, Suggestion } from './suggestion.ts'
 
 /** Returns the suggestions for the text between `from` and the cursor. */
@@ -20,6 +20,11 @@ export function complete(source: Source, cursor: number): { from: number; sugges
     const fields = [...(caseOf(inferReceiver(filled, place)?.type ?? [], 'map')?.fields ?? [])]
     const suggestions = fields.map(([label, type]): Suggestion => ({ label, kind: 'field', detail: describe(type) }))
     return { from: place.token.start, suggestions: suggestions.filter(({ label }) => isWord(label)) }
+  }
+  const columns = columnsAt(filled, place)
+  if (columns !== undefined) {
+    const suggestions = columns.map(({ name, detail }): Suggestion => ({ label: name.text, kind: 'field', detail }))
+    return { from: place.token.start, suggestions }
   }
   const labels = completeLabel(filled, place)
   if (labels !== undefined) return { from: place.token.start, suggestions: labels }
@@ -44,6 +49,8 @@ export function complete(source: Source, cursor: number): { from: number; sugges
 export function describeName(source: Source, place: Place): Description | undefined {
   const { text } = place.token
   if (!isName(place.token)) return undefined
+  const column = columnsAt(source, place)?.find(({ name }) => name.text === text)
+  if (column !== undefined) return { detail: column.detail }
   const declaration = declarationOf(source, place)
   if (declaration !== undefined) return describeDeclaration(source, declaration)
   if (isCall(place) && builtins.has(text)) return describeCallable(source, text)
@@ -55,13 +62,31 @@ export function describeName(source: Source, place: Place): Description | undefi
   return { detail: [`${text}: ${describe(type)}`, ...named].join('\n') }
 }
 
-/** Finds the name that declares a program, key, type, field or variable. */
+/** Finds the name that declares a program, key, index, type, field or variable. */
 export function findDefinition(source: Source, place: Place): Token | undefined {
+  const columns = columnsAt(source, place)
+  if (columns !== undefined) return columns.find(({ name }) => name.text === place.token.text)?.name
   if (!isField(place)) return declarationOf(source, place)?.name ?? bindingOf(place)
   const receiver = inferReceiver(source, place)
   const record = caseOf(receiver?.type ?? [], 'map')?.declared
   const field = record?.kind === 'record' ? record.fields.find(({ name }) => name === place.token.text) : undefined
   return receiver && field && source.placeAt(receiver.offsetOf(field.at))?.token
+}
+
+/** If the place is among the columns of an index, returns the parts of its key, and then the fields of the key's value. */
+function columnsAt(source: Source, { section, index }: Place) {
+  const [open] = section.kind === 'index' ? openBrackets(section.tokens, index) : []
+  const key = open === undefined ? undefined : findCallable(source, section.tokens[open - 1]?.text ?? '')
+  if (key?.kind !== 'key') return undefined
+  // The value's type ends a declaration, and may be the name of another type.
+  const isValue = ({ tokens }: Section, { kind, name }: Section) =>
+    kind === 'type' && name?.text === tokens.at(-2)?.text
+  const { tokens } = source.reachable(key, isValue).at(-1) ?? key
+  const record = tokens.at(-2)?.text === '}' ? openBrackets(tokens, tokens.length - 2).at(-1) : undefined
+  return [...itemsOf(key.tokens, 2), ...(record === undefined ? [] : itemsOf(tokens, record))].flatMap(
+    ([name, ...type]) =>
+      name && isName(name) ? { name, detail: source.text.slice(name.start, (type.at(-1) ?? name).end) } : [],
+  )
 }
 
 function isField({ section, index }: Place): boolean {
