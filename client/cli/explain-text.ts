@@ -36,16 +36,29 @@ export function explanationRows(explanation: Explanation): readonly Row[] {
   return [['module', module.name], size, ...programs]
 }
 
-function behaviourRows({ canWrite, reads, scans, writes, parameters, variables, cost }: Behaviour): readonly Row[] {
+function behaviourRows({
+  canWrite,
+  reads,
+  scans,
+  writes,
+  parameters,
+  variables,
+  indexes,
+  cost,
+}: Behaviour): readonly Row[] {
   const named = parameters.map(({ name, isKey }) => (isKey ? `$${name} (a key)` : `$${name}`))
   const rows: readonly Row[] = [
     ['kind', canWrite ? 'can write' : 'only reads'],
     ['reads', keysText(reads)],
     ['scans', keysText(scans, '…')],
+    [
+      'indexes',
+      indexes?.length ? `${indexes.join(', ')}; needs read access to the prefix that the leading values fix` : '',
+    ],
     ['writes', keysText(writes)],
     ['parameters', named.join(', ')],
     ['variables', variables.join(', ')],
-    ['cost', costText(cost)],
+    ['cost', costText(cost) + (canWrite && indexes ? '; the upkeep of indexes is extra' : '')],
   ]
   return rows.filter(([, text]) => text !== '')
 }

@@ -12,6 +12,7 @@ import type {
   Type,
 } from '../ast.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
+import { boundValues } from '../compile/index-reads.ts'
 import { costs } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
@@ -58,9 +59,11 @@ export class ModuleCosts {
   readonly #literals: readonly Value[]
   readonly #callees = new Map<string, Callee>()
   readonly keys: CheckedProgram['keys']
+  readonly indexes: CheckedProgram['indexes']
 
   constructor(programs: readonly CheckedProgram[], literals: readonly Value[]) {
     this.keys = programs[0]?.keys ?? new Map()
+    this.indexes = programs[0]?.indexes ?? new Map()
     this.#programs = new Map(programs.map((program) => [program.declaration.name, program]))
     this.#literals = literals
   }
@@ -294,7 +297,10 @@ class Estimator {
       case 'scan': {
         this.#reasons.add('scan').add('values')
         const { prefix, from, to, after, limit } = expression
-        const parts = [prefix, from, to, after, limit]
+        const isIndex = prefix.type === 'call' && this.#module?.indexes.has(prefix.name)
+        const isProgram = (name: string) => this.#module?.callee(name) !== undefined
+        const bounds = [from, to].flatMap((bound) => (bound && isIndex ? boundValues(bound, isProgram) : [bound]))
+        const parts = [prefix, ...bounds, after, limit]
         return { ...sumCosts(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
       }
       case 'call':
@@ -328,6 +334,12 @@ class Estimator {
   #call({ name, args }: CallExpression): Cost {
     this.#reasons.add('values')
     const cost = sumCosts(costs.call, ...this.#all(args))
+    if (this.#module?.indexes.has(name)) {
+      // A lookup that finds an entry also reads the record, and derives the entry from it.
+      this.#touch(null)
+      const found = { least: 0, most: costs.get + costs.entry }
+      return sumCosts(costs.entry * args.length, cost, this.#keyChecks(args.length), found)
+    }
     const callee = this.#module?.callee(name)
     if (callee === undefined)
       return sumCosts(0, cost, this.#keyChecks(name === 'entry' || this.#module?.keys.has(name) ? args.length : 0))

@@ -18,7 +18,7 @@ export interface KeySet {
 export interface KeySets {
   /** The keys read by `get`, `exists`, `version`, `revision` and `expires`. */
   readonly reads: KeySet
-  /** The key prefixes read by `scan`. */
+  /** The key prefixes read by `scan` and `page`, or through an index. */
   readonly scans: KeySet
   /**
    * The keys passed to `put` and `delete`. Deleting a key also deletes any keys that it owns, but those are not listed.

@@ -4,7 +4,7 @@ import { check, type Facts } from '../compile/check.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { limits } from '../limits.ts'
-import { checkExports, checkModule, transactionFacts } from '../module/check.ts'
+import { type CheckedProgram, checkExports, checkModule, transactionFacts, withCallees } from '../module/check.ts'
 import { findingsOf } from '../module/findings.ts'
 import { calledName } from '../module/names.ts'
 import { ResolvedModule } from '../module/resolve.ts'
@@ -33,7 +33,15 @@ export interface Behaviour extends KeySets {
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
   readonly variables: readonly string[]
-  /** The estimated cost. `max` is the default cost limit, but a server can be configured with a different one. */
+  /**
+   * The indexes that the program reads. Each read needs read access to the prefix that its leading values fix. Absent
+   * unless the module declares an index.
+   */
+  readonly indexes?: readonly string[]
+  /**
+   * The estimated cost, without the upkeep of indexes. `max` is the default cost limit, but a server can be configured
+   * with a different one.
+   */
   readonly cost: CostEstimate & { readonly max: number }
 }
 
@@ -97,15 +105,21 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
   const lints = checked.flatMap(({ facts }) => facts.lints)
   const { findings, errors } = findingsOf(module, checked, source, literals)
   const costs = new ModuleCosts(checked, literals)
+  const indexesOf = (entries: readonly CheckedProgram[]) => {
+    const read = entries.flatMap((entry) => withCallees(entry)).flatMap(({ facts }) => [...facts.readIndexes])
+    return module.indexes.size > 0 && { indexes: [...new Set(read.map(({ name }) => name))] }
+  }
   const programs = exported.map((program) => ({
     name: program.declaration.name,
     signature: formatSignature(program.declaration),
     ...behaviourOf([program.transaction], literals, costs.estimate(program.declaration)),
+    ...indexesOf([program]),
   }))
   return {
     shape: formatShape(tree, text),
     module: { name: tree.name, programs },
     ...behaviourOf(transactions, literals, costOfAny(programs.map(({ cost }) => cost))),
+    ...indexesOf(exported),
     notes: [
       ...notesOf(text, lints, literals),
       ...findings.map((note) => ({ ...note, isError: errors.has(note) })),
