@@ -424,8 +424,14 @@ export class Expressions {
     const key: Expression = { type: 'variable', name: names[0], at: each.at }
     this.#types.set(key, types[0] ?? ANY)
     if (hasAllKeys && this.facts.placeOf(map)?.path[0] !== names[0]) this.#assumeKey(key, map, scope)
-    if ((map.type === 'scan' && !map.isPage) || this.builtinOf(map) === 'owned')
+    if ((map.type === 'scan' && !map.isPage && !this.#mayRepeat(map)) || this.builtinOf(map) === 'owned')
       this.facts.narrow(this.facts.stored(key), NOT_NULL, scope)
+  }
+
+  /** Whether a scan can yield a record twice, so that an earlier iteration may have deleted the current key. */
+  #mayRepeat({ prefix }: Scan): boolean {
+    const open = prefix.type === 'call' ? this.#indexOf(prefix)?.columns.slice(prefix.args.length) : undefined
+    return open?.some(({ isList }) => isList) === true
   }
 
   /** Returns `map` for a loop over `map` or `sort(keys(map))`. */

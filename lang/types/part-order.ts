@@ -9,7 +9,7 @@ import type { Relations } from './relations.ts'
 export const GENERIC = /^(.?|id|name|number|code|key)$/
 
 /**
- * Finds key parts that are in the wrong order, in calls of keys and of programs that take such parts. Most parts are
+ * Finds key parts that are in the wrong order, in calls of keys, indexes and programs that take such parts. Most parts are
  * strings, so only their names can reveal the mistake.
  */
 export class PartOrder {
@@ -30,13 +30,13 @@ export class PartOrder {
     const calls = callsIn(program)
     const uses = new Set(calls.map(({ call, use }) => `${use} ${call.args.map(stemOf)}`))
     for (const { call, use } of calls) {
-      const key = program.keys.get(call.name)
-      const parameters = (key ?? program.callees.get(call.name)?.declaration)?.parameters ?? []
+      const parts = program.keys.get(call.name)?.parameters ?? program.indexes.get(call.name)?.columns
+      const parameters = parts ?? program.callees.get(call.name)?.declaration.parameters ?? []
       const stems = call.args.map(stemOf)
       this.#relations.spend(stems.length * parameters.length)
       for (const [index, arg] of call.args.entries()) {
         const home = this.#homeOf(call.name, parameters, stems, index)
-        if (home === undefined || (key === undefined && home >= stems.length)) continue
+        if (home === undefined || (parts === undefined && home >= stems.length)) continue
         // Doing the same in both directions is intended, as in `put friend(a, b) true; put friend(b, a) true;`.
         const mirrored = stems.map((each, at) => (at === index ? stems[home] : at === home ? stems[index] : each))
         if (home < stems.length && uses.has(`${use} ${mirrored}`)) break

@@ -1,4 +1,5 @@
 import type { Block, Expression, Step, Type } from '../../ast.ts'
+import { calledIndex } from '../../compile/index-reads.ts'
 import type { Value } from '../../value.ts'
 import { childrenOf, flatten } from '../../walk.ts'
 import { abbreviate } from '../abbreviate.ts'
@@ -48,8 +49,9 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
 }
 
 /** Returns a test for a change to a stored record, after which the program writes other keys but not the record. */
-function neverStored(body: Block, { declaration, programs, keys }: ModuleScope): (change: Change) => boolean {
-  const typeAt = (key: Expression) => (key.type === 'call' ? keys.get(key.name)?.value : undefined)
+function neverStored(body: Block, { declaration, programs, keys, indexes }: ModuleScope): (change: Change) => boolean {
+  const typeAt = (key: Expression) =>
+    key.type === 'call' ? (keys.get(key.name) ?? indexes.get(key.name)?.key)?.value : undefined
   const storedTypes = new Set(Array.from(keys.values(), ({ value }) => value))
   // The last token that may store each variable and each type. `undefined` stands for a key of unknown type.
   const lastStore = new Map<string | Type | undefined, number>()
@@ -94,6 +96,8 @@ function explainLoss(change: Change, scope: ModuleScope | undefined, literals: r
       : 'collect the changed elements in a new list or map'
     return `the loop variable ${name} is a copy; ${advice}`
   }
+  const index = source?.type === 'get' ? calledIndex(source.key, scope ?? {}) : undefined
+  if (index) return `${name} is a copy; add put ${index.key.name}(…) ${name} after it`
   if (source?.type === 'get') return `${name} is a copy; add put ${keyCodeOf(source.key, literals)} ${name} after it`
   if (source?.type === 'path' || source?.type === 'variable')
     return `${name} is a copy; change the original, or assign ${name} back to it`
