@@ -5,7 +5,8 @@ import { IDEMPOTENCY, json, object, PROBLEM, RESULT, TIMEOUT } from '../../front
 import { renaming } from './names.ts'
 
 /** Generates an OpenAPI 3.1 document that describes how to call a module's exported programs over HTTP. */
-export function openApiOf({ name, doc, types, programs }: Module): object {
+export function openApiOf({ name, doc, types, indexes, programs }: Module): object {
+  const unique = indexes.filter(({ isUnique }) => isUnique).map((index) => `\`${name}.${index.name}\``)
   const { $id, ...problem } = PROBLEM
   const schemaName = renaming(types, ['Aborted', $id, ...programs.map(committedName), ...programs.map(requestName)])
   // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
@@ -20,7 +21,7 @@ export function openApiOf({ name, doc, types, programs }: Module): object {
     servers: [{ url: 'http://127.0.0.1:8080', description: 'Any node that runs with --http.' }],
     security: [{}, { token: [] }],
     paths: Object.fromEntries(
-      programs.map((program) => [`/v1/call/${name}.${program.name}`, { post: operationOf(name, program) }]),
+      programs.map((program) => [`/v1/call/${name}.${program.name}`, { post: operationOf(name, program, unique) }]),
     ),
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
@@ -42,7 +43,9 @@ export function openApiOf({ name, doc, types, programs }: Module): object {
   }
 }
 
-function operationOf(moduleName: string, program: ExportedProgram): object {
+function operationOf(moduleName: string, program: ExportedProgram, uniqueIndexes: readonly string[]): object {
+  const content = { 'application/problem+json': { schema: { $ref: reference(PROBLEM.$id) } } }
+  const conflict = `The call failed. If \`code\` is \`duplicate\`, \`subject\` names the unique index: ${uniqueIndexes.join(', ')}.`
   const mapping = { committed: reference(committedName(program)), aborted: reference('Aborted') }
   const result = {
     oneOf: Object.values(mapping).map(($ref) => ({ $ref })),
@@ -63,10 +66,8 @@ function operationOf(moduleName: string, program: ExportedProgram): object {
     },
     responses: {
       200: { description: 'The program committed or aborted.', content: json(result) },
-      default: {
-        description: 'The call failed.',
-        content: { 'application/problem+json': { schema: { $ref: reference(PROBLEM.$id) } } },
-      },
+      ...(program.canWrite && uniqueIndexes.length > 0 && { 409: { description: conflict, content } }),
+      default: { description: 'The call failed.', content },
     },
   }
 }

@@ -35,6 +35,21 @@ function $value<T>(program: string, result: decree.CallResult<T>, hasValue = tru
 }`
 }
 
+/** Identifies a `duplicate` error. The error stays a `DecreeError`, because any write can cause it, not only a call. */
+export function duplicateCode(module: string, prefix: string, uniqueIndexes: readonly string[]): string {
+  return `const $uniqueIndexes = [
+${uniqueIndexes.map((name) => `  // index ${name}\n  '${name}',`).join('\n')}
+] as const
+
+export type ${prefix}UniqueIndex = (typeof $uniqueIndexes)[number]
+
+/** If a write failed with the code \`duplicate\` because of one of this module's unique indexes, returns that index. */
+export function ${module}Duplicate(error: unknown): ${prefix}UniqueIndex | undefined {
+  const { code, subject } = (error ?? {}) as { readonly code?: unknown; readonly subject?: unknown }
+  return $uniqueIndexes.find((name) => code === 'duplicate' && subject === \`${module}.\${name}\`)
+}`
+}
+
 /** Rejects `dryRun` among the options of a module's client, whose calls would otherwise commit. */
 export const DRY_RUN_CHECK = `  if (globalThis.Object.entries($other).some(([name, value]) => value && ${DRY_RUN_NAME}.test(name))) {
     throw new globalThis.TypeError('a generated client has no option dryRun; pass it to db.call')
