@@ -190,6 +190,8 @@ class Checker {
       case 'delete':
         this.#facts.canWrite = true
         if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
+        if (statement.key.isPage)
+          throw new TokenError('syntax_error', 'a page cannot be deleted; use delete scan', statement.key.at)
         this.#facts.computedKeys.add('write')
         if (statement.key.prefix.type === 'call') this.#recordKeyUse(statement.key.prefix, 'write')
         this.#facts.deletesRanges = !this.#facts.isStrict
