@@ -37,7 +37,10 @@ test.each([
 ])('%s', expectError)
 
 test.each([
-  ['^put "a" 1;', 'expected a program, a type or a key, found "put"; in a module, statements belong inside a program'],
+  [
+    '^put "a" 1;',
+    'expected a program, a type, a key or an index, found "put"; in a module, statements belong inside a program',
+  ],
   ['^module n;', 'only one module'],
   ['export ^function f() { }', 'write program name(parameter: type)'],
   ['program f(n: ^number) { }', 'there is no type number; write int or float'],

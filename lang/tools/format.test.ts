@@ -282,3 +282,19 @@ if a { // opens
     expect(errorOf(() => format(dense))).toMatchObject({ code: 'limit_exceeded', limit: { name: 'programBytesMax' } })
   })
 })
+
+test('formats indexes and pages', () => {
+  const text =
+    'module m;key k("k",a:int):R;unique index u of k("x-y",);index i of k(a,b);program p(){x=(page i(1)after c limit 5).items}'
+  expect(format(text)).toBe(`module m;
+
+key k("k", a: int): R;
+
+unique index u of k("x-y");
+index i of k(a, b);
+
+program p() {
+  x = (page i(1) after c limit 5).items;
+}
+`)
+})

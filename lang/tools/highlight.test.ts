@@ -179,3 +179,12 @@ test('the reserved words match the grammar', () => {
   const words = Array.from(rule.matchAll(/"(\w+)"/g), ([, word]) => word)
   expect([...words].sort()).toEqual([...reservedWords].sort())
 })
+
+test.each([
+  ['unique index of of index(unique, of);', 'unique index of'],
+  ['program p() { x = page page(a) after page reverse limit 5; }', 'program page after reverse limit'],
+  ['program p() { put page f(1) ttl 5; page = page(page); index = page in of; }', 'program put ttl in'],
+])('highlights the keywords in %s', (text, expected) => {
+  const keywords = styledTokens(`module m; ${text}`).flatMap((token) => /^keyword (.*)/.exec(token)?.[1] ?? [])
+  expect(keywords.join(' ')).toBe(`module ${expected}`)
+})

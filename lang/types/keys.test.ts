@@ -159,3 +159,39 @@ it.each([
 ])('accepts the similar code %s', (body) => {
   expect(clinicProblemsOf(body)).toEqual([])
 })
+
+const INDEXES = `type Task = {title: string, owner: string, tags: [string]}; type Page = {items: [Task], next: string?};
+key task("task", event: string, id: string): Task;
+unique index byTitle of task(title); index byTag of task(tags, id); index byOwner of task(event, owner);`
+
+it.each([
+  ['if exists byTitle(id) { return (get byTitle(id)).owner; }', 'may be null'],
+  ['for k, _ in scan byTag() { put "n" (get k).owner; delete k; }', 'may be null'],
+  ['if exists task(event, id) { delete scan byTag(id); return (get task(event, id)).owner; }', 'may be null'],
+  ['delete scan byTag() to t;', 'may be null'],
+  ['for k, _ in scan byTag() to t { delete k; }', 'does not limit which keys are deleted'],
+  ['for k, _ in scan byTag(id) { put k s; }', 'at the key task'],
+  ['return scan byTag(n);', 'the value of tags must be string'],
+  ['return scan byTag() from key(id, n);', 'the value of id must be string'],
+  ['return page byTag() after n limit 5;', 'must be string'],
+  ['return len((page byTag() limit 5).next);', 'may be null'],
+  ['return [x.titel for x in (page task(event) limit 5).items];', 'Task has no field "titel"'],
+  ['return scan byOwner(id, event);', 'check the order'],
+  ['x = get byTitle(id); if x != null { x.owner = id; }', 'add put task(…) x'],
+])('with indexes, reports %s', (body, part) =>
+  expect(problemsOf(body, INDEXES)).toEqual([expect.stringContaining(part)]),
+)
+
+it.each([
+  'for k, _ in scan byTag(id) { put "n" (get k).owner; delete k; }',
+  'for k, x in scan byOwner(event) from id to "x.y" { x.owner = id; put k x; }',
+  'x = get byTitle(id); if x == null { abort 0; } x.owner = id; put task(event, id) x;',
+  'p: Page = page byOwner(event, id) after t reverse limit n; return p;',
+  'lastId = t; return page task(event) after lastId limit 5;',
+  'delete scan byOwner(event) to key(id) limit 5;',
+])('with indexes, accepts %s', (body) => expect(problemsOf(body, INDEXES)).toEqual([]))
+
+it('reports the fields that the items of a page leak', () => {
+  const list = 'export program list(): {items: [{title: string}], next: string?} { return page byTag() limit 5; }'
+  expect(problemsOf('', INDEXES + list)).toEqual([expect.stringContaining('the caller also receives')])
+})

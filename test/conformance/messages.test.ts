@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { describeError } from '../../client/cli/output.ts'
 import { DecreeError } from '../../client/index.ts'
 import { compile, LanguageError, type LanguageErrorCode, type Limit, limits } from '../../lang/index.ts'
+import { catalogOf } from '../../lang/testing/catalog.ts'
 import { revisionOf } from './case.ts'
 import { type Mistake, parseMistakes, record } from './messages.ts'
 
@@ -43,10 +44,12 @@ describe('error messages for incorrect programs', () => {
 })
 
 /**
- * Each of these error codes must be produced by at least one example program. Three are excluded, because the examples run
- * without an access token or an index.
+ * Each of these error codes must be produced by at least one example program. `not_allowed` is excluded, because
+ * the examples run without an access token.
  */
-const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed' | 'duplicate' | 'unknown_index'>, true> = {
+const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
+  duplicate: true,
+  unknown_index: true,
   syntax_error: true,
   unknown_name: true,
   type_error: true,
@@ -69,6 +72,7 @@ const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   moduleTokensMax: true,
   exportsMax: true,
   declaredKeysMax: true,
+  indexesMax: true,
   callNestingMax: true,
   typeStepsMax: true,
 }
@@ -82,7 +86,11 @@ function formatError(mistake: Mistake): string {
 function errorOf({ line, program, before, parameters }: Mistake): LanguageError {
   try {
     const view = { revision: revisionOf(before), get: (key: string) => before.get(key), scan: () => [] }
-    compile(program).run(view, parameters)
+    compile(program).run(
+      view,
+      parameters,
+      program.startsWith('module deployed;') ? { indexes: catalogOf(program) } : {},
+    )
   } catch (error) {
     if (error instanceof LanguageError) return error
     throw error

@@ -7,7 +7,7 @@ import type { RunResult } from '../../lang/runtime/run.ts'
 import { offsetAt, type Position } from '../../lang/source.ts'
 import { type Case, runNaively, sequentialUuids } from './naive.ts'
 import { toJson } from './naive-json.ts'
-import { viewOf } from './naive-store.ts'
+import { isHidden, viewOf } from './naive-store.ts'
 import { compareStrings } from './naive-values.ts'
 import type { LaidOut } from './print.ts'
 import { render } from './spelling.ts'
@@ -30,11 +30,14 @@ export function compileTree({ program, literals, tokens }: LaidOut): Program {
 
 export function runProduction(
   program: () => Program,
-  { state, parameters, nowMs }: Case,
+  { state, parameters, nowMs, indexes }: Case,
   text: string | null,
 ): ProductionOutcome {
   try {
-    return { type: 'result', result: program().run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids() }) }
+    return {
+      type: 'result',
+      result: program().run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids(), ...(indexes && { indexes }) }),
+    }
   } catch (error) {
     if (error instanceof LanguageError) {
       const { code, limit, position } = error
@@ -102,7 +105,7 @@ function tokenAt(text: string, position: Position): number {
  * sorted, because their order does not matter.
  */
 function normalizeResult({ status, value, reads, writes }: RunResult): unknown {
-  const written = [...writes].sort(([a], [b]) => compareStrings(a, b))
+  const written = [...writes].filter(([key]) => !isHidden(key)).sort(([a], [b]) => compareStrings(a, b))
   return { status, value: normalizeValue(value), reads: normalizeValue([...reads]), writes: normalizeValue(written) }
 }
 

@@ -7,11 +7,15 @@ import { format } from '../../lang/tools/format.ts'
 import { Lexemes } from '../../lang/tools/lexemes.ts'
 import { rounds } from '../support/rounds.ts'
 import { arbitraryFrom } from './choices.ts'
+import { tokensOf } from './examples.ts'
+import { randomIndexedModule } from './random-indexes.ts'
 import { randomModule } from './random-module.ts'
 import { randomTexts } from './random-text.ts'
+import { render } from './spelling.ts'
 
 const modules = arbitraryFrom((choices) => randomModule(choices, true, 16, true).text)
-const texts = fc.oneof({ arbitrary: randomTexts, weight: 2 }, modules)
+const indexed = arbitraryFrom((choices) => render(tokensOf(randomIndexedModule(choices)), choices))
+const texts = fc.oneof({ arbitrary: randomTexts, weight: 20 }, { arbitrary: modules, weight: 10 }, indexed)
 
 /**
  * Parses the text and returns its syntax tree. Token indexes are removed, because they shift when parentheses or commas

@@ -56,6 +56,7 @@ class Checker implements NaiveFacts {
   /** The programs that the current program calls. */
   #callees: string[] = []
   #keys: ModuleNode['keys'] = []
+  #indexes: ModuleNode['indexes'] = []
   #loops = 0
 
   readonly #types: NaiveTypes
@@ -69,12 +70,13 @@ class Checker implements NaiveFacts {
     return this.#keeps.has(ttl)
   }
 
-  module({ types, keys, programs }: ModuleNode): void {
+  module({ types, keys, indexes, programs }: ModuleNode): void {
+    this.#indexes = indexes
     this.#keys = keys
     for (const { value } of keys) this.#type(value)
     for (const { definition } of types) this.#type(definition)
     this.#programs = programs
-    this.#distinct([...keys, ...programs])
+    this.#distinct([...keys, ...indexes, ...programs])
     const calls = new Map<string, readonly string[]>()
     for (const { name, parameters, result, body } of programs) {
       this.#type({ kind: 'record', fields: parameters })
@@ -204,6 +206,7 @@ class Checker implements NaiveFacts {
       case 'expires':
         return this.#get(node)
       case 'scan':
+        if (node.isPage && node.limit === null) this.faults.push(new NaiveFault('syntax_error', node.at))
         this.#prefix(node.prefix)
         return this.#expressions([node.from, node.to, node.after, node.limit])
       case 'call':
@@ -226,6 +229,13 @@ class Checker implements NaiveFacts {
   }
 
   #call({ name, args, at }: CallExpression, isScanned = false): void {
+    const index = this.#indexes.find((each) => each.name === name)
+    if (index !== undefined) {
+      const { isUnique, columns } = index
+      if (isScanned ? args.length > columns.length : !isUnique || args.length !== columns.length)
+        this.faults.push(new NaiveFault('syntax_error', at))
+      return this.#expressions(args)
+    }
     const parts = this.#keys.find((key) => key.name === name)?.parts.filter((part) => !('slot' in part))
     if (parts !== undefined) {
       if (isScanned ? args.length >= parts.length : args.length !== parts.length)

@@ -10,6 +10,14 @@ export function joinKey(parts: readonly Value[], at: number): string {
   return key
 }
 
+/** The inverse of `joinKey`, for strings and ints. */
+export function splitKey(key: string): readonly Value[] {
+  return key.split('/').map((part) => {
+    if (!/^-?0[0-9]{19}$/.test(part)) return decodeURIComponent(part)
+    return part.startsWith('-') ? BigInt(part.slice(1)) - 2n ** 63n : BigInt(part)
+  })
+}
+
 function stringPart(part: string): string {
   const looksLikeNumber = /^-?0[0-9]{19}(:[0-9]+)?$/.test(part)
   if (looksLikeNumber) return (part.startsWith('-') ? '%2D' : '%30') + part.slice(1)

@@ -10,6 +10,11 @@ export interface State {
   readonly entries: ReadonlyMap<string, ViewEntry>
 }
 
+/** Whether a key is one of those that the production interpreter keeps for itself. */
+export function isHidden(key: string): boolean {
+  return key.startsWith('\0')
+}
+
 /** Adapts a state to the view that the production interpreter expects. */
 export function viewOf({ revision, entries }: State): ProgramView {
   const owned = (owner: string, from?: string) => ownedBy(entries, owner, from)
@@ -30,7 +35,7 @@ export class NaiveStore {
 
   constructor(before: State) {
     this.#before = before
-    this.#now = new Map([...before.entries].filter(([, { value }]) => value !== null))
+    this.#now = new Map([...before.entries].filter(([key, { value }]) => value !== null && !isHidden(key)))
   }
 
   get(key: string): ViewEntry | undefined {

@@ -1,4 +1,4 @@
-import type { Block, FieldNode, Tree, TypeNode } from '../../lang/ast.ts'
+import type { Block, FieldNode, IndexDeclaration, KeyDeclaration, Literal, Tree, TypeNode } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
@@ -19,8 +19,28 @@ export class NaiveTypes {
     return this.defined(this.#tree.types.find(({ name }) => name === type.name)?.definition as TypeNode)
   }
 
-  nameOf({ name, quoted }: FieldNode): string {
+  nameOf({ name, quoted }: Omit<FieldNode, 'type'>): string {
     return quoted === undefined ? name : (this.#literals[quoted.slot] as string)
+  }
+
+  fitsPart(value: Value, part: FieldNode | Literal): boolean {
+    if ('slot' in part) return value === this.#literals[part.slot]
+    const type = this.defined(part.type)
+    if (type.kind === 'union') return type.members.some((member) => this.fitsPart(value, member))
+    return (typeof value === 'string') === (type.kind === 'string')
+  }
+
+  /** The types of the values that an index is read with. */
+  columnTypes({ columns }: IndexDeclaration, { parts, value }: KeyDeclaration): readonly TypeNode[] {
+    const record = this.defined(value)
+    const named = [...parts.filter((part) => 'name' in part), ...(record.kind === 'record' ? record.fields : [])]
+    const scalar = (type: TypeNode): TypeNode => {
+      const defined = this.defined(type)
+      return 'of' in defined ? scalar(defined.of) : defined
+    }
+    return columns.map((column) =>
+      scalar((named.find((each) => this.nameOf(each) === this.nameOf(column)) as FieldNode).type),
+    )
   }
 
   /**

@@ -7,6 +7,7 @@ import type {
   Expression,
   For,
   Get,
+  IndexDeclaration,
   KeyDeclaration,
   Logic,
   MapNode,
@@ -19,12 +20,13 @@ import type {
   Tree,
   TypeNode,
 } from '../../lang/ast.ts'
-import type { RunResult } from '../../lang/runtime/run.ts'
+import type { RunOptions, RunResult } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
 import { add, arithmetic, negate } from './naive-arithmetic.ts'
 import { type BuiltinContext, contains, naiveBuiltins, textOf } from './naive-builtins.ts'
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
+import { compareLeading, hasDuplicate, type Row, rowsOf } from './naive-index.ts'
 import { joinKey } from './naive-key.ts'
 import { type Lifetime, NaiveStore, type State } from './naive-store.ts'
 import { NaiveTypes, typedVariables } from './naive-types.ts'
@@ -39,6 +41,8 @@ export interface Case {
   readonly state: State
   readonly parameters: ReadonlyMap<string, Value>
   readonly nowMs: number
+  /** Only for the production interpreter. The naive one assumes that the module's indexes have been deployed. */
+  readonly indexes?: RunOptions['indexes']
 }
 
 /**
@@ -150,6 +154,8 @@ class Run {
   #declared = new Map<string, TypeNode>()
   /** The value types of the keys that declarations have built or scanned. */
   readonly #keyTypes = new Map<Value, TypeNode>()
+  /** The last row of each page, by the cursor that continues after it. */
+  readonly #cursors = new Map<Value, Row>()
   readonly #types: NaiveTypes
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
@@ -231,10 +237,83 @@ class Run {
   }
 
   #declarationOf(node: Expression): KeyDeclaration | undefined {
+    return node.type === 'call' ? this.#keyNamed(this.#indexOf(node)?.of.name ?? node.name) : undefined
+  }
+
+  #keyNamed(name: string): KeyDeclaration | undefined {
     const { program } = this.#case
-    return program.type === 'module' && node.type === 'call'
-      ? program.keys.find(({ name }) => name === node.name)
-      : undefined
+    return program.type === 'module' ? program.keys.find((key) => key.name === name) : undefined
+  }
+
+  #indexes(): readonly IndexDeclaration[] {
+    return this.#case.program.type === 'module' ? this.#case.program.indexes : []
+  }
+
+  #indexOf(node: Expression): IndexDeclaration | undefined {
+    return this.#indexes().find(({ name }) => node.type === 'call' && node.name === name)
+  }
+
+  #rows(index: IndexDeclaration): Row[] {
+    return rowsOf(index, this.#keyNamed(index.of.name) as KeyDeclaration, this.#store.all(), this.#types)
+  }
+
+  /** Returns the rows within the leading values and the bounds, in ascending order. */
+  #indexRange(index: IndexDeclaration, { prefix, from, to }: Pick<Scan, 'prefix' | 'from' | 'to'>, isDelete = false) {
+    const types = this.#types.columnTypes(index, this.#declarationOf(prefix) as KeyDeclaration)
+    const valuesOf = (nodes: readonly Expression[], first: number, mayBeNull: boolean) =>
+      nodes.flatMap((node, offset): Value[] => {
+        const value = this.#value(node)
+        if (value === null && mayBeNull) return []
+        this.#types.convert(value, types[first + offset] as TypeNode, node.at)
+        return [value]
+      })
+    const leading = valuesOf((prefix as CallExpression).args, 0, false)
+    const [lower = [], upper = []] = [from, to].map((bound) =>
+      bound?.type === 'call' && bound.name === 'key'
+        ? valuesOf(bound.args, leading.length, false)
+        : valuesOf(bound === null ? [] : [bound], leading.length, !isDelete),
+    )
+    const all = this.#rows(index).filter(({ order }) => compareLeading(order, leading) === 0)
+    const rows = all.filter(({ order }) => {
+      const rest = order.slice(leading.length)
+      return compareLeading(rest, lower) >= 0 && (upper.length === 0 || compareLeading(rest, upper) < 0)
+    })
+    if (rows.length > 0 && rows.length < all.length) this.#reached.add('bounded index')
+    if (new Set(rows.map(({ key }) => key)).size < rows.length) this.#reached.add('repeated record')
+    return rows
+  }
+
+  #page(node: Scan): Value {
+    const index = this.#indexOf(node.prefix)
+    const all = index
+      ? this.#indexRange(index, node)
+      : this.#scan({ ...node, after: null, limit: null, isReverse: false }).map(
+          ([key, value]): Row => ({ order: [key], key, value }),
+        )
+    const last = this.#cursors.get(node.after && this.#value(node.after))
+    const direction = node.isReverse ? -1 : 1
+    const rows = (node.isReverse ? all.toReversed() : all).filter(
+      ({ order }) => last === undefined || compareLeading(order, last.order) * direction > 0,
+    )
+    const limit = this.#limit(node, false) ?? 0
+    if (limit === 0) throw new NaiveFault('invalid_argument', node.limit?.at ?? null)
+    const next = rows.length > limit ? `cursor ${this.#cursors.size}` : null
+    if (next !== null) this.#cursors.set(next, rows[limit - 1] as Row)
+    else if (last !== undefined) this.#reached.add('last of several pages')
+    const items = rows.slice(0, limit).map(({ key, value }) => this.#found(node.prefix, key, value, node.at))
+    return mapOf([
+      ['items', items],
+      ['next', next],
+    ])
+  }
+
+  /** Checks a record that was found through `operand`, which may call a declared key or an index. */
+  #found(operand: Expression, key: string, value: Value, at: number): Value {
+    const declaration = this.#declarationOf(operand)
+    if (declaration === undefined) return value
+    this.#keyTypes.set(key, declaration.value)
+    this.#reached.add('scan of a declared key')
+    return this.#stored(operand, key, value, at)
   }
 
   #declaredKey(declaration: KeyDeclaration, node: CallExpression, args: readonly Value[]): string {
@@ -306,6 +385,8 @@ class Run {
         const value = this.#stored(statement.key, key, this.#value(statement.value), statement.at)
         if (value === null) this.#forbidInModule('put null', 'type_error', statement.at)
         this.#store.put(key, value, this.#lifetime(statement, key, value))
+        if (this.#indexes().some((index) => index.isUnique && hasDuplicate(this.#rows(index))))
+          throw new NaiveFault('duplicate', statement.at)
         return
       }
       case 'delete':
@@ -463,13 +544,8 @@ class Run {
       case 'expires':
         return this.#get(node)
       case 'scan':
-        return this.#scan(node).map(([key, value]) => {
-          const declaration = this.#declarationOf(node.prefix)
-          if (declaration === undefined) return [key, value]
-          this.#keyTypes.set(key, declaration.value)
-          this.#reached.add('scan of a declared key')
-          return [key, this.#stored(node.prefix, key, value, node.at)]
-        })
+        if (node.isPage) return this.#page(node)
+        return this.#scan(node).map(([key, value]) => [key, this.#found(node.prefix, key, value, node.at)])
       case 'call':
         return this.#call(node)
       case 'unary': {
@@ -567,6 +643,13 @@ class Run {
   }
 
   #get(node: Get): Value {
+    const index = this.#indexOf(node.key)
+    if (index !== undefined) {
+      const [row] = this.#indexRange(index, { prefix: node.key, from: null, to: null })
+      this.#reached.add(row ? 'index hit' : 'index miss')
+      if (node.type === 'exists') return row !== undefined
+      return row ? this.#found(node.key, row.key, row.value, node.key.at) : null
+    }
     const key = this.#key(node.key)
     const entry = this.#store.get(key)
     switch (node.type) {
@@ -593,6 +676,12 @@ class Run {
   }
 
   #scan(node: Scan, isDelete = false): [string, Value][] {
+    const index = this.#indexOf(node.prefix)
+    if (index !== undefined) {
+      const rows = this.#indexRange(index, node, isDelete)
+      if (node.isReverse && rows.reverse().length > 1) this.#reached.add('reverse index')
+      return rows.slice(0, this.#limit(node, isDelete)).map(({ key, value }) => [key, value])
+    }
     const operand = (part: Expression): Value => {
       const before = this.#nullsAdded
       const value = this.#value(part)
@@ -609,12 +698,7 @@ class Run {
       if (!isValid) throw new NaiveFault('invalid_key', bound?.at ?? node.at)
       return text
     }) as [string | null, string | null, string | null]
-    const limit = node.limit === null ? undefined : this.#value(node.limit)
-    const at = node.limit?.at ?? node.at
-    if (limit !== undefined && typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
-    if (limit !== undefined && limit < 0n) throw new NaiveFault('invalid_argument', at)
-    // Reject a scan limit above the maximum, even if only a few entries match.
-    if (!isDelete && limit !== undefined && limit > SCAN_MAX) throw new NaiveFault('limit_exceeded', at)
+    const limit = this.#limit(node, isDelete)
     const found = this.#store.all().filter(([key]) => {
       const rest = key.slice(prefix.length)
       const isInside = compareStrings(rest, from ?? '') >= 0 && (to === null || compareStrings(rest, to) < 0)
@@ -622,7 +706,17 @@ class Run {
       return key.startsWith(prefix) && isInside && order > 0
     })
     if (node.isReverse) found.reverse()
-    return limit === undefined ? found : found.slice(0, Number(limit))
+    return found.slice(0, limit)
+  }
+
+  #limit(node: Scan, isDelete: boolean): number | undefined {
+    if (node.limit === null) return undefined
+    const [limit, { at }] = [this.#value(node.limit), node.limit]
+    if (typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
+    if (limit < 0n) throw new NaiveFault('invalid_argument', at)
+    // Reject a scan limit above the maximum, even if only a few entries match.
+    if (!isDelete && limit > SCAN_MAX) throw new NaiveFault('limit_exceeded', at)
+    return Number(limit)
   }
 }
 

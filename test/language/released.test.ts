@@ -29,6 +29,11 @@ const RELEASES = [
     newer: ['continue', 'module', 'export', 'program', 'key'],
     words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep'],
   },
+  {
+    file: '4.ohm',
+    newer: ['page', 'index', 'unique', 'of'],
+    words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep', 'continue'],
+  },
 ].map(({ file, newer, words }) => {
   const grammar = ohm.grammar(readFileSync(new URL(`./released/${file}`, import.meta.url), 'utf8'))
   return { file, newer, words, read: parserFor(grammar) }
@@ -170,4 +175,13 @@ test.each([
   'x = scan key after (a) limit (1); y = a ?? b; for a in b { } return "{a} \'b\' }";',
 ])('%s', (text) => {
   for (const release of RELEASES) expect(keepsItsTree(release, text)).toBe(true)
+})
+
+test.each([
+  'x = scan "a" from page to (page) after page limit (page); y = scan page from (1); return page in (y);',
+  'put page f(1); put page (page); put "a" page ttl (5); put f(page) page(1); put page page; page(1);',
+  'x = scan "a" after page reverse limit (1); y = [page for page in page if (page)]; z = scan "a" to page after (1);',
+  'if page { } index = of; unique(index); unique = index; for index, of in unique { }',
+])('page remains a name in %s', (text) => {
+  expect(keepsItsTree(RELEASES.at(-1) as Release, text)).toBe(true)
 })

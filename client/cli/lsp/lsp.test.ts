@@ -236,3 +236,44 @@ it('answers within the file after any edit', () => {
   })
   fc.assert(property, { seed: 1, numRuns: 200 })
 })
+
+const INDEXED = `module m;
+type Fields = {title: string, "x-y": int};
+type Task = Fields;
+key task("task", org: string, id: int): Task;
+/// By title.
+unique index byTitle of task(org, title, "x-y");
+index byId of task(id);
+export program f() { p = page byId() limit 5; return [get byTitle("a", "b", 1), p.items[0].title]; }`
+
+/** Puts the cursor at `^` in an excerpt of `INDEXED`. */
+function inIndexed(excerpt: string) {
+  const [source, cursor] = [new Source(INDEXED), INDEXED.indexOf(excerpt.replace('^', '')) + excerpt.indexOf('^')]
+  return { source, cursor, place: source.placeAt(cursor)! }
+}
+
+it.each([
+  ['get ^byTitle', 'unique index byTitle of task(org, title, "x-y");', ['byTitle of', 'byTitle("a"']],
+  ['page ^byId', 'index byId of task(id);', ['byId of', 'byId()']],
+  ['of ^task(id', 'key task("task", org: string, id: int): Task;', ['task("task"', 'task(org', 'task(id']],
+  ['task(^org', 'org: string', ['org: string', 'org, title']],
+  ['org, ^title', 'title: string', ['title: string', 'title, "x', 'title];']],
+])('describes %s, and finds its definition and references', (excerpt, detail, references) => {
+  const { source, place } = inIndexed(excerpt)
+  const starts = references.map((text) => INDEXED.indexOf(text))
+  expect(describeName(source, place)?.detail).toBe(detail)
+  expect(findDefinition(source, place)?.start).toBe(starts[0])
+  expect(findReferences(source, place.token).map(({ start }) => start)).toEqual(starts)
+})
+
+it('completes, renames and checks the parts of an index', () => {
+  const { source, cursor, place } = inIndexed('task(^org')
+  expect(complete(source, cursor).suggestions.map(({ label }) => label)).toEqual(['org', 'id', 'title'])
+  expect(rename(source, place.token, 'tenant')).toHaveLength(2)
+  expect(() => rename(source, source.placeAt(INDEXED.indexOf('id: int'))!.token, 'title')).toThrow('already in use')
+  const call = describeCall(source, inIndexed('"b", ^1').cursor)
+  expect(call?.detail.slice(...call.parameters[call.active]!)).toBe('"x-y"')
+  expect(diagnose(source)).toEqual([])
+  const broken = INDEXED.replace('title, "x', 'titel, "x').replace('task(id);', 'task(id)')
+  expect(diagnose(new Source(broken)).map(({ start, end }) => broken.slice(start, end))).toEqual(['titel', ')'])
+})

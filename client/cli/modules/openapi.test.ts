@@ -40,3 +40,9 @@ test('a standard generator derives the types of arguments and results', async ()
     expect(code).toContain(part)
   }
 })
+
+test('only programs that write list the unique indexes', () => {
+  const module = compileModule(`${SHOP} key k("k", id: int): {a: int}; unique index byA of k(a);
+    export program add() { put k(1) {a: 1}; }`)
+  expect(JSON.stringify(openApiOf(module)).match(/"409":.*?"content"/g)).toEqual([expect.stringContaining('shop.byA')])
+})

@@ -141,10 +141,32 @@ test('documentation comments are kept', () => {
   expect(typeScriptOf(compileModule(BANK))).toContain('/** Pays into accounts/*\\/balance. */\n    pay(')
 })
 
+const USERS = `module users;
+key user("user", id: int): {email: string};
+unique index byEmail of user(email);
+export program add(id: int, email: string) { put user(id) {email: email}; }
+export program find(email: string): bool { return exists byEmail(email); }`
+
+test('generated code reads deployed indexes, and names the index of a duplicate', async () => {
+  await using db = await openLocal()
+  const generated = load(USERS)
+  const users = generated.usersClient!(db)
+  const duplicateIn = (error: unknown) => Reflect.apply(generated.usersDuplicate!, undefined, [error])
+  const undeployed = await failure(users.find!({ email: 'a' }))
+  expect([undeployed.code, duplicateIn(undeployed), duplicateIn(null)]).toEqual(['unknown_index', undefined, undefined])
+  await db.modules.deploy(USERS)
+  await users.add!({ id: 1, email: 'a' })
+  expect(await users.find!({ email: 'a' })).toBe(true)
+  expect(duplicateIn(await failure(users.add!({ id: 2, email: 'a' })))).toBe('byEmail')
+})
+
 const APPLICATION = `import { connect } from 'decree'
 import { bank } from './bank.mts'
 import { type Plan, PlansAbort, plansClient } from './plans.mts'
 import { seatKey, seatPrefix } from './seats.mts'
+import { usersDuplicate } from './users.mts'
+// @ts-expect-error: a misspelled index
+void (usersDuplicate(null) === 'byEmial')
 const db = await connect()
 void ((await db.get(seatKey('a', 1)))?.tier satisfies string | undefined)
 for await (const { value } of db.scan(seatPrefix('a'))) value.tier satisfies string
@@ -275,6 +297,7 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     odd: typeScriptOf(compileModule(ODD_NAMES)),
     plans: typeScriptOf(compileModule(PLANS), { int: 'number' }),
     seats: typeScriptOf(compileModule(SEATS)),
+    users: typeScriptOf(compileModule(USERS)),
     orders: typeScriptOf(compileModule(ORDERS)),
     APPLICATION,
     TYPED_KEYS,
