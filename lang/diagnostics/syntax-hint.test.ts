@@ -41,6 +41,7 @@ test.each([
     '^put "a" 1;',
     'expected a program, a type, a key or an index, found "put"; in a module, statements belong inside a program',
   ],
+  ['program f(page: int) { x = page y ^= 1; }', 'the previous statement needs a semicolon'],
   ['^module n;', 'only one module'],
   ['export ^function f() { }', 'write program name(parameter: type)'],
   ['program f(n: ^number) { }', 'there is no type number; write int or float'],

@@ -34,6 +34,7 @@ export function statementHint(word: string, isInModule: boolean): string {
     return isInModule
       ? 'a closing brace is missing before it'
       : 'a file that declares programs must begin with "module name;"'
+  if (isInModule && (word === 'index' || word === 'unique')) return INDEX
   if (reservedWords.has(lower)) return `keywords are lower case; ${TOUR}`
   // Short keywords are excluded because they resemble too many words: `set` is not a misspelling of `get`.
   const nearest = nearestName(word, ['return', 'delete', 'abort', 'break', 'continue'])
@@ -51,6 +52,8 @@ const OPERATOR = '"??"'
 const ASSIGNMENT = '"="'
 
 const UNUSED_VALUE = 'assign or return the value'
+const INDEX = 'an index is declared outside programs, as in unique index byEmail of user(email);'
+const PAGE = 'page takes an index or a declared key, as in page user() after cursor limit 50'
 const CONDITIONAL = 'a conditional is written condition ? a : b'
 const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 
@@ -68,11 +71,7 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
     'a key is declared outside programs, as in key user("user", id: string): User;',
   ],
   [DECLARATION, /export @ (unique|index) /, 'an index cannot be exported; leave out "export"'],
-  [
-    ANYWHERE,
-    /[;{}] (unique @ \w|(unique )?index (@ \w+ of |\w+ [^;=]*@))/,
-    'an index is declared outside programs, as in unique index byEmail of user(email);',
-  ],
+  [ANYWHERE, /[;{}] (unique @ \w|(unique )?index \w+ [^;=]*@)/, INDEX],
   [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
   [DECLARATION, /@ module /, 'a file can contain only one module'],
@@ -133,11 +132,9 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
     new RegExp(` (scan|page \\w+ \\() [^;]*@ ${anyOf(scanWords)} `),
     'the order of clauses is from, to, after, reverse, limit',
   ],
-  [
-    OPERATOR,
-    / page @ (""|"\{|\w+ (?!=))/,
-    'page takes an index or a declared key, as in page user() after cursor limit 50',
-  ],
+  [OPERATOR, / page @ (""|"\{)/, PAGE],
+  ['"("', / page \w+ @ ([-+]?=|[.[:]) /, 'the previous statement needs a semicolon'],
+  ['"("', / page \w+ @/, PAGE],
   [OPERATOR, / scan [^;]*@ where /i, 'to filter, write [v for k, v in scan prefix if condition]'],
   [ANYWHERE, / for (\w+ (, \w+ )?)?@/, 'write for x in list, or for k, v in scan prefix'],
   ['"]"', / for [^\]]*@ (for|if) /, 'a comprehension has one for and at most one if'],

@@ -299,7 +299,9 @@ class Estimator {
         const { prefix, from, to, after, limit } = expression
         const isIndex = prefix.type === 'call' && this.#module?.indexes.has(prefix.name)
         const isProgram = (name: string) => this.#module?.callee(name) !== undefined
-        const bounds = [from, to].flatMap((bound) => (bound && isIndex ? boundValues(bound, isProgram) : [bound]))
+        const bounds = isIndex
+          ? [from, to].flatMap((bound) => (bound ? boundValues(bound, isProgram) : []))
+          : [from, to]
         const parts = [prefix, ...bounds, after, limit]
         return { ...sumCosts(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
       }
