@@ -36,6 +36,7 @@ export const languageWords: ReadonlySet<string> = new Set([
   'break',
   'continue',
   'expires',
+  'page',
   'ttl',
 ])
 

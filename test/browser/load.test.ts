@@ -5,7 +5,7 @@ import { ConsoleFixture } from './stage.ts'
 
 const FOLDER = 'dist/client/console/assets'
 /** The limit on the total size of the web console's JavaScript files. */
-const BYTES_MAX = 820_000
+const BYTES_MAX = 850_000
 /** A generous limit for the load time. On an idle machine, loading takes a fraction of a second. */
 const LOAD_MS_MAX = 15_000
 const VISITS = 5

@@ -274,6 +274,6 @@ it('completes, renames and checks the parts of an index', () => {
   const call = describeCall(source, inIndexed('"b", ^1').cursor)
   expect(call?.detail.slice(...call.parameters[call.active]!)).toBe('"x-y"')
   expect(diagnose(source)).toEqual([])
-  const broken = INDEXED.replace('title, "x', 'titel, "x').replace('task(id);', 'task(id)')
-  expect(diagnose(new Source(broken)).map(({ start, end }) => broken.slice(start, end))).toEqual(['titel', ')'])
+  const broken = INDEXED.replace('title, "x', 'titel, "x').replace('task(id);', 'task(id:);')
+  expect(diagnose(new Source(broken)).map(({ start, end }) => broken.slice(start, end))).toEqual(['titel', ':'])
 })

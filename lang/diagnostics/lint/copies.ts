@@ -1,5 +1,4 @@
 import type { Block, Expression, Step, Type } from '../../ast.ts'
-import { calledIndex } from '../../compile/index-reads.ts'
 import type { Value } from '../../value.ts'
 import { childrenOf, flatten } from '../../walk.ts'
 import { abbreviate } from '../abbreviate.ts'
@@ -96,7 +95,7 @@ function explainLoss(change: Change, scope: ModuleScope | undefined, literals: r
       : 'collect the changed elements in a new list or map'
     return `the loop variable ${name} is a copy; ${advice}`
   }
-  const index = source?.type === 'get' ? calledIndex(source.key, scope ?? {}) : undefined
+  const index = source?.type === 'get' && source.key.type === 'call' && scope?.indexes.get(source.key.name)
   if (index) return `${name} is a copy; add put ${index.key.name}(…) ${name} after it`
   if (source?.type === 'get') return `${name} is a copy; add put ${keyCodeOf(source.key, literals)} ${name} after it`
   if (source?.type === 'path' || source?.type === 'variable')
