@@ -97,7 +97,7 @@ function compileOpening({ args, at }: CallExpression, declared: DeclaredIndex, c
     const problem = index?.state === 'building' ? 'is not completely built' : 'is not deployed'
     throw new TokenError(
       'unknown_index',
-      `the index ${declared.name} ${problem}; run decree-client deploy with this module, or call modules.deploy`,
+      `the index ${declared.name} ${problem}; run decree-client deploy with this module or call modules.deploy, unless this program is outdated`,
       at,
     )
   }

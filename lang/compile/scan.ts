@@ -25,7 +25,11 @@ export function readWithin<T>(
 ): readonly T[] {
   const { at } = scan
   const bound = frame.scanEntriesMax
-  if (limit !== null && limit > bound) throw scanTooLargeError(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
+  if (limit !== null && limit > bound) {
+    const where = scan.limit?.at ?? at
+    if (scan.isPage) throw exceeded('scanEntriesMax', `a page of ${limit} records`, limit, where, { bound })
+    throw scanTooLargeError(`${limit} entries`, limit, bound, where)
+  }
   frame.step(at)
   const entries = read(limit ?? bound + 1)
   if (limit === null) frame.scanned = Math.max(frame.scanned, entries.length)

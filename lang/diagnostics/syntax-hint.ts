@@ -71,6 +71,11 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
     'a key is declared outside programs, as in key user("user", id: string): User;',
   ],
   [DECLARATION, /export @ (unique|index) /, 'an index cannot be exported; leave out "export"'],
+  [
+    ANYWHERE,
+    /[;}] (unique )?index \w+ of \w+ \( [^;)]*(\w+ @ (desc|asc|\(|\.)|@ -)/,
+    'a column is the name of a part or a top-level field; store a computed value in a field, and read with reverse for descending order',
+  ],
   [ANYWHERE, /[;{}] (unique @ \w|(unique )?index \w+ [^;=]*@)/, INDEX],
   [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],

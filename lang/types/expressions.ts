@@ -155,6 +155,16 @@ export class Expressions {
     const fallback = node.type === 'logic' && node.operator === '??' ? node.operands.at(-1) : undefined
     if (type === ANY && fallback !== undefined) this.checkFit(fallback, declared, subject)
     const record = required(declared)
+    if (
+      node.type === 'scan' &&
+      node.isPage &&
+      record.kind === 'record' &&
+      !record.fields.some(({ name }) => name === 'next')
+    )
+      return this.#operations.report(
+        node.at,
+        `${subject} needs the field next: string?, which contains the page's cursor`,
+      )
     const reported = this.#operations.findings.size
     if (node.type === 'map' && record.kind === 'record' && record.name !== undefined)
       for (const { key, at } of node.entries)

@@ -174,6 +174,7 @@ it.each([
   ['return scan byTag(n);', 'the value of tags must be string'],
   ['return scan byTag() from key(id, n);', 'the value of id must be string'],
   ['return page byTag() after n limit 5;', 'must be string'],
+  ['p: {items: [Task], cursor: string?} = page byTag() limit 5; return p;', 'needs the field next'],
   ['return len((page byTag() limit 5).next);', 'may be null'],
   ['return [x.titel for x in (page task(event) limit 5).items];', 'Task has no field "titel"'],
   ['return scan byOwner(id, event);', 'check the order'],

@@ -144,11 +144,13 @@ export class Indexes {
 
   /** Removes the index with this id or name, and returns whether it existed. Of several with a name, it takes the unused one. */
   async removeNamed(given: string | number): Promise<boolean> {
-    const named = (await this.list()).filter(({ id, name }) => name === given || String(id) === String(given))
+    const named = (await this.list()).filter(({ id, name }) =>
+      [name, name.split('.')[1], String(id)].includes(String(given)),
+    )
     const unused = named.filter(({ modules }) => modules.length === 0)
-    if (unused.length > 1)
+    if (unused.length > 1 || new Set(named.map(({ name }) => name)).size > 1)
       throw invalid(
-        `several indexes are named ${given}; specify one of the ids ${unused.map(({ id }) => id).join(', ')}`,
+        `several indexes are named ${given}; specify one of the ids ${named.map(({ id }) => id).join(', ')}`,
       )
     const index = unused[0] ?? named[0]
     if (index !== undefined) await this.#remove(index.name, index.definition)
@@ -219,7 +221,7 @@ export class Indexes {
   }
 }
 
-export function describeUnused({ id, name, isUnique }: StoredIndex): string {
+export function describeUnused({ name, isUnique }: StoredIndex): string {
   const effect = isUnique ? 'still rejects duplicates' : 'is still maintained'
-  return `no deployed module declares the index ${name}, but it ${effect}; to remove it, run decree-client indexes remove ${id}`
+  return `no deployed module declares the index ${name}, but it ${effect}; to remove it, run decree-client indexes remove ${name}`
 }

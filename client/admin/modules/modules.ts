@@ -207,11 +207,13 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     },
     verify: (source, options = {}) =>
       cancellable(options, async () => {
-        const { prefix = '', rebuild } = options
+        const { prefix = '' } = options
         checkRange(prefix, {})
-        if (rebuild !== undefined) rejectDryRun(options)
+        if (options.rebuild !== undefined) rejectDryRun(options)
         const module = await compile(normalizeSource(source))
         const previous = options.previous === undefined ? undefined : await compile(normalizeSource(options.previous))
+        const rebuild =
+          module.indexes.find(({ name }) => `${module.name}.${name}` === options.rebuild)?.name ?? options.rebuild
         const compared = previous === undefined && prefix === '' ? module.indexes : []
         if (rebuild !== undefined && !compared.some(({ name }) => name === rebuild))
           throw invalid(
