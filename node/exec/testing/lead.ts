@@ -37,6 +37,8 @@ export interface TestLeader {
   parse(): void
   /** Ends this turn of the event loop. */
   turn(): void
+  /** Starts a new term, which discards everything that the leader has cached. */
+  reelect(): void
   close(): Promise<void>
 }
 
@@ -100,6 +102,12 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
       executor.parsed(parseShape(job), 0)
     },
     turn: () => executor.turn(0),
+    reelect() {
+      executor.deposed(null)
+      executor.candidate()
+      executor.leading(slot + 1, null, 0)
+      executor.established()
+    },
     close: () => store.close(),
   }
   executor.leading(1, null, 0)
