@@ -6,10 +6,11 @@ import { withScopedSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
-import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { isIndexKey, isModuleKey } from '../../proto/wire/entries-format.ts'
 import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
+import { IndexTruth, ITEM_PREFIX } from './index-truth.ts'
 import { ModuleTruth } from './module-truth.ts'
 import { isReadOnly } from './programs.ts'
 import type { RestoreTruth } from './restore.ts'
@@ -31,18 +32,6 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** The cases of expiry and key ownership that the simulation should exercise. */
-type Event = Extract<
-  WitnessName,
-  | 'expired key deleted'
-  | 'lost session expired'
-  | 'owned key deleted with its owner'
-  | 'expired key kept after an outage'
-  | 'overdue key deleted ahead of the backlog'
-  | 'owner expired in several decrees'
-  | 'delete of an owner finished by later decrees'
->
-
 /** How long a single-request session must be idle before the cluster may drop it, in ms. */
 const ONE_SHOT_IDLE_MS = 600_000
 
@@ -53,11 +42,12 @@ export class Decrees {
   /** Checks that a backup is restored correctly. Null if this run does not restore a backup. */
   restore: RestoreTruth | null = null
   readonly modules = new ModuleTruth()
+  readonly indexes: IndexTruth
   /** The sessions that may expire early, because a fault has damaged all their current copies. */
   readonly lostSessions = new Set<string>()
   readonly #access = new AccessTruth()
   readonly #bounds: DecreeBounds
-  readonly #witness: (what: Event) => void
+  readonly #witness: (what: WitnessName) => void
   readonly #results = new Map<string, Response>()
   /** For each key, the slots and revisions that wrote it. */
   readonly #written = new Map<string, Written[]>()
@@ -85,10 +75,11 @@ export class Decrees {
   #revision = 0
   #timeMs = 0
 
-  /** The `witness` callback records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
-  constructor(bounds: DecreeBounds, witness: (what: Event) => void) {
+  /** The `witness` callback records test coverage. */
+  constructor(bounds: DecreeBounds, witness: (what: WitnessName) => void) {
     this.#bounds = bounds
     this.#witness = witness
+    this.indexes = new IndexTruth(witness)
     this.uptime = new TrueUptime(bounds.renewalMs)
   }
 
@@ -121,6 +112,7 @@ export class Decrees {
     }
     this.#access.add(slot, patch)
     this.modules.add(slot, patch)
+    this.indexes.add(slot, patch, this.restore?.isInProgress === true)
     this.#checkExpired(slot, patch, previousMs)
     this.#checkOwned(slot, patch)
     this.#checkOwnerDeletion(slot, patch)
@@ -290,9 +282,10 @@ export class Decrees {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // Some keys are exempt from the version check. Module keys always have version 0. Workloads delete the `mixed` and
-    // `team` keys, and a delete resets the version.
-    const mayResetVersion = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
+    // Some keys are exempt from the version check. The keys of modules and indexes always have version 0. Workloads
+    // delete the `mixed`, `team` and `item` keys, and a delete resets the version.
+    const mayResetVersion =
+      ['mixed', 'team', ITEM_PREFIX].some((prefix) => key.startsWith(prefix)) || isModuleKey(key) || isIndexKey(key)
     if (value !== null && !isNext && !mayResetVersion) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
     const written = this.#written.get(key) ?? []

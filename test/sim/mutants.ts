@@ -1,5 +1,6 @@
 import { CATCH_UP_MUTANTS } from './catch-up-mutants.ts'
 import { DAMAGE_MUTANTS } from './damage-mutants.ts'
+import { INDEX_MUTANTS } from './index-mutants.ts'
 
 /** A single text replacement in the body of a function. */
 export interface Edit {
@@ -951,7 +952,7 @@ export const MUTANTS: readonly Mutant[] = [
       ),
       // We want the lock workload to catch this bug. Exempt lock keys from the simulator's check on key versions, which
       // would otherwise catch the bug first.
-      change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
+      change('test/sim/decrees.ts', "['mixed', ", "['lock/', 'mixed', "),
     ],
   },
   mutant(
@@ -1001,11 +1002,16 @@ export const MUTANTS: readonly Mutant[] = [
     'since === undefined',
     'true',
   ),
-  mutant('a module with named types keeps the old format', 'node/exec/manage-modules.ts', 'if (isTyped)', 'if (false)'),
+  mutant(
+    'a module with named types keeps the old format',
+    'node/exec/manage-modules.ts',
+    '[wholeKey, whole], ...marker]',
+    '[wholeKey, whole]]',
+  ),
   mutant(
     'a redeployed module keeps running',
     'node/exec/manage-modules.ts',
-    '  leaderState.modules.delete(name)\n',
+    'if (key.startsWith(SUMMARY_PREFIX)) leaderState.modules.delete(key.slice(SUMMARY_PREFIX.length))',
     '',
   ),
   mutant(
@@ -1085,6 +1091,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('watches see hidden keys', 'node/watch/change-block.ts', '!isInternalKey(key)', "!isInternalKey('k')"),
   ...DAMAGE_MUTANTS,
   ...CATCH_UP_MUTANTS,
+  ...INDEX_MUTANTS,
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -12,8 +12,11 @@ export const ADMIN = callerWith('the secret of the operator')
 /** How long the operator waits for a response before retrying on another node, in ms. */
 const TIMEOUT_MS = 400
 
+/** Receives the final response, and the machine that sent it. */
+type Done = (response: Response, machine: Machine) => void
+
 /**
- * A simulated operator who changes tokens and modules. Each method retries until its request succeeds, and then calls
+ * A simulated operator who changes tokens, modules and indexes. Each method retries until its request succeeds, and then calls
  * `done`.
  */
 export class Operator {
@@ -35,11 +38,11 @@ export class Operator {
     this.#retryUntilDone((machine, respond) => machine.changeTokens(request, ADMIN, respond), done)
   }
 
-  manageModules(request: ModuleRequest, done: () => void): void {
+  manageModules(request: ModuleRequest, done: Done): void {
     this.#retryUntilDone((machine, respond) => machine.manageModules(request, ADMIN, respond), done)
   }
 
-  #retryUntilDone(send: (machine: Machine, respond: (response: Response) => void) => void, done: () => void): void {
+  #retryUntilDone(send: (machine: Machine, respond: (response: Response) => void) => void, done: Done): void {
     const { world, random } = { world: this.#world, random: this.#random }
     let turn = 0
     const attempt = (machine = random.pick(world.machines)): void => {
@@ -54,7 +57,7 @@ export class Operator {
         if (mine !== turn) return
         if (isDone(response)) {
           turn += 1
-          return done()
+          return done(response, machine)
         }
         again(random.between(1, 30), leaderIn(response, world))
       })
@@ -75,5 +78,7 @@ function isDone(response: Response): boolean {
   if (response.type !== 'failed' || response.code === 'overloaded') return false
   // A retried revocation fails this way if an earlier attempt has already removed the token.
   if (response.message.startsWith('there is no token')) return true
+  // A late copy of an earlier request can remove an index during its build.
+  if (response.message.includes('has removed the index')) return true
   throw new Failure('access', `the operator's request was rejected: ${response.message}`)
 }

@@ -1,7 +1,10 @@
+import type { Value } from '../../lang/index.ts'
 import type { Response, RestoreChunk } from '../../node/exec/index.ts'
+import { isInternalKey } from '../../node/shared/sorted-keys.ts'
 import { encodePatch, type Patch, type PatchEntry } from '../../node/store/index.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
+import { textOf } from './watch-truth.ts'
 import type { World } from './world.ts'
 
 /** The backup's last revision. It is higher than any revision that the new cluster reaches before the restore. */
@@ -19,22 +22,25 @@ const NAME = 'c restore'
 /** A backup that is restored during fault injection. Its keys do not overlap with any workload's. */
 export class SimBackup {
   readonly entries: ReadonlyMap<string, PatchEntry>
-  readonly #keys: readonly string[]
+  /** The keys that may be overwritten after the restore. */
+  readonly changing: ReadonlySet<string>
 
-  constructor(random: Random) {
-    this.#keys = Array.from({ length: 3 + random.below(20) }, (_, n) => `restored ${String(n).padStart(2, '0')}`)
+  /** `indexed` contains an index and its records, in key order. */
+  constructor(random: Random, indexed: readonly (readonly [key: string, value: Value])[]) {
+    const keys = Array.from({ length: 3 + random.below(20) }, (_, n) => `restored ${String(n).padStart(2, '0')}`)
     this.entries = new Map(
-      this.#keys.map((key) => [
+      [...indexed, ...keys.map((key) => [key, `of ${key}`] as const)].map(([key, value]) => [
         key,
-        { revision: 1 + random.below(REVISION), version: random.below(9), value: `of ${key}` },
+        { revision: 1 + random.below(REVISION), version: isInternalKey(key) ? 0 : random.below(9), value },
       ]),
     )
+    this.changing = new Set(indexed.map(([key]) => key))
   }
 
   chunk(from: number, count: number): RestoreChunk {
     const entries = new Map([...this.entries].slice(from, from + count))
     const patch = encodePatch({ revision: REVISION, timeMs: 1, entries, sessions: new Map() })
-    return { backup: 'the backup', entries: this.#keys.length, from, patch, requestId: REQUEST_ID }
+    return { backup: 'the backup', entries: this.entries.size, from, patch, requestId: REQUEST_ID }
   }
 }
 
@@ -134,8 +140,13 @@ export class RestoreTruth {
     for (const [key, { revision, version, value }] of entries) {
       const entry = this.#backup.entries.get(key)
       if (entry === undefined) continue
+      if (revision > REVISION && this.#backup.changing.has(key)) {
+        // The decree that restores the key may also overwrite it.
+        this.#restored.add(key)
+        continue
+      }
       if (this.#restored.has(key)) fail(`slot ${slot} restores ${key} again`)
-      if (entry.revision !== revision || entry.version !== version || entry.value !== value) {
+      if (textOf(entry) !== textOf({ revision, version, value })) {
         fail(`slot ${slot} restores ${key} at revision ${revision}, version ${version}`)
       }
       this.#restored.add(key)

@@ -10,6 +10,7 @@ import { damageLeader } from './damaged-leader.ts'
 import { Failure } from './failure.ts'
 import { canRepairWithout } from './good-copies.ts'
 import { HistoryReader } from './history-reader.ts'
+import { IndexUsers, indexedBackup } from './index-users.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
 import { ModuleCallers } from './module-callers.ts'
@@ -55,6 +56,13 @@ const RESTORE_SHARE = 0.15
 const TENANTS_SHARE = 0.25
 /** Of the runs without tenants, the fraction that deploy and call a module. */
 const MODULES_SHARE = 0.25
+/**
+ * The last two digits of the seeds that use indexes. A random quarter would include seeds that are recorded for other
+ * mutants and regressions, and change their events.
+ */
+const INDEX_SEED_ENDINGS = [
+  1, 3, 11, 12, 20, 23, 32, 38, 39, 40, 49, 50, 61, 64, 68, 70, 73, 81, 83, 88, 90, 91, 93, 94, 96,
+]
 
 /**
  * Simulates a new cluster in two phases. The first phase (the storm) injects faults. In the second phase (the calm),
@@ -79,6 +87,7 @@ class Run {
   readonly #restores: Randomness
   readonly #tenants: Tenants | null
   readonly #moduleCallers: ModuleCallers | null
+  readonly #indexUsers: IndexUsers | null
   #processes = 0
   #isUndecided = false
 
@@ -90,7 +99,9 @@ class Run {
     const [access, modules] = [random.stream('access'), random.stream('stored modules')]
     const hasTenants = access.chance(TENANTS_SHARE)
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
-    this.#swarm = drawSwarm(random.stream('swarm'), hasModules)
+    const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
+    // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
+    this.#swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_500 : hasModules ? 1_200 : 700)
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
     Object.assign(this.#world.network.behavior, network)
@@ -134,6 +145,7 @@ class Run {
     const isTimely = !this.#swarm.faults.some(({ fault }) => fault.name === 'clock far ahead')
     this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
+    this.#indexUsers = hasIndexes ? new IndexUsers(this.#world, random.stream('indexes')) : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
@@ -146,6 +158,7 @@ class Run {
       // A restore can begin only on an empty store, so starting these clients any earlier could make it fail.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
+      this.#indexUsers?.begin()
       this.#runSequentially(setup, () => {
         this.#world.isSetUp = true
         for (const client of this.#clients) client.begin(() => (this.#world.isStorm ? this.#nextCall() : null))
@@ -178,11 +191,12 @@ class Run {
   /** Restores a backup, and calls `begun` once the first entries have been restored. */
   #restore(begun: () => void): void {
     const { truth, witness } = this.#world
-    const backup = new SimBackup(this.#restores)
+    const backup = new SimBackup(this.#restores, this.#indexUsers === null ? [] : indexedBackup(this.#restores))
     truth.decrees.restore = new RestoreTruth(backup)
     this.#watchers[0]?.resumeFromLostCluster(LOST_REVISION)
     restoreInSim(this.#world, backup, this.#restores, () => {
       witness.record('backup restored')
+      if (this.#indexUsers !== null) witness.record('backup with an index restored')
       begun()
     })
   }

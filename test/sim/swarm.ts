@@ -60,8 +60,9 @@ const DAMAGE_SHARE = 0.35
 const RARE_CHECKPOINTS = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
 const FREQUENT_CHECKPOINTS = { checkpointRecords: 10, sliceRows: 200, sliceBytes: 100_000 }
 
-export function drawSwarm(random: Random, hasModules: boolean): Swarm {
-  const swarm = drawAny(random, hasModules)
+/** Some runs limit their batches to `tinyBatchBytes`. */
+export function drawSwarm(random: Random, tinyBatchBytes: number): Swarm {
+  const swarm = drawAny(random, tinyBatchBytes)
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturningMember(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
@@ -360,15 +361,14 @@ function withLaggingWatchers(swarm: Swarm): Swarm {
   }
 }
 
-function drawAny(random: Random, hasModules: boolean): Swarm {
+function drawAny(random: Random, tinyBatchBytes: number): Swarm {
   const drifts = random.chance(0.4)
   const rotateTicks = random.pick([0, 20, 60, 300])
   const recentSlotsMax = random.pick([2, 8, 64, 256])
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // Some runs use tiny batches. A batch must still hold a whole module, or the whole list of tokens and grants.
-  const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
+  const batchBytesMax = random.pick([3.75 * 1024 * 1024, tinyBatchBytes])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
   const bounds = {

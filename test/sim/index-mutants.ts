@@ -1,0 +1,42 @@
+import type { Mutant } from './mutants.ts'
+
+const UPKEEP = 'lang/runtime/index-upkeep.ts'
+const STEPS = 'node/exec/index-steps.ts'
+
+/** Deliberate bugs in indexes. Run them with `--mutants index:`. */
+export const INDEX_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'expiry leaves the entries',
+    'node/exec/key-expiry.ts',
+    'for (const entry of entries) layers.put(entry, { revision, version: 0, value: null })',
+    '',
+  ),
+  mutant(
+    'writes ignore a build',
+    UPKEEP,
+    'state.writeEntry(entry, null, ',
+    "if (index.state === 'ready') state.writeEntry(entry, null, ",
+  ),
+  mutant('the catalog stays cached', 'node/exec/layers.ts', 'if (key === CATALOG_KEY) this.#indexes = null', ''),
+  mutant(
+    "a write during a build deletes a duplicate's entry",
+    UPKEEP,
+    "if (index.state === 'ready' || state.peek(entry) === own) ",
+    '',
+  ),
+  mutant("expiry during a build deletes a duplicate's entry", STEPS, '.filter(isOwn)', ''),
+  mutant('writes accept duplicates', UPKEEP, 'if (index.definition.isUnique) checkUnique(', 'if (false) checkUnique('),
+  mutant('a build accepts duplicates', STEPS, 'if (holder !== undefined && ', 'if (false && '),
+  mutant('a token without read access sees no old value', 'node/exec/layers.ts', ' || isIndexed(key)', ''),
+  mutant(
+    'a build skips a record',
+    STEPS,
+    'count += 1\n    bytes += valueBytes(value)',
+    'count += 1\n    if (count > 2) expected.pop()',
+  ),
+  mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
+]
+
+function mutant(name: string, file: string, from: string, to: string): Mutant {
+  return { name: `index: ${name}`, changes: [{ file, from, to }] }
+}

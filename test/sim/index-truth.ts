@@ -1,0 +1,147 @@
+import type { Value } from '../../lang/index.ts'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
+import { opened } from '../../lang/value.ts'
+import type { Patch, PatchEntry } from '../../node/store/index.ts'
+import { Failure } from './failure.ts'
+import type { WitnessName } from './witness.ts'
+
+// This file spells out the stored format instead of importing lang/indexes, so that it does not share that code's bugs.
+
+/** The prefix of the indexed records and their owners. */
+export const ITEM_PREFIX = 'item'
+export const CATALOG = '\0x'
+
+export interface Item {
+  readonly key: string
+  /** Identifies the write that stored this value. */
+  readonly id: string
+  readonly group: string
+  readonly rank: string
+  readonly tags: readonly string[]
+  readonly mail: string | null
+}
+
+export interface Listed {
+  readonly id: number
+  readonly name: string
+  readonly state: string
+}
+
+/** Returns the entries that an item must have in an index. */
+export function entriesOf({ id, name }: Listed, { key, group, rank, tags, mail }: Item): [string, Value][] {
+  const prefix = `${CATALOG}/${id}/`
+  if (name === 'stock.byGroup') return [[`${prefix}s${group}\0s${rank}\0${key}`, true]]
+  if (name === 'stock.byTag') return tags.map((tag) => [`${prefix}s${tag}\0${key}`, true])
+  return mail === null ? [] : [[`${prefix}s${mail}\0`, key]]
+}
+
+/** Checks the indexes against their records after every chosen decree, and remembers the records of each revision. */
+export class IndexTruth {
+  readonly #witness: (what: WitnessName) => void
+  /** The catalog, the positions and the entries. */
+  readonly #hidden = new Map<string, Value>()
+  /** The records and their owners. */
+  readonly #stored = new Map<string, PatchEntry>()
+  readonly #writes = new Map<string, PatchEntry[]>()
+  /** Open intervals of revisions whose records are unknown, because their decree omits overwritten values. */
+  readonly #unknown: (readonly [after: number, before: number])[] = []
+  #revision = 0
+
+  constructor(witness: (what: WitnessName) => void) {
+    this.#witness = witness
+  }
+
+  /** Adds the next decree. The indexes need not agree with the records while a restore is in progress. */
+  add(slot: number, patch: Patch, isRestoring: boolean): void {
+    const { entries, replaced = [], isWhole, revision } = patch
+    const [listedBefore, storedBefore] = [this.#listed(), new Map(this.#stored)]
+    for (const [key, entry] of [...replaced, ...entries]) {
+      if (!isRecord(key)) continue
+      this.#writes.set(key, [...(this.#writes.get(key) ?? []), entry])
+      if (isWhole !== true) this.#unknown.push([this.#revision, entry.revision])
+    }
+    this.#revision = revision
+    for (const [key, entry] of entries) {
+      const isHidden = key.startsWith(CATALOG)
+      if (entry.value === null) (isHidden ? this.#hidden : this.#stored).delete(key)
+      else if (isHidden) this.#hidden.set(key, entry.value)
+      else if (key.startsWith(ITEM_PREFIX)) this.#stored.set(key, entry)
+    }
+    if (isRestoring) return
+    this.#check(slot)
+    this.#recordWitnesses(patch, listedBefore, storedBefore)
+  }
+
+  /** Returns the records at a chosen revision in key order, or null if the decrees do not show them. */
+  itemsAt(revision: number): readonly Item[] | null {
+    if (this.#unknown.some(([after, before]) => after < revision && revision < before)) return null
+    return [...this.#writes.keys()].sort().flatMap((key) => {
+      const value = this.#writes.get(key)?.findLast((write) => write.revision <= revision)?.value ?? null
+      return value === null ? [] : itemOf(key, value)
+    })
+  }
+
+  #listed(): readonly Listed[] {
+    return JSON.parse(String(this.#hidden.get(CATALOG) ?? '[]'))
+  }
+
+  #check(slot: number): void {
+    const fail = (what: string, key: string): never => {
+      throw new Failure('indexes', `after slot ${slot}, ${what}: ${JSON.stringify(key)}`)
+    }
+    const items = [...this.#stored].flatMap(([key, { value }]) => (isRecord(key) ? itemOf(key, value) : []))
+    const unexplained = new Set(this.#hidden.keys())
+    unexplained.delete(CATALOG)
+    for (const index of this.#listed()) {
+      const { id, name, state } = index
+      const positionKey = `${CATALOG}/${id}`
+      if (state !== 'ready' && !unexplained.delete(positionKey)) fail(`${name} has no position`, positionKey)
+      if (state === 'removing') {
+        for (const key of unexplained) if (key.startsWith(`${positionKey}/`)) unexplained.delete(key)
+        continue
+      }
+      for (const item of items) {
+        const isCovered = state === 'ready' || item.key <= String(this.#hidden.get(positionKey))
+        for (const [entry, value] of entriesOf(index, item)) {
+          const found = this.#hidden.get(entry)
+          if (found === value) unexplained.delete(entry)
+          else if (isCovered && found === undefined) fail(`${name} is ${state} and lacks an entry`, entry)
+          else if (isCovered) fail(`${item.key} repeats the unique value of ${String(found)}`, entry)
+        }
+      }
+    }
+    for (const key of unexplained) fail('a hidden key belongs to no record or no index', key)
+  }
+
+  #recordWitnesses(
+    { entries, timeMs }: Patch,
+    listedBefore: readonly Listed[],
+    storedBefore: ReadonlyMap<string, PatchEntry>,
+  ): void {
+    const listed = this.#listed()
+    const has = (from: string, to: string | undefined) =>
+      listedBefore.some(({ name, state }) => state === from && listed.find((now) => now.name === name)?.state === to)
+    if (has('building', 'ready')) this.#witness('index became ready')
+    if (has('removing', undefined)) this.#witness('index removed in several steps')
+    for (const [key, { value }] of entries) {
+      if (!isRecord(key)) continue
+      if (has('building', 'building')) this.#witness('write during an index build')
+      if (value !== null || !has('ready', 'ready')) continue
+      const { expiresMs = Number.POSITIVE_INFINITY, owner } = storedBefore.get(key) ?? {}
+      if (expiresMs <= timeMs) this.#witness('indexed record expired')
+      if (owner === undefined) continue
+      if (!this.#stored.has(owner)) this.#witness('indexed record deleted with its owner')
+      if (this.#stored.get(owner)?.expiresMs === BEING_DELETED_EXPIRY)
+        this.#witness('indexed record deleted in an earlier decree than its owner')
+    }
+  }
+}
+
+function isRecord(key: string): boolean {
+  return key.startsWith(`${ITEM_PREFIX}/`)
+}
+
+export function itemOf(key: string, value: Value): Item {
+  const { id, group, rank, tags, mail = null } = Object.fromEntries(opened(value) as ReadonlyMap<string, Value>)
+  return { key, id, group, rank, tags: opened(tags ?? null), mail } as Item
+}

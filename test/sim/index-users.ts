@@ -1,0 +1,247 @@
+import { isDeepStrictEqual } from 'node:util'
+import { compileModule, type Value } from '../../lang/index.ts'
+import { definitionOf } from '../../lang/indexes/definition.ts'
+import { opened } from '../../lang/value.ts'
+import { callerWith } from '../../node/access/index.ts'
+import type { Response } from '../../node/exec/index.ts'
+import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
+import type { Random } from '../support/random.ts'
+import { Failure } from './failure.ts'
+import { CATALOG, entriesOf, ITEM_PREFIX, type Item, itemOf } from './index-truth.ts'
+import type { Machine } from './machine.ts'
+import { ADMIN, leaderIn, Operator } from './operator.ts'
+import type { World } from './world.ts'
+
+const STOCK = compileModule(`module stock;
+type Item = {id: string, group: string, rank: string, tags: [string], mail: string?};
+key item("${ITEM_PREFIX}", name: string): Item;
+index byGroup of item(group, rank);
+index byTag of item(tags);
+unique index byMail of item(mail);
+export program save(name: string, given: Item) { put item(name) given; }
+export program lend(name: string, given: Item, ms: int) { put item(name) given ttl ms; }
+export program attach(name: string, given: Item, holder: string, ms: int) {
+  put holder 1 ttl ms;
+  put item(name) given ttl holder;
+}
+export program drop(target: string) { delete target; }
+export program clear(tag: string) { delete scan byTag(tag) limit 1; }
+export program retag(name: string, given: Item, tag: string) {
+  put item(name) given;
+  return [found.id for _, found in scan byTag(tag)];
+}
+export program tagged(tag: string) { return [found.id for _, found in scan byTag(tag)]; }
+export program find(mail: string) { return get byMail(mail); }
+export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }`)
+
+const INDEXES = STOCK.indexes.map((index) => ({ name: `stock.${index.name}`, definition: definitionOf(index) }))
+type Definition = (typeof INDEXES)[number]
+
+const NAMES = [...'abcdefgh']
+const GROUPS = ['g', 'gg']
+const TAGS = [...'xyz']
+const MAILS = [...'mnopq']
+const OWNERS = [`${ITEM_PREFIX} owner 1`, `${ITEM_PREFIX} owner 2`]
+const WRITER = callerWith('the secret of a writer that may not read')
+
+/** Errors that faults and the administrator can cause. `internal` means that the parser died or a session was lost. */
+const EXPECTED_ERRORS = ['overloaded', 'timeout', 'internal', 'session_expired', 'unknown_index']
+
+/**
+ * Simulates two users of indexes:
+ * - An administrator adds, builds, repairs and removes each index in small steps. Some requests arrive again much later.
+ * - An application writes the records, and reads them through the indexes.
+ *
+ * This class checks the responses, and `IndexTruth` checks the stored entries.
+ */
+export class IndexUsers {
+  readonly #world: World
+  readonly #random: Random
+  readonly #operator: Operator
+  #leader: Machine | undefined
+  #hasWriter = false
+  #requests = 0
+
+  constructor(world: World, random: Random) {
+    this.#world = world
+    this.#random = random
+    this.#operator = new Operator(world, random)
+  }
+
+  /** Starts the administrator and the application. Both run until fault injection stops. */
+  begin(): void {
+    for (const index of INDEXES) this.#later(1_000, () => this.#add(index))
+    this.#use()
+    if (this.#world.caller === undefined) return
+    const token = { name: 'writer', hash: WRITER.hash, read: [], write: [ITEM_PREFIX], isAdmin: false, expiresMs: null }
+    this.#operator.secure(() =>
+      this.#operator.changeTokens({ type: 'add', token }, () => {
+        this.#hasWriter = true
+      }),
+    )
+  }
+
+  #later(msMax: number, act: () => void): void {
+    this.#world.schedule.after(this.#random.between(0, msMax), () => {
+      if (this.#world.isStorm) act()
+    })
+  }
+
+  #add(index: Definition): void {
+    this.#step(index, 'add', () => this.#later(100, () => this.#build(index)))
+  }
+
+  /** `previous` is the leader that executed the previous step. */
+  #build(index: Definition, previous?: Machine): void {
+    this.#step(index, 'build', (report, leader) => {
+      if (report === null) return this.#remove(index)
+      const { witness } = this.#world
+      if (report.count > 0 && leader !== (previous ?? leader))
+        witness.record('index build resumed under another leader')
+      const [obstacle] = report.examples
+      if (obstacle !== undefined) {
+        witness.record('index build met a duplicate')
+        if (this.#random.chance(0.1)) return this.#remove(index)
+        this.#later(100, () => this.#call('drop', { target: obstacle.key }))
+      }
+      if (obstacle !== undefined || report.after !== undefined)
+        return this.#later(100, () => this.#build(index, leader))
+      this.#later(2_000, () => this.#remove(index))
+    })
+  }
+
+  /** The unique index stays away for longer, so that duplicates can arise. */
+  #remove(index: Definition): void {
+    this.#step(index, 'remove', (report) => {
+      if (report?.after === undefined) this.#later(index.name === 'stock.byMail' ? 1_000 : 300, () => this.#add(index))
+      else this.#later(30, () => this.#remove(index))
+    })
+  }
+
+  /** Repeats a request until it is answered. The report is null if a late request has removed the index. */
+  #step(index: Definition, action: string, done: (report: IndexReport | null, leader: Machine) => void): void {
+    const random = this.#random
+    const request: IndexRequest = { ...index, action, limit: 1 + random.below(3), after: '', repairs: true }
+    const sendLate = (late: IndexRequest) =>
+      this.#later(1_500, () => {
+        for (const machine of this.#world.machines)
+          machine.manageModules({ type: 'index', ...late }, ADMIN, () => undefined)
+      })
+    if (random.chance(0.08)) sendLate(request)
+    if (random.chance(0.08)) sendLate({ ...request, action: random.pick(['compareRecords', 'compareEntries']) })
+    this.#operator.manageModules({ type: 'index', ...request }, (response, leader) => {
+      const report = response.type === 'committed' ? IndexReport.decode(response.value as Uint8Array) : null
+      this.#later(1, () => done(report, leader))
+    })
+  }
+
+  #use(): void {
+    this.#later(60, () => this.#use())
+    const random = this.#random
+    const [name, tag, mail] = [random.pick(NAMES), random.pick(TAGS), random.pick(MAILS)]
+    const [holder, ms] = [random.pick(OWNERS), random.pick([30n, 200n, 800n])]
+    const given = randomValue(random, String(this.#requests))
+    const caller = this.#hasWriter && random.chance(0.4) ? WRITER : this.#world.caller
+    const checkTagged = (value: Value, items: readonly Item[]) =>
+      expectEqual(
+        value,
+        items.flatMap(({ id, tags }) => (tags.includes(tag) ? id : [])),
+      )
+    const checkFound = (value: Value, items: readonly Item[]) =>
+      expectEqual(value && itemOf('', value).id, items.find((item) => item.mail === mail)?.id ?? null)
+    random.pick([
+      () => this.#call('save', { name, given }, undefined, caller),
+      () => this.#call('lend', { name, given, ms }, undefined, caller),
+      () => this.#call('attach', { name, given, holder, ms }),
+      () => this.#call('attach', { name, given, holder, ms }),
+      () => this.#call('drop', { target: random.chance(0.3) ? holder : `${ITEM_PREFIX}/${name}` }, undefined, caller),
+      () => (random.chance(0.3) ? this.#call('clear', { tag }) : this.#call('tagged', { tag }, checkTagged)),
+      () => this.#call('retag', { name, given, tag }, checkTagged),
+      () => this.#call('find', { mail }, checkFound),
+      () => this.#list(random.pick(GROUPS), null, ''),
+    ])()
+  }
+
+  /** Reads the page that follows the position `after`, and later the next page. */
+  #list(group: string, cursor: Value, after: string): void {
+    const positionOf = ({ rank, key }: Item) => `${rank} ${key}`
+    this.#call('list', { group, cursor }, (value, items) => {
+      const { items: found = null, next = null } = Object.fromEntries(value as ReadonlyMap<string, Value>)
+      const rest = items
+        .filter((item) => item.group === group && positionOf(item) > after)
+        .sort((a, b) => (positionOf(a) < positionOf(b) ? -1 : 1))
+      expectEqual(
+        [(opened(found) as readonly Value[]).map((item) => itemOf('', item).id), next !== null],
+        [rest.slice(0, 2).map(({ id }) => id), rest.length > 2],
+      )
+      if (cursor !== null) this.#world.witness.record('page continued from a cursor')
+      const [, last] = rest
+      if (next !== null && last !== undefined) this.#later(100, () => this.#list(group, next, positionOf(last)))
+    })
+  }
+
+  /** Sends a program without retrying it. `check` receives its result, and the true records at its revision. */
+  #call(
+    name: string,
+    parameters: Readonly<Record<string, Value>>,
+    check?: (value: Value, items: readonly Item[]) => void,
+    caller = this.#world.caller,
+  ): void {
+    const { witness, truth, network, machines } = this.#world
+    const text = STOCK.programs.find((program) => program.name === name)?.text ?? ''
+    const kind = { type: 'program', text, parameters: new Map(Object.entries(parameters)) } as const
+    const request = { session: `xstock ${++this.#requests}`, number: 1, acked: 1, deadlineMs: 0, caller, kind }
+    const checkResponse = (response: Response): void => {
+      if (response.type === 'failed') {
+        const { code, message } = response
+        if (code === 'duplicate' && caller === WRITER && message.split(`"${ITEM_PREFIX}/`).length > 2)
+          throw new Failure('indexes', `an error names a key that the token may not read: ${message}`)
+        if (code === 'duplicate') return witness.record('duplicate rejected')
+        // An owner with all its records and their entries can exceed a tiny batch.
+        if (code === 'limit_exceeded' && OWNERS.includes(String(parameters.target))) return
+        if (!EXPECTED_ERRORS.includes(code)) throw new Failure('indexes', `${name} failed with ${code}: ${message}`)
+      }
+      if (response.type !== 'committed') return
+      if (caller === WRITER) witness.record('indexed record written without read access')
+      const items = check === undefined ? null : truth.decrees.indexes.itemsAt(response.revision)
+      if (items === null) return
+      check?.(opened(response.value), items)
+      witness.record('index read compared with the records')
+    }
+    const send = (machine: Machine, mayFollow: boolean): void => {
+      const responded = (response: Response): void => {
+        this.#leader = response.type === 'redirect' ? leaderIn(response, this.#world) : machine
+        if (response.type === 'redirect' && mayFollow && this.#leader !== undefined) send(this.#leader, false)
+        this.#world.checkSoon(() => checkResponse(response))
+      }
+      network.send('c stock', machine.name, () => machine.submit(request, 1_000, responded, () => undefined))
+    }
+    send((this.#random.chance(0.7) ? this.#leader : undefined) ?? this.#random.pick(machines), true)
+  }
+}
+
+/** Returns the entries of a backup that contains some records and a ready index, in key order. */
+export function indexedBackup(random: Random): readonly (readonly [key: string, value: Value])[] {
+  const { name, definition: text } = random.pick(INDEXES.filter((index) => index.name !== 'stock.byMail'))
+  const index = { id: 2, name, state: 'ready', text }
+  const records = NAMES.slice(0, 3).map((each) => [`${ITEM_PREFIX}/${each}`, randomValue(random, each)] as const)
+  const entries = new Map(records.flatMap(([key, value]) => entriesOf(index, itemOf(key, value))))
+  const hidden = [[FEATURES.indexes.marker, true] as const, [CATALOG, JSON.stringify([index])] as const]
+  return [...hidden, ...entries, ...records].sort(([a], [b]) => (a < b ? -1 : 1))
+}
+
+function randomValue(random: Random, id: string): Value {
+  return new Map<string, Value>([
+    ['group', random.pick(GROUPS)],
+    ['id', id],
+    ...(random.chance(0.8) ? [['mail', random.pick(MAILS)] as const] : []),
+    ['rank', String(random.below(3))],
+    ['tags', Array.from({ length: random.below(3) }, () => random.pick(TAGS))],
+  ])
+}
+
+function expectEqual(found: unknown, expected: unknown): void {
+  if (isDeepStrictEqual(found, expected)) return
+  throw new Failure('indexes', `a read returned ${JSON.stringify(found)} instead of ${JSON.stringify(expected)}`)
+}
