@@ -181,7 +181,7 @@ export class IndexUsers {
     })
   }
 
-  /** Sends a program without retrying it. `check` receives its result, and the true records at its revision. */
+  /** Sends a program, and follows a few redirects. `check` receives its result, and the true records at its revision. */
   #call(
     name: string,
     parameters: Readonly<Record<string, Value>>,
@@ -209,15 +209,18 @@ export class IndexUsers {
       check?.(opened(response.value), items)
       witness.record('index read compared with the records')
     }
-    const send = (machine: Machine, mayFollow: boolean): void => {
+    const send = (machine: Machine, redirectsLeft: number): void => {
       const responded = (response: Response): void => {
         this.#leader = response.type === 'redirect' ? leaderIn(response, this.#world) : machine
-        if (response.type === 'redirect' && mayFollow && this.#leader !== undefined) send(this.#leader, false)
+        if (response.type === 'redirect' && redirectsLeft > 0)
+          this.#later(this.#leader === undefined ? 200 : 5, () =>
+            send(this.#leader ?? this.#random.pick(machines), redirectsLeft - 1),
+          )
         this.#world.checkSoon(() => checkResponse(response))
       }
       network.send('c stock', machine.name, () => machine.submit(request, 1_000, responded, () => undefined))
     }
-    send((this.#random.chance(0.7) ? this.#leader : undefined) ?? this.#random.pick(machines), true)
+    send((this.#random.chance(0.7) ? this.#leader : undefined) ?? this.#random.pick(machines), 4)
   }
 }
 
