@@ -26,6 +26,7 @@ export program attach(name: string, given: Item, holder: string, ms: int) {
   put item(name) given ttl holder;
 }
 export program drop(target: string) { delete target; }
+export program expire(target: string) { if exists target { put target (get target) ttl 10; } }
 export program clear(tag: string) { delete scan byTag(tag) limit 1; }
 export program retag(name: string, given: Item, tag: string) {
   put item(name) given;
@@ -103,7 +104,7 @@ export class IndexUsers {
       if (obstacle !== undefined) {
         witness.record('index build met a duplicate')
         if (this.#random.chance(0.1)) return this.#remove(index)
-        this.#later(100, () => this.#call('drop', { target: obstacle.key }))
+        this.#later(100, () => this.#call(this.#random.pick(['drop', 'expire']), { target: obstacle.key }))
       }
       if (obstacle !== undefined || report.after !== undefined)
         return this.#later(100, () => this.#build(index, leader))
