@@ -13,6 +13,7 @@ export type Checker =
   | 'history'
   | 'access'
   | 'modules'
+  | 'indexes'
   | 'damage'
 
 /** A safety or liveness violation. */
