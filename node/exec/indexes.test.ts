@@ -317,6 +317,30 @@ describe('limits', () => {
   })
 })
 
+it('a unique value stays with its new record when the deletion of its former one finishes later', async () => {
+  await build()
+  await run(ANN)
+  for (const group of [1, 2, 3, 4, 5])
+    await run(`for n in range(0, 1000) { put key("of", ${group}, n) 1 ttl user("a", "ann"); }`)
+  expect(await run('delete user("a", "ann"); put user("a", "bob") {mail: "m"};')).toMatchObject(COMMITTED)
+  expect(leader.view.get('user/a/ann')).toBeDefined()
+  expect(await step('compareRecords', BY_MAIL)).toMatchObject({ count: 2, faults: 0 })
+  for (let decrees = 0; decrees < 5; decrees += 1) {
+    leader.executor.expire(0)
+    await leader.decree()
+  }
+  expect(keysUnder('user/')).toEqual(['user/a/bob'])
+  expect(await run('put user("a", "eve") {mail: "m"};')).toMatchObject({ code: 'duplicate' })
+})
+
+it('the repeated elements of a list count toward the cost', async () => {
+  await build()
+  const writes = (count: number) =>
+    `t = ["x" for _ in range(0, 1000)]; for _ in range(0, ${count}) { put user("a", "ann") {tags: t}; }`
+  expect(await run(writes(2))).toMatchObject(COMMITTED)
+  expect(await run(writes(6))).toMatchObject({ code: 'limit_exceeded', subject: 'costMax' })
+})
+
 it('dry runs and the audit log show no entries', async () => {
   await build()
   const dryRun = await run(ANN, ADMIN, true)

@@ -25,14 +25,15 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant("expiry during a build deletes a duplicate's entry", STEPS, '.filter(isOwn)', ''),
+  mutant("a deleted owner's reused value is deleted", STEPS, ' && !index.definition.isUnique) ||', ') ||'),
   mutant('writes accept duplicates', UPKEEP, 'if (index.definition.isUnique) checkUnique(', 'if (false) checkUnique('),
   mutant('a build accepts duplicates', STEPS, 'if (holder !== undefined && ', 'if (false && '),
   mutant('a token without read access sees no old value', 'node/exec/layers.ts', ' || isIndexed(key)', ''),
   mutant(
     'a build skips a record',
     STEPS,
-    'count += 1\n    bytes += valueBytes(value)',
-    'count += 1\n    if (count > 2) expected.pop()',
+    'count += 1\n    bytes += valueBytes(record.value)',
+    'count += 1\n    if (count > 2) expected.pop()\n    bytes += 0',
   ),
   mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
 ]

@@ -76,8 +76,8 @@ export class IndexTruth {
   itemsAt(revision: number): readonly Item[] | null {
     if (this.#unknown.some(([after, before]) => after < revision && revision < before)) return null
     return [...this.#writes.keys()].sort().flatMap((key) => {
-      const value = this.#writes.get(key)?.findLast((write) => write.revision <= revision)?.value ?? null
-      return value === null ? [] : itemOf(key, value)
+      const { value = null, expiresMs } = this.#writes.get(key)?.findLast((write) => write.revision <= revision) ?? {}
+      return value === null || expiresMs === BEING_DELETED_EXPIRY ? [] : itemOf(key, value)
     })
   }
 
@@ -101,7 +101,9 @@ export class IndexTruth {
         continue
       }
       for (const item of items) {
-        const isCovered = state === 'ready' || item.key <= String(this.#hidden.get(positionKey))
+        // An owner that is being deleted may have lost its entries already.
+        const isLive = this.#stored.get(item.key)?.expiresMs !== BEING_DELETED_EXPIRY
+        const isCovered = isLive && (state === 'ready' || item.key <= String(this.#hidden.get(positionKey)))
         for (const [entry, value] of entriesOf(index, item)) {
           const found = this.#hidden.get(entry)
           if (found === value) unexplained.delete(entry)
@@ -128,7 +130,8 @@ export class IndexTruth {
       if (has('building', 'building')) this.#witness('write during an index build')
       if (value !== null || !has('ready', 'ready')) continue
       const { expiresMs = Number.POSITIVE_INFINITY, owner } = storedBefore.get(key) ?? {}
-      if (expiresMs <= timeMs) this.#witness('indexed record expired')
+      if (expiresMs === BEING_DELETED_EXPIRY) this.#witness('indexed owner deleted in several decrees')
+      else if (expiresMs <= timeMs) this.#witness('indexed record expired')
       if (owner === undefined) continue
       if (!this.#stored.has(owner)) this.#witness('indexed record deleted with its owner')
       if (this.#stored.get(owner)?.expiresMs === BEING_DELETED_EXPIRY)

@@ -25,6 +25,13 @@ export program attach(name: string, given: Item, holder: string, ms: int) {
   put holder 1 ttl ms;
   put item(name) given ttl holder;
 }
+export program succeed(given: Item) {
+  names = exists item("y") ? ["y", "z"] : ["z", "y"];
+  old = get item(names[0]);
+  delete item(names[0]);
+  put item(names[1]) merge(given, {mail: old?.mail ?? "r", tags: []});
+  for n in range(0, 3) { put $"${ITEM_PREFIX} of {names[1]} {n}" 1 ttl item(names[1]); }
+}
 export program drop(target: string) { delete target; }
 export program expire(target: string) { if exists target { put target (get target) ttl 10; } }
 export program clear(tag: string) { delete scan byTag(tag) limit 1; }
@@ -158,6 +165,8 @@ export class IndexUsers {
       () => this.#call('attach', { name, given, holder, ms }),
       () => this.#call('drop', { target: random.chance(0.3) ? holder : `${ITEM_PREFIX}/${name}` }, undefined, caller),
       () => (random.chance(0.3) ? this.#call('clear', { tag }) : this.#call('tagged', { tag }, checkTagged)),
+      // An indexed owner hands its unique value to another record while its own deletion is unfinished.
+      () => this.#call('succeed', { given }),
       () => this.#call('retag', { name, given, tag }, checkTagged),
       () => this.#call('find', { mail }, checkFound),
       () => this.#list(random.pick(GROUPS), null, ''),
@@ -200,7 +209,7 @@ export class IndexUsers {
           throw new Failure('indexes', `an error names a key that the token may not read: ${message}`)
         if (code === 'duplicate') return witness.record('duplicate rejected')
         // An owner with all its records and their entries can exceed a tiny batch.
-        if (code === 'limit_exceeded' && OWNERS.includes(String(parameters.target))) return
+        if (code === 'limit_exceeded' && (name === 'succeed' || OWNERS.includes(String(parameters.target)))) return
         if (!EXPECTED_ERRORS.includes(code)) throw new Failure('indexes', `${name} failed with ${code}: ${message}`)
       }
       if (response.type !== 'committed') return

@@ -129,6 +129,7 @@ export const WITNESSES = [
   'index build resumed under another leader',
   'duplicate rejected',
   'indexed record expired',
+  'indexed owner deleted in several decrees',
   'indexed record deleted with its owner',
   'indexed record deleted in an earlier decree than its owner',
   'indexed record written without read access',
