@@ -43,8 +43,8 @@ export interface LoadOptions extends CallOptions {
   /** Called after each transaction. */
   readonly onProgress?: ((progress: LoadProgress) => void) | undefined
   /**
-   * Called for each entry that cannot be stored, for example because its value is too large. The load skips that entry
-   * and continues. Without this callback, the load fails at the first such entry.
+   * Called for each entry that cannot be stored, for example because its value is too large or violates a unique index.
+   * The load skips that entry and continues. Without this callback, the load fails at the first such entry.
    */
   readonly onRejected?: ((error: DecreeError, entry: LoadEntry) => void) | undefined
   /**

@@ -2,7 +2,7 @@ import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { limits } from '../../lang/limits.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { programOf, type Request } from '../program/requests.ts'
+import { programOf, type Request, reasonWithoutPosition, violatesIndex } from '../program/requests.ts'
 import { requireTtlSupport } from '../released/probes.ts'
 import { decodeValue } from '../value.ts'
 import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
@@ -89,11 +89,13 @@ export function openWriter(
     count(part.items.length - expired, 0)
   }
 
-  /** Splits and retries a batch that exceeded a limit, such as the transaction cost limit. */
+  /** Splits and retries a batch that exceeded a limit, such as the transaction cost limit, or contained a duplicate. */
   const splitAndRetry = async (part: LoadBatch, error: DecreeError): Promise<void> => {
     const [item] = part.items
-    if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
+    if (!['limit_exceeded', 'duplicate'].includes(error.code) || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
+    else if (violatesIndex(error))
+      reject(new DecreeError(error.code, reasonWithoutPosition(error), { cause: error }), item.entry, item.index)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
     // A single entry of valid size still caused `limit_exceeded`, so the cluster must be out of space.
     else throw failure(withEntryContext(error, item.entry, item.index))
@@ -136,7 +138,7 @@ export function openWriter(
 }
 
 /** Returns an error whose message identifies the entry by its key and its one-based position in the input. */
-function withEntryContext({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
+function withEntryContext({ code, message, subject }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
   const name = typeof key === 'string' ? `, ${JSON.stringify(abbreviate(key))}` : ''
-  return new DecreeError(code, `entry ${index + 1}${name}: ${message}`)
+  return new DecreeError(code, `entry ${index + 1}${name}: ${message}`, { subject })
 }

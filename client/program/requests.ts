@@ -108,6 +108,17 @@ export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
 }
 
+/** Whether an index has rejected one of the written records, whatever else the program wrote. */
+export function violatesIndex(error: unknown): error is DecreeError {
+  const { code, subject = '' } = DecreeError.from(error)
+  return code === 'duplicate' || (code === 'limit_exceeded' && ['indexedBytesMax', 'indexEntriesMax'].includes(subject))
+}
+
+/** Returns an error's message without its position, which is meaningless in one of the library's own programs. */
+export function reasonWithoutPosition({ message }: DecreeError): string {
+  return message.replace(/ \(line \d+, column \d+\)$/, '')
+}
+
 /** Builds the error for a malformed response to one of the library's own programs. */
 export function unexpectedResponse(what: string): DecreeError {
   return new DecreeError('protocol_error', `${what} received an unexpected response`)

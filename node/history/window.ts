@@ -1,4 +1,5 @@
 import { valueBytes } from '../../lang/size.ts'
+import { isIndexKey } from '../../proto/wire/entries-format.ts'
 import { standalone } from '../codec/encoded-value.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
@@ -113,7 +114,7 @@ export class HistoryWindow implements MergeObserver {
   }
 
   replacing(key: string, entry: PatchEntry | undefined): void {
-    if (!this.isOpen || this.#base.has(key)) return
+    if (!this.isOpen || this.#base.has(key) || isIndexKey(key)) return
     this.#base.set(key, unlessDeleted(entry && withStandaloneValue(entry)))
     this.#addWaiting(entryBytes(entry))
   }
@@ -165,7 +166,10 @@ export class HistoryWindow implements MergeObserver {
   }
 
   #replay({ revision, entries, replaced = [], isWhole = false }: Patch): void {
-    const written = [...replaced, ...entries].sort(([, one], [, other]) => one.revision - other.revision)
+    // No reader of the history sees indexes, and their entries would displace the changes to records.
+    const written = [...replaced, ...entries]
+      .filter(([key]) => !isIndexKey(key))
+      .sort(([, one], [, other]) => one.revision - other.revision)
     let bytes = 0
     const changes = written.map(([key, entry]): Change => {
       const before = this.#base.get(key)

@@ -1,4 +1,5 @@
 import type { ScanRange } from '../../lang/index.ts'
+import type { Catalog } from '../../lang/indexes/catalog.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { isModuleKey, markedSyntax } from '../../proto/wire/entries-format.ts'
@@ -27,7 +28,7 @@ import type { Row } from './connection.ts'
 import { isAmbiguous } from './failures.ts'
 import { FetchedView, type FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import type { OrderedConnection, Plan } from './ordering.ts'
-import { expectedProgram, initialFetchSet, predictReads, RepeatableIds } from './predict-reads.ts'
+import { addIndexReads, expectedProgram, initialFetchSet, predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
 import { decodeSessionRow, isNewInRetiredSession, nextSessionRow, SESSION_RETIRED } from './session-rows.ts'
 import type { Statement } from './statements.ts'
@@ -41,6 +42,7 @@ export interface BatchResult {
   /** Requests whose stored program still needs parsing. They had no effect, and must be retried once it is parsed. */
   readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
+  readonly indexes: Catalog
   readonly hasWritten: boolean
   /** Whether the batch read a write that it had waited for, so that taking turns was necessary. */
   readonly wasOvertaken: boolean
@@ -74,6 +76,8 @@ export interface BatchOptions
     Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly nowMs: number
+  /** The indexes that the previous batch found. They serve only to predict reads. */
+  readonly indexes?: Catalog | undefined
   /** Called before `transact` throws, if the batch may have committed despite the error. */
   onAmbiguousCommit(): void
 }
@@ -118,7 +122,9 @@ export async function transact(
   options: BatchOptions,
 ): Promise<BatchResult> {
   const wanted = initialFetchSet(works, tasks, options.stored)
-  if (options.mayWrite) return new Batch(connection, options, false).run(works, tasks, wanted)
+  const readsIndex = options.indexes !== undefined && addIndexReads(wanted, works, options.stored, options.indexes)
+  // An index entry leads to a record, which needs a second fetch.
+  if (options.mayWrite || readsIndex) return new Batch(connection, options, false).run(works, tasks, wanted)
   try {
     return await new Batch(connection, options, true).run(works, tasks, wanted)
   } catch (error) {
@@ -186,6 +192,7 @@ class Batch {
       left,
       unparsed: this.#unparsed,
       tokens: leaderState.tokens,
+      indexes: leaderState.layers.indexes,
       hasWritten: leaderState.layers.building.entries.size > 0,
       wasOvertaken: this.#connection.ordering.waitedFor(this.#view.highest),
     }

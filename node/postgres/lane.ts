@@ -98,6 +98,8 @@ export function openLane(
     }
   }
 
+  let indexes: BatchResult['indexes'] | undefined
+
   const settle = async (attempt: Attempt): Promise<void> => {
     let { works, tasks, mayBeCommitted } = attempt
     let caution: Caution = 'none'
@@ -114,6 +116,7 @@ export function openLane(
           logRedacted: host.logRedacted,
           ran: host.ran,
           audit: host.audit,
+          indexes,
           ...plan,
           // If a deadline passed while we reconnected, the executor would report that the request has never run.
           nowMs: mayBeCommitted ? beganMs : performance.now(),
@@ -121,6 +124,7 @@ export function openLane(
             mayBeCommitted = true
           },
         })
+        indexes = done.indexes
         if (tasks.some(({ restores }) => restores)) {
           await connection.ordering.raiseCounter().catch((error: unknown) => {
             mayBeCommitted = true

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.ts'
-import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
+import type { Program, ProgramView, RunOptions, ScanRange, Value } from '../../lang/index.ts'
+import { CATALOG_KEY, type Catalog, isIndexEntry } from '../../lang/indexes/catalog.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { ACCESS_KEY } from '../access/index.ts'
@@ -43,6 +43,33 @@ export function initialFetchSet(
   return wanted
 }
 
+/**
+ * Adds the index entries that the programs will probably read, which depend on the store's indexes. `indexes` comes from
+ * an earlier batch. Returns whether there are any.
+ */
+export function addIndexReads(
+  wanted: FetchSet,
+  works: readonly Work[],
+  stored: StoredPrograms,
+  indexes: Catalog,
+): boolean {
+  const [before, untilMs] = [wanted.keys.size + wanted.scans.size, performance.now() + PREDICTION_MS_MAX]
+  const get = (key: string): undefined => {
+    if (isIndexEntry(key) && wanted.keys.size < PREDICTED_KEYS_MAX) wanted.keys.add(key)
+  }
+  const scan = (...[prefix, from, to = '', isReverse = false]: ScanRange) => {
+    if (isIndexEntry(prefix) && wanted.scans.size < PREDICTED_PAGES_MAX)
+      wanted.addScan([prefix, maxKey(prefix, from), endOfScan(prefix, to), isReverse])
+    return []
+  }
+  for (const work of indexes.all.length > 0 ? works : []) {
+    const [program, { kind }] = [expectedProgram(work, stored), work.request]
+    if (program !== null && 'parameters' in kind && performance.now() < untilMs)
+      predictReads(program, { revision: 0, indexes, get, scan }, kind.parameters, { uuid: randomUUID })
+  }
+  return wanted.keys.size + wanted.scans.size > before
+}
+
 function addPage(wanted: FetchSet, { ranges, limit, reverse }: RowsQuery): void {
   const range = ranges.at(reverse ? -1 : 0)
   if (range === undefined) return
@@ -66,7 +93,7 @@ export function expectedProgram({ program, request: { kind } }: Work, stored: St
  */
 export function predictReads(
   program: Program,
-  layers: Layers,
+  layers: Pick<ProgramView, 'revision' | 'get' | 'scan'> & Pick<Layers, 'indexes'>,
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
 ): void {

@@ -49,6 +49,8 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
   const [findExpired, findTombstones] = [dueRowFinder(), dueRowFinder()]
   let nextMs = performance.now()
   let nextClaimMs = 0
+  /** Shrinks after a failure, because the keys may have too many index entries for one transaction. */
+  let keysMax = ROWS_MAX
   // Add jitter, so that the servers sharing this database do not all run the same cleanup at the same time.
   let nextSessionsMs = performance.now() + Math.random() * SESSIONS_INTERVAL_MS
   let lastSession: unknown = Buffer.alloc(0)
@@ -87,7 +89,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const keys: string[] = []
     let bytes = 0
     for (const row of expired) {
-      if (bytes >= RANGE_BYTES) break
+      if (bytes >= RANGE_BYTES || keys.length === keysMax) break
       keys.push(toName(row.key))
       bytes += Number(row.bytes)
     }
@@ -99,10 +101,12 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
       deadlineMs: performance.now() + CLAIM_MS,
       committed: () => {
         isDeleting = false
-        if (keys.length === ROWS_MAX || bytes >= RANGE_BYTES) nextMs = 0
+        if (keys.length === keysMax || bytes >= RANGE_BYTES) nextMs = 0
+        keysMax = Math.min(ROWS_MAX, Math.ceil(1.1 * keysMax))
       },
       failed: () => {
         isDeleting = false
+        keysMax = Math.ceil(keys.length / 8)
         // Give another process the chance to take over.
         nextClaimMs = performance.now() + 2 * CLAIM_MS
       },

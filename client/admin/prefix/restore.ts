@@ -10,7 +10,7 @@ import { type ReportOnExit, readRevision, trackChange } from '../partial-change.
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
 import type { BulkRunner } from './programs.ts'
-import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
+import { createWriteBatcher, deleteUnlessOwner, type Outcome, type Write, writeOwned, writeUnowned } from './writes.ts'
 
 /** Counts of the differences between the cluster and a backup, for the entries under one prefix. */
 export interface PrefixDifferences {
@@ -48,6 +48,11 @@ export interface PrefixRestore extends PrefixDifferences {
   readonly concurrent: number
   /** How many of the `owned` entries have expired with their owners since the backup. */
   readonly expired: number
+  /**
+   * The entries that an index did not allow, for example because another key now has their unique value. Absent if
+   * there are none.
+   */
+  readonly rejected?: readonly { readonly key: string; readonly problem: string }[]
 }
 
 /** Options for restoring a prefix. By default, only the entries that are missing from the cluster are restored. */
@@ -169,27 +174,34 @@ export async function restorePrefix(
       yield key
     }
   }
-  const addWritten = (count: number): void => {
-    found.written += count
+  const rejected: NonNullable<Outcome['rejected']>[number][] = []
+  /** Records an outcome, and returns its blocked writes. */
+  const record = (outcome: Outcome): readonly Write[] => {
+    found.written += outcome.written
+    rejected.push(...(outcome.rejected ?? []))
     onWritten(found.written)
+    return outcome.blocked
   }
   const undeleted: Write[] = []
-  const puts = createWriteBatcher(async (writes) => {
-    const { written } = await writeUnowned(request, writes)
-    addWritten(written)
-  })
+  const puts = createWriteBatcher(async (writes) => void record(await writeUnowned(request, writes)))
   const deletions = createWriteBatcher(async (writes) => {
-    const { written, blocked } = await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)
-    addWritten(written)
-    undeleted.push(...blocked)
+    undeleted.push(...record(await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)))
   })
   const ownedPuts = createWriteBatcher(async (writes) => {
-    const { written, blocked } = hasOwners ? await writeOwned(request, writes, check) : { written: 0, blocked: writes }
-    addWritten(written)
+    const blocked = hasOwners ? record(await writeOwned(request, writes, check)) : writes
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
     for (const { key } of blocked) blockedKeys.add(key)
     for (const { revision, owner } of blocked) if (revision === 0n) missingOwners.push(owner)
   })
+  // A later write may have freed a unique value. Reversing the order resolves a chain of moved values in two rounds.
+  const retryRejected = async (): Promise<void> => {
+    for (let before = -1; rejected.length > 0 && found.written > before; ) {
+      before = found.written
+      for (const [write] of rejected.splice(0).reverse()) await (write.owner === '' ? puts : ownedPuts).add(write)
+      await puts.flush()
+      await ownedPuts.flush()
+    }
+  }
 
   // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
   // because their owner must exist before they can be written.
@@ -209,6 +221,7 @@ export async function restorePrefix(
   }
   await puts.flush()
   await deletions.flush()
+  if (needsSecondPass) await retryRejected()
 
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
@@ -222,8 +235,9 @@ export async function restorePrefix(
   // Retry the deletions that were blocked because the key still owned other keys. The owned keys may be gone by now.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
+  await retryRejected()
 
-  for (const { key } of undeleted) blockedKeys.add(key)
+  for (const { key } of [...undeleted, ...rejected.map(([write]) => write)]) blockedKeys.add(key)
   for (const key of mustMatch ? await findChangedKeys(request, compare(), blockedKeys) : []) concurrent.add(key)
   return {
     ...found,
@@ -231,6 +245,7 @@ export async function restorePrefix(
     kept: found.kept + undeleted.length,
     concurrent: concurrent.size,
     expired: await countExpired(programs, backup, missingOwners),
+    ...(rejected.length > 0 && { rejected: rejected.map(([{ key }, problem]) => ({ key, problem })) }),
   }
 }
 

@@ -1,6 +1,13 @@
 import { DecreeError } from '../../errors.ts'
 import { type RowsText, withRows } from '../../program/deep-rows.ts'
-import { isTooLarge, listOf, programOf, type Request } from '../../program/requests.ts'
+import {
+  isTooLarge,
+  listOf,
+  programOf,
+  type Request,
+  reasonWithoutPosition,
+  violatesIndex,
+} from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { requireTtlSupport } from '../../released/probes.ts'
 import { encodeValue } from '../../value.ts'
@@ -23,6 +30,8 @@ export interface Outcome {
   readonly written: number
   /** The writes that were skipped because of an ownership problem, such as a missing owner key. */
   readonly blocked: readonly Write[]
+  /** The writes that an index has rejected, each with the reason. */
+  readonly rejected?: readonly (readonly [write: Write, problem: string])[]
 }
 
 /**
@@ -134,10 +143,23 @@ async function bisectBatch(
   if (writes.length === 1) return { written: 0, blocked: writes }
   const middle = Math.ceil(writes.length / 2)
   const [first, second] = [await send(writes.slice(0, middle)), await send(writes.slice(middle))]
-  return { written: first.written + second.written, blocked: [...first.blocked, ...second.blocked] }
+  const rejected = [...(first.rejected ?? []), ...(second.rejected ?? [])]
+  return { written: first.written + second.written, blocked: [...first.blocked, ...second.blocked], rejected }
 }
 
+/** Runs a batch. Splits it if it exceeds a limit, which the upkeep of indexes can cause, or if an index rejects it. */
 async function run(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
+  try {
+    return await runWhole(request, text, writes)
+  } catch (error) {
+    if (writes.length > 1 && (isTooLarge(error) || violatesIndex(error)))
+      return bisectBatch(writes, (half) => run(request, text, half))
+    if (!violatesIndex(error)) throw error
+    return { written: 0, blocked: [], rejected: writes.map((write) => [write, reasonWithoutPosition(error)]) }
+  }
+}
+
+async function runWhole(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
   const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
   const rows = writes.map(({ key, value }) => [encodeValue(key, 'key'), value] as const)
   const statements = withRows(text, 'entries', rows)

@@ -15,6 +15,8 @@ import { UsageError } from '../usage.ts'
 import { pointOf } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 
+const PROBLEMS_SHOWN_MAX = 10
+
 export interface RestoreCommandOptions extends SharedOptions, RecoveryPoint {
   readonly before?: number
   readonly directory?: string
@@ -56,7 +58,8 @@ export async function restorePrefix(
     use,
     reportOnSignal(streams),
   )
-  const isIncomplete = !check && found.concurrent + found.kept + found.owned - found.expired > 0
+  const isIncomplete =
+    found.rejected !== undefined || (!check && found.concurrent + found.kept + found.owned - found.expired > 0)
   const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
   const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
   return withRevisionBefore(result, found.revisionBefore)
@@ -125,7 +128,7 @@ function ownedText({
 }
 
 function describePrefixRestore(
-  { saved, missing, different, added, owned, written, kept, concurrent, time, revision }: PrefixRestored,
+  { saved, missing, different, added, owned, written, kept, concurrent, time, revision, rejected = [] }: PrefixRestored,
   prefix: string,
   { check, exact }: PrefixMode,
 ): string {
@@ -143,15 +146,18 @@ function describePrefixRestore(
     const compared = `${name}, compared with the backup of ${since}: ${entriesText(missing)} missing, ${others}`
     return [compared, ...ownerless].join('; ')
   }
-  const left = exact ? 0 : missing - written
+  const left = exact ? 0 : missing - written - rejected.length
   const parts = [
     `${entriesText(written)} of ${name} ${exact ? 'restored, replaced or deleted' : 'restored'} as of ${since}`,
     ...(left > 0 ? [`${entriesText(left)} written concurrently by other clients and left unchanged`] : []),
     ...(kept > 0 ? [`${entriesText(kept)} left unchanged because of owned keys or a missing owner`] : []),
     ...(exact || different + added === 0 ? [] : [`${others}, and left as they are; --exact replaces and deletes them`]),
     ...ownerless,
+    ...(rejected.length > 0 ? [`${entriesText(rejected.length)} rejected by an index`] : []),
   ]
-  if (concurrent === 0) return parts.join('; ')
+  const problems = rejected.slice(0, PROBLEMS_SHOWN_MAX).map(({ problem }) => problem)
+  const text = [parts.join('; '), ...problems].join('\n  ')
+  if (concurrent === 0) return text
   const risk = `other clients wrote ${entriesText(concurrent)} during the restore, so the result may be a state that never existed`
-  return `${parts.join('; ')}\nwarning: ${risk}; stop those clients, and repeat the command`
+  return `${text}\nwarning: ${risk}; stop those clients, and repeat the command`
 }

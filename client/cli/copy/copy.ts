@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
+import { isIndexKey, MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { ACCESS_KEY, formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -171,6 +171,7 @@ export async function verifyCopy(
   const hasChanged = source.state.revision > copied.revision
   let [compared, changed] = [0, 0]
   let wrong: string | null = null
+  let wrongEntry: string | null = null
   const entriesOf = ({ chunks }: typeof source) => flattenChunks(chunks, ({ entries }) => entries)
   for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
@@ -183,9 +184,11 @@ export async function verifyCopy(
     // If the target's entry is newer than the snapshot, an application must have written it after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
     if (hasChanged || hasExpired || hasGone || isNew) changed += 1
+    else if (isIndexKey((a ?? b)?.key ?? '')) wrongEntry ??= a?.key ?? b?.key ?? ''
     else wrong ??= a?.key ?? b?.key ?? ''
   }
-  return { changed, wrong }
+  // A record that has expired or changed in one store also explains a difference in the indexes.
+  return { changed, wrong: wrong ?? (changed === 0 ? wrongEntry : null) }
 }
 
 /** The keys of the hidden entries that store access tokens or mark a feature as used. */

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
+import { reasonWithoutPosition, violatesIndex } from '../../program/requests.ts'
 import { isInvalidTokenError } from '../shared/rejection.ts'
 
 /** An error with etcd's status code and message, which etcd clients match on. */
@@ -57,7 +58,9 @@ export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field m
  * request.
  */
 export function isTooLarge(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
+  return (
+    error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none' && !violatesIndex(error)
+  )
 }
 
 /** The error for an unsupported etcd feature. The second argument is a sentence that suggests an alternative. */
@@ -83,6 +86,11 @@ export function etcdError(error: unknown, token = ''): EtcdError {
     if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
     return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
   }
+  if (violatesIndex(error))
+    return new EtcdError(
+      code === 'duplicate' ? status.ALREADY_EXISTS : status.INVALID_ARGUMENT,
+      reasonWithoutPosition(error),
+    )
   if (code === 'limit_exceeded' || code === 'invalid_key') return tooLarge()
   if (code === 'overloaded') return tooManyRequests('the cluster is overloaded, or too many access tokens are in use')
   const isEnd = code === 'cancelled' || code === 'closed'

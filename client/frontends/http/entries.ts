@@ -277,7 +277,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
             200: written('The key was updated.', { headers: ETAG }),
             201: written('The key was created.', { headers: ETAG }),
           },
-          failed,
+          ['409', ...failed],
         ),
       },
     },

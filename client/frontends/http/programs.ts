@@ -44,7 +44,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     querystring: optionalFields({ ...TIMEOUT, warnings: WARNINGS }),
     headers: optionalFields(IDEMPOTENCY),
     body: BODY,
-    response: responses({ 200: result }, ['422']),
+    response: responses({ 200: result }, ['409', '422']),
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
@@ -71,6 +71,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   const trying = {
     querystring: schema.querystring,
     response: responses({ 200: jsonResponse('The result, and the writes unless it aborted.', DRY_RUN_RESULT) }, [
+      '409',
       '422',
     ]),
   }

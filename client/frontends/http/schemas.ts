@@ -159,6 +159,7 @@ export const PROBLEM = {
 /** Descriptions of the route-specific error responses, keyed by HTTP status. */
 const PROBLEMS = {
   404: 'There is no such key.',
+  409: 'Another key has the same value in a unique index.',
   410: 'The revision of `at` is older than the history of the node.',
   412: 'The `If-Match` or `If-None-Match` condition failed.',
   422: 'The `Idempotency-Key` belongs to another request.',
