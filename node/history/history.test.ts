@@ -48,6 +48,14 @@ describe('a read', () => {
     expect(read(node, { revision: 5 })).toBe('future_revision')
   })
 
+  test('does not need the changes to indexes, which the window therefore omits', async () => {
+    const node = await TestNode.open()
+    node.write({ a: '1', '\0x/1/s1\0': 'a' })
+    node.write({ '\0x/1/s2\0': 'a' }, { a: '2', '\0x/1/s1\0': null })
+    expect([...node.history.window.changesAfter(0)].map(({ key }) => key)).toEqual(['a', 'a'])
+    expect([1, 2, 3].map((revision) => read(node, { revision }))).toEqual(['1: a=1', '2: a=1', '3: a=2'])
+  })
+
   test('undoes each change only once for all pages of a scan, and notices later changes', async () => {
     const node = await TestNode.open()
     node.write({ a: '1', b: '1', c: '1' }, { a: '2', b: '2' })

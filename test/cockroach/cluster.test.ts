@@ -7,10 +7,13 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
+import { checkEntries, READY, rowsOf, SHOP, user } from '../indexes/shop.ts'
+import { describeServers } from '../indexes/suite.ts'
 import { describeConformance } from '../postgres/conformance.ts'
 import { mirror } from '../postgres/mirror.ts'
 import { openStore } from '../postgres/open-store.ts'
 import { CHECKERS, databaseWorkloads } from '../postgres/workloads.ts'
+import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CockroachCluster, cockroachUrl, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
@@ -48,6 +51,39 @@ async function contentOf(db: Database): Promise<readonly unknown[]> {
 }
 
 describe('on three nodes,', () => describeConformance((process) => cluster.url(process), {}, rounds(1, 40)))
+
+describe('with indexes,', () => {
+  let servers: ProcessCluster
+  beforeAll(async () => {
+    const addresses = await freeAddresses(2)
+    const launch = (address: string) => ({
+      prefix: [],
+      options: [],
+      store: cluster.url(addresses.indexOf(address), 'indexed'),
+    })
+    servers = new ProcessCluster(addresses, launch)
+    for (const address of addresses) servers.start(address)
+    return () => servers.stop()
+  })
+  describeServers(() => servers.addresses)
+})
+
+test('the first index locks out a running server of 0.4.0', async () => {
+  const [address = ''] = await freeAddresses(1)
+  const store = cluster.url(0, 'upgraded')
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
+  old.start(address, { server: unpackServer('0.4.0', old.directory) })
+  await using outdated = await connect({ servers: address, ...PATIENT })
+  await outdated.put('user/o/a', user('a'), PATIENT)
+  await using db = await connectPostgres(store, PATIENT)
+  await db.modules.deploy(SHOP, PATIENT)
+  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow()
+  await old.killAll()
+  old.start(address)
+  await using _ = await connect({ servers: address, ...PATIENT })
+  const rows = await rowsOf([address])
+  expect([rows.has('user/o/twin'), checkEntries(rows)]).toEqual([false, READY])
+})
 
 test('a slow writer commits, although a fast one keeps changing what it reads', async () => {
   await using fast = await connectPostgres(cluster.url(0), PATIENT)

@@ -55,8 +55,8 @@ test("a repeated call fetches its keys and the module's summary in one query, an
   const fetched = query.mock.calls
     .map(([sent]) => sent as unknown as { text: string; values: Buffer[][] })
     .filter(({ text }) => text.includes('WHERE key = ANY'))
-    // Every query also fetches the access tokens as its first key. Ignore that key.
-    .map(({ values: [keys = []] }) => keys.slice(1).map(String))
+    // Every batch first fetches the access tokens and the list of indexes. Ignore those keys.
+    .map(({ values: [keys = []] }) => keys.slice(2).map(String))
     .filter((keys) => keys.length > 0)
   expect(fetched).toEqual([[keysOfModule('counter')[0], 'count/b']])
 })
@@ -76,6 +76,7 @@ test('the first deployment changes both columns that older servers check, but ke
 test.each([
   ['type N = int;', 'decree', '3'],
   ['key other("other"): int;', 'decree level 5', '4'],
+  ['key other("other"): {n: int}; index byN of other(n);', 'decree level 6', '5'],
 ])('a module with %s is rejected while %s is connected, and then locks it out', async (declaration, name, format) => {
   const typed = `${counter(1)} ${declaration}`
   const schema = `typed${format}`

@@ -1,0 +1,133 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
+import { openBackupAt } from '../../client/admin/backup/recovery.ts'
+import { administer } from '../../client/admin.ts'
+import { connect } from '../../client/index.ts'
+import { connectPostgres } from '../../client/postgres.ts'
+import { startServer } from '../../client/server.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { lifecycleOf } from '../../lang/keys.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { startWriter } from '../support/backup-writer.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
+import { AGES, checkEntries, checkQueries, indexKeys, LARGEST, READY, rowsOf, SHOP, tags, user, users } from './shop.ts'
+import { interruptDeployment } from './suite.ts'
+
+const root = mkdtempSync(join(tmpdir(), 'decree-indexes-'))
+const newDirectory = () => mkdtempSync(join(root, 'd-'))
+const file = join(root, 'backup.gz')
+afterAll(() => rmSync(root, { recursive: true }))
+
+/** Starts a node, which stops when the test finishes. */
+async function start() {
+  const [[address = ''], dataDir] = [await freeAddresses(1), newDirectory()]
+  const server = await startServer({ myIp: address, nodeIps: [address], dataDir, logLevel: 'silent' })
+  const db = await connect({ servers: address, callTimeoutMs: 30_000 })
+  onTestFinished(() => db.close().then(() => server.stop()))
+  const check = async (states: object = READY) => {
+    const rows = await rowsOf([address])
+    expect(checkEntries(rows)).toEqual(states)
+    await checkQueries(db, rows)
+  }
+  return { address, dataDir, db, admin: administer(address), check }
+}
+
+async function startFilled() {
+  const node = await start()
+  await node.admin.modules.deploy(SHOP)
+  await node.db.load([...users(100), LARGEST])
+  return node
+}
+
+it('a restored backup maintains its indexes, and drops the entries of records that have expired since', async () => {
+  const source = await startFilled()
+  await source.db.put('user/o/brief', user('brief'), { ttlMs: 500 })
+  await source.admin.backup(file)
+  const target = await start()
+  await target.admin.restore(file)
+  await expect(target.db.put('user/o/twin', user('m1'))).rejects.toMatchObject({ code: 'duplicate' })
+  await waitFor('the record to expire', async () => !(await target.db.has('user/o/brief')))
+  await target.check()
+})
+
+it('a restore rejects a target that has an index', async () => {
+  const [source, target] = [await startFilled(), await start()]
+  await source.admin.backup(file)
+  await target.admin.modules.deploy(AGES)
+  await target.admin.modules.remove('ages')
+  await expect(target.admin.restore(file)).rejects.toThrow('the cluster has indexes')
+})
+
+it('a point in time can lie within a build, or within the deletion of an owner', async () => {
+  const { db, admin, address } = await startFilled()
+  const directory = newDirectory()
+  const writer = startWriter(address, directory, { continuous: true })
+  onTestFinished(writer.stop)
+  await writer.next()
+  await interruptDeployment(admin.modules, AGES)
+  const inBuild = (await db.put('user/o/u1000', user('changed', { age: 77 }))).revision
+  await admin.modules.deploy(AGES)
+  await db.put('lease', 1)
+  for (let n = 0; n < 20; n += 1)
+    await db.put(`user/o/owned${n}`, user(`o${n}`, { tags: tags(600) }), { owner: 'lease' })
+  const inDeletion = (await db.delete('lease')).revision
+  await waitFor('the deletion to finish', async () => (await db.count('user/o/owned')) === 0)
+  await writer.stop()
+
+  const building = await start()
+  await building.admin.restore(directory, { at: inBuild })
+  await building.check({ ...READY, 'ages.byAge': 'building' })
+  await building.admin.modules.deploy(AGES)
+  await building.check({ ...READY, 'ages.byAge': 'ready' })
+
+  const backup = await openBackupAt(directory, { at: inDeletion })
+  const marked: string[] = []
+  for await (const page of backup.read())
+    marked.push(...page.filter((entry) => lifecycleOf(entry) === 'beingDeleted').map(({ key }) => key))
+  await backup.close()
+  expect(marked).toEqual(['lease'])
+  const deleting = await start()
+  await deleting.admin.restore(directory, { at: inDeletion })
+  await deleting.db.put('user/o/heir', user('o9'))
+  expect(await deleting.db.count('user/o/owned')).toBe(0)
+  await deleting.check({ ...READY, 'ages.byAge': 'ready' })
+})
+
+it('--skip-damaged omits the indexes, and a deployment builds them again', async () => {
+  const source = await startFilled()
+  await source.db.put('user/o/damaged', { ...user('damaged'), note: 'a conspicuous text' })
+  const backUp = () => runClient(['--server-ip', source.address, 'backup', '--skip-damaged', file])
+  expect(await backUp()).toMatchObject({ status: 0 })
+  const path = join(source.dataDir, 'data.mdb')
+  writeFileSync(path, readFileSync(path, 'latin1').replaceAll('conspicuous', 'conspicuouz'), {
+    encoding: 'latin1',
+    flag: 'r+',
+  })
+  expect(await backUp()).toMatchObject({ status: 5, stdout: expect.stringContaining('The indexes were skipped') })
+
+  const target = await start()
+  await target.admin.restore(file)
+  expect(indexKeys(await rowsOf([target.address]))).toEqual([])
+  await expect(target.db.call('shop.find', { email: 'm1' })).rejects.toMatchObject({ code: 'unknown_index' })
+  await target.admin.modules.deploy(SHOP)
+  await target.check()
+})
+
+it('indexes and a build survive a copy to PostgreSQL and back', async () => {
+  await using postgres = await PostgresServer.start('fsync = off')
+  const [source, target] = [await startFilled(), await start()]
+  await interruptDeployment(source.admin.modules, AGES)
+  expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('5')
+  {
+    await using db = await connectPostgres(postgres.url())
+    await expect(db.put('user/o/twin', user('m1'))).rejects.toMatchObject({ code: 'duplicate' })
+    await db.put('user/o/u1001', user('changed', { age: 77 }))
+    await db.modules.deploy(AGES)
+  }
+  expect(await runClient(['copy', postgres.url(), target.address])).toMatchObject({ status: 0 })
+  await target.check({ ...READY, 'ages.byAge': 'ready' })
+})

@@ -1,0 +1,66 @@
+import { Client } from 'pg'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { connect } from '../../client/index.ts'
+import { connectPostgres } from '../../client/postgres.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { unpackServer } from '../released/released.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
+import { call, SHOP, user, users } from './shop.ts'
+import { PATIENT } from './suite.ts'
+
+let server: PostgresServer
+beforeAll(async () => {
+  server = await PostgresServer.start('fsync = off')
+})
+afterAll(() => server.stop())
+
+/** Counts the round trips of the transaction that `act` causes. A round trip begins when a connection stops being idle. */
+async function countRoundTrips(act: () => Promise<unknown>): Promise<number> {
+  const { query } = Client.prototype
+  const connections = new Map<Client, { pending: number; trips: number }>()
+  const spy = vi.spyOn(Client.prototype, 'query').mockImplementation(function (this: Client, ...args: unknown[]) {
+    // The sweeper's connection begins no transaction.
+    if (/^BEGIN/.test((args[0] as { text: string }).text) && !connections.has(this))
+      connections.set(this, { pending: 0, trips: 0 })
+    const counts = connections.get(this) ?? { pending: 0, trips: 0 }
+    if (counts.pending++ === 0) counts.trips += 1
+    return (Reflect.apply(query, this, args) as Promise<unknown>).finally(() => (counts.pending -= 1))
+  } as never)
+  await act().finally(() => spy.mockRestore())
+  return [...connections.values()].reduce((sum, { trips }) => sum + trips, 0)
+}
+
+it('a write takes as many round trips as without indexes, and a read takes one for entries and one for records', async () => {
+  await using db = await connectPostgres(server.url(), { schema: 'trips' })
+  await db.modules.deploy(SHOP)
+  await db.load(users(200))
+  const measure = async (n: number) => ({
+    update: await countRoundTrips(() => db.put('user/o/u1001', user('m1', { age: 50 + n }))),
+    insert: await countRoundTrips(() => call(db, 'save', { org: 'o', id: `new${n}`, value: user(`new ${n}`) })),
+    get: await countRoundTrips(() => call(db, 'find', { email: `m${n}` })),
+    page: await countRoundTrips(() => call(db, 'team', { org: 'o', name: 'a', cursor: null, size: 50 })),
+  })
+  // The first call of a stored program also fetches its text.
+  await measure(0)
+  // A read that needs a second fetch commits in a third round trip.
+  expect(await measure(1)).toEqual({ update: 2, insert: 2, get: 3, page: 3 })
+})
+
+it('a running server of 0.4.0 prevents a deployment, and cannot start after it', async () => {
+  const [address = ''] = await freeAddresses(1)
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store: server.url() }))
+  const release = { server: unpackServer('0.4.0', old.directory) }
+  old.start(address, release)
+  const client = await connect({ servers: address, ...PATIENT })
+  onTestFinished(() => client.close())
+  await client.put('user/o/a', user('a'), PATIENT)
+  await using db = await connectPostgres(server.url())
+  await expect(db.modules.deploy(SHOP)).rejects.toThrow(/runs a version without indexes and page; upgrade all nodes/)
+  expect(await db.modules.listIndexes()).toEqual([])
+  await old.kill(address)
+  await waitFor('the deployment', () => db.modules.deploy(SHOP))
+  old.start(address, release)
+  await expect(old.died).rejects.toThrow(/exit status 1.*format/s)
+})

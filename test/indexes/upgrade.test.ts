@@ -1,0 +1,60 @@
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { connect } from '../../client/index.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { unpackServer } from '../released/released.ts'
+import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { commonState, leaderOf } from '../support/status.ts'
+import { waitFor } from '../support/wait.ts'
+import { checkEntries, checkQueries, LARGEST, READY, rowsOf, SHOP, user, users } from './shop.ts'
+import { PATIENT } from './suite.ts'
+
+it('indexes wait until no node runs 0.4.0, and then keep that release out', async () => {
+  const servers = await freeAddresses(4)
+  const [outsider = '', old = '', first = '', second = ''] = servers
+  const members = [old, first, second]
+  await using cluster = new ProcessCluster(members, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  const server = unpackServer('0.4.0', cluster.directory)
+  for (const node of members) cluster.start(node, node === old ? { server } : {})
+  cluster.start(outsider, { server, nodeIps: [outsider] })
+  await leaderOf(members)
+  const admin = administer(members)
+  await using db = await connect({ servers: members, callTimeoutMs: PATIENT.timeoutMs })
+  await db.load([...users(10), LARGEST])
+  const lead = (to: string) => waitFor(`${to} to lead`, () => admin.handOff({ to }))
+  for (const leader of [old, first]) {
+    await lead(leader)
+    await expect(admin.modules.deploy(SHOP)).rejects.toThrow(/runs a version without indexes.*upgrade all nodes first/)
+  }
+  expect(await admin.modules.listIndexes()).toEqual([])
+
+  // A member that is away does not hold up a new feature. It must stop when it meets the feature.
+  await cluster.kill(old, 'SIGTERM')
+  await waitFor('the deployment', () => admin.modules.deploy(SHOP), 60_000)
+  const expectToStop = async (reason: RegExp) => {
+    const [{ length }, strays] = [cluster.output(old), cluster.strays.length]
+    cluster.start(old, { server })
+    await waitFor('the old node to stop', () => cluster.strays.length > strays)
+    expect(cluster.output(old).slice(length)).toMatch(reason)
+  }
+  await expectToStop(/newer|upgrade/)
+
+  // The upgraded node has lost its data, so it receives the largest entry in a snapshot.
+  await db.put('user/o/later', user('later'))
+  cluster.loseDisk(old)
+  cluster.start(old, { options: ['--join'] })
+  await waitFor('equal data', () => commonState(members))
+  await lead(old)
+  await expect(db.put('user/o/twin', LARGEST[1])).rejects.toMatchObject({ code: 'duplicate' })
+  const rows = await rowsOf([old])
+  expect(checkEntries(rows)).toEqual(READY)
+  await checkQueries(db, rows)
+  const file = join(cluster.directory, 'backup.gz')
+  await admin.backup(file)
+  await cluster.kill(old, 'SIGTERM')
+  await expectToStop(/was written by a newer release, in format 12/)
+
+  await expect(administer(outsider).restore(file)).rejects.toThrow(/format|newer/)
+  expect((await rowsOf([outsider])).size).toBe(0)
+}, 180_000)
