@@ -44,8 +44,8 @@ describe('a patch', () => {
   })
 
   it('is rejected if its format is unknown', () => {
-    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 8 }).finish()
-    expect(() => decodePatch(bytes)).toThrow('a patch of format 8; this node reads formats up to 7')
+    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 9 }).finish()
+    expect(() => decodePatch(bytes)).toThrow('a patch of format 9; this node reads formats up to 8')
   })
 
   it('is rejected if it is empty or malformed', () => {

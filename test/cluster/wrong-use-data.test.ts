@@ -5,9 +5,9 @@ import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { appendChecksum } from '../../node/store/checked/checksum.ts'
 import { openLmdbStore } from '../../node/store/index.ts'
-import { PADDED_FORMAT } from '../../node/store/state.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { LATEST } from '../../proto/wire/features.ts'
 import { fatalErrorOf } from '../support/commands.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -122,10 +122,10 @@ describe('a data directory', () => {
     const state = root.openDB<Uint8Array, Uint8Array>('state', BINARY)
     const key = Buffer.from('state')
     const record = State.decode(state.get(key) ?? Buffer.alloc(0))
-    await state.put(key, appendChecksum('state', key, State.encode({ ...record, format: PADDED_FORMAT + 1 }).finish()))
+    await state.put(key, appendChecksum('state', key, State.encode({ ...record, format: LATEST.disk + 1 }).finish()))
     await root.close()
     expect(await start(data, OURS)).toBe(
-      `${data} was written by a newer release, in format ${PADDED_FORMAT + 1}; this node reads formats up to ${PADDED_FORMAT}.`,
+      `${data} was written by a newer release, in format ${LATEST.disk + 1}; this node reads formats up to ${LATEST.disk}.`,
     )
   })
 

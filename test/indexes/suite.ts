@@ -102,6 +102,7 @@ export function describeIndexes(open: () => Promise<Store>): void {
     // The build has not reached the expiring record, which must not take the entry of its successor along.
     await store.other.put('user/o/heir', user('m145'))
     await store.other.touch('user/o/u1145', 1)
+    await waitFor('the record to expire', async () => !(await store.other.has('user/o/u1145')))
     await expect(store.other.put('user/o/twin', user('m5'))).rejects.toMatchObject({ code: 'duplicate' })
     expect(checkEntries(await store.rows())).toEqual({ 'shop.byEmail': 'building' })
     await deploy()
@@ -145,11 +146,14 @@ export function describeIndexes(open: () => Promise<Store>): void {
 
   it('deletes the entries of expired records, whether or not a request finds them', async () => {
     await deploy()
+    const { revision } = await store.db.put('user/o/start', user('start'), { ttlMs: 1 })
     await store.db.load(users(5), { ttlMs: 1 })
-    await waitFor(
-      'the records to be deleted',
-      async () => ![...(await store.rows()).keys()].some((key) => key.startsWith('user/')),
-    )
+    // Unlike a read, a watch leaves the deletion to the sweeper of an SQL store.
+    const deleted = new Set<string>()
+    for await (const { changes } of store.db.watch('user/', { after: revision })) {
+      for (const { key, value } of changes) if (value === null) deleted.add(key)
+      if (deleted.size === 6) break
+    }
     expect(indexKeys(await store.rows())).toEqual(['\0x'])
     await store.db.put('user/o/first', user('reused', { tags: ['t'] }), { ttlMs: 1 })
     await waitFor('the record to expire', async () => (await call(store.other, 'find', { email: 'reused' })) === null)

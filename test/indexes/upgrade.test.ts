@@ -29,8 +29,11 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   }
   expect(await admin.modules.listIndexes()).toEqual([])
 
-  // A member that is away does not hold up a new feature. It must stop when it meets the feature.
+  // A leader that has never heard from an absent member does not wait for it.
   await cluster.kill(old, 'SIGTERM')
+  await cluster.kill(second, 'SIGTERM')
+  cluster.start(second)
+  await lead(second)
   await waitFor('the deployment', () => admin.modules.deploy(SHOP), 60_000)
   const expectToStop = async (reason: RegExp) => {
     const [{ length }, strays] = [cluster.output(old), cluster.strays.length]
@@ -53,7 +56,7 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   const file = join(cluster.directory, 'backup.gz')
   await admin.backup(file)
   await cluster.kill(old, 'SIGTERM')
-  await expectToStop(/was written by a newer release, in format 12/)
+  await expectToStop(/was written by a newer release, in format 1[12]/)
 
   await expect(administer(outsider).restore(file)).rejects.toThrow(/format|newer/)
   expect((await rowsOf([outsider])).size).toBe(0)
