@@ -15,7 +15,7 @@ let file: string
 beforeAll(async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-indexes-'))
   file = join(directory, 'backup.gz')
-  node = await startWithFrontends()
+  node = await startWithFrontends({ historyTime: '300s' })
   await node.admin.modules.deploy(SHOP)
   return () => node.stop().then(() => rmSync(directory, { recursive: true }))
 })
