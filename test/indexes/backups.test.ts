@@ -4,10 +4,13 @@ import { join } from 'node:path'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { openBackupAt } from '../../client/admin/backup/recovery.ts'
 import { administer } from '../../client/admin.ts'
+import { verifyCopy } from '../../client/cli/copy/copy.ts'
+import type { CopyTarget } from '../../client/cli/copy/place.ts'
 import { connect } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { encodeValue } from '../../client/value.ts'
 import { lifecycleOf } from '../../lang/keys.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { startWriter } from '../support/backup-writer.ts'
@@ -130,4 +133,17 @@ it('indexes and a build survive a copy to PostgreSQL and back', async () => {
   }
   expect(await runClient(['copy', postgres.url(), target.address])).toMatchObject({ status: 0 })
   await target.check({ ...READY, 'ages.byAge': 'ready' })
+})
+
+it('a copy is wrong if it lacks an index entry, unless a record has expired', async () => {
+  const entry = { key: '\0x/1/sa\0', value: encodeValue('k', ''), revision: 1, expiresMs: 0, owner: '' }
+  const storeOf = (...entries: readonly object[]) => {
+    const read = async function* () {
+      yield* [{ state: { revision: 1 } }, { entries }]
+    }
+    return { read } as unknown as CopyTarget
+  }
+  const verify = (source: CopyTarget) => verifyCopy(source, storeOf(), { revision: 1, entries: 2 }, () => {})
+  expect(await verify(storeOf(entry))).toEqual({ changed: 0, wrong: entry.key })
+  expect(await verify(storeOf(entry, { ...entry, key: 'k', expiresMs: 2 }))).toEqual({ changed: 1, wrong: null })
 })

@@ -7,7 +7,7 @@ import { unpackServer } from '../released/released.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
-import { call, SHOP, user, users } from './shop.ts'
+import { call, SHOP, tags, user, users } from './shop.ts'
 import { PATIENT } from './suite.ts'
 
 let server: PostgresServer
@@ -46,6 +46,24 @@ it('a write takes as many round trips as without indexes, and a read takes one f
   await measure(0)
   // A read that needs a second fetch commits in a third round trip.
   expect(await measure(1)).toEqual({ update: 2, insert: 2, get: 3, page: 3 })
+})
+
+it('the sweeper takes fewer keys after it has failed to delete their entries in one transaction', async () => {
+  await using db = await connectPostgres(server.url(), { schema: 'swept' })
+  await db.modules.deploy(SHOP)
+  server.query(`SET search_path = swept; CREATE SEQUENCE failures;
+    CREATE FUNCTION deny() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+      IF (SELECT count(*) FROM changed) > 30 THEN RAISE 'too many rows: %', nextval('swept.failures'); END IF;
+      RETURN NULL;
+    END$$;
+    CREATE TRIGGER deny AFTER UPDATE ON entries REFERENCING NEW TABLE AS changed EXECUTE FUNCTION deny()`)
+  await db.load(
+    users(3, () => ({ tags: tags(10) })),
+    { ttlMs: 1 },
+  )
+  const live = "SELECT count(*) FROM swept.entries WHERE value IS NOT NULL AND position('user/'::bytea IN key) > 0"
+  await waitFor('the sweeps', () => Number(server.query(live)) === 0)
+  expect(server.query('SELECT is_called FROM swept.failures').trim()).toBe('t')
 })
 
 it('a running server of 0.4.0 prevents a deployment, and cannot start after it', async () => {
