@@ -23,9 +23,12 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   await using db = await connect({ servers: members, callTimeoutMs: PATIENT.timeoutMs })
   await db.load([...users(10), LARGEST])
   const lead = (to: string) => waitFor(`${to} to lead`, () => admin.handOff({ to }))
-  for (const leader of [old, first]) {
+  for (const [leader, reason] of [
+    [old, 'older release'],
+    [first, 'runs a version without indexes'],
+  ] as const) {
     await lead(leader)
-    await expect(admin.modules.deploy(SHOP)).rejects.toThrow(/runs a version without indexes.*upgrade all nodes first/)
+    await expect(admin.modules.deploy(SHOP)).rejects.toThrow(new RegExp(`${old}.*${reason}.*upgrade all nodes first`))
   }
   expect(await admin.modules.listIndexes()).toEqual([])
 

@@ -45,6 +45,7 @@ const HTTP_STATUS: { readonly [code: number]: number } = {
   [status.CANCELLED]: 408,
   [status.INVALID_ARGUMENT]: 400,
   [status.NOT_FOUND]: 404,
+  [status.ALREADY_EXISTS]: 409,
   [status.PERMISSION_DENIED]: 403,
   [status.RESOURCE_EXHAUSTED]: 429,
   [status.FAILED_PRECONDITION]: 400,
