@@ -52,8 +52,8 @@ describe('a read', () => {
     const node = await TestNode.open()
     node.write({ a: '1', '\0x/1/s1\0': 'a' })
     node.write({ '\0x/1/s2\0': 'a' }, { a: '2', '\0x/1/s1\0': null })
-    expect([...node.history.window.changesAfter(0)].map(({ key }) => key)).toEqual(['a', 'a'])
     expect([1, 2, 3].map((revision) => read(node, { revision }))).toEqual(['1: a=1', '2: a=1', '3: a=2'])
+    expect([...node.history.window.changesAfter(0)].map(({ key }) => key)).toEqual(['a', 'a'])
   })
 
   test('undoes each change only once for all pages of a scan, and notices later changes', async () => {

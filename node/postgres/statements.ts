@@ -19,17 +19,21 @@ export const STRIPED_FORMAT = 100
 export const STRIPED_PREFIX = 'striped '
 
 /**
- * Appended to the store's id, with the number, whenever the format is raised. Changing the id locks out older Decree
- * servers that are already connected. Those servers check the format only when they connect, but they check the id in
- * every transaction.
+ * Appended to the store's id, with the number, whenever the format is raised. Servers check the format only when they
+ * connect, but they check the id in every transaction. The suffix locks out only a connected 0.1.0, because later
+ * versions ignore it.
  */
 const FORMAT_SUFFIX = ', format '
+/** Precedes the id of a store that has had an index. It locks out connected servers that would not maintain indexes. */
+const INDEXED_PREFIX = 'indexed '
 
 /** Names our connections, so that `findOutdated` can recognize older versions. Version 0.2.0 uses the name `decree`. */
 export const APPLICATION_NAME = `decree level ${LATEST.level}`
 
-function raiseFormat(meta: string, format: number): string {
-  return `UPDATE ${meta} SET format = ${format}, store = store || '${FORMAT_SUFFIX}${format}' WHERE id = 1 AND format < ${format}`
+function raiseFormat(meta: string, baseFormat: number, feature: SyntaxFeature | 'modules'): string {
+  const format = baseFormat + FEATURES[feature].postgres
+  const store = `'${feature === 'indexes' ? INDEXED_PREFIX : ''}' || store || '${FORMAT_SUFFIX}${format}'`
+  return `UPDATE ${meta} SET format = ${format}, store = ${store} WHERE id = 1 AND format < ${format}`
 }
 
 /** Selects a row if the feature's format would lock out a running process. */
@@ -42,7 +46,7 @@ function findOutdated(meta: string, feature: SyntaxFeature): string {
 
 /** The id of a store, from the column `meta.store`. */
 export function storeIdOf(column: unknown): string {
-  return String(column).replace(STRIPED_PREFIX, '').split(FORMAT_SUFFIX)[0] ?? ''
+  return String(column).replace(INDEXED_PREFIX, '').replace(STRIPED_PREFIX, '').split(FORMAT_SUFFIX)[0] ?? ''
 }
 
 /** Each database transaction reserves this many revisions, and assigns them to the client requests that it executes. */
@@ -129,7 +133,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Converts a store whose format is below `baseFormat`. */
     upgrade: [] as string[],
     meta: `SELECT format, store FROM ${meta}`,
-    useFormatOf: (feature: SyntaxFeature | 'modules') => raiseFormat(meta, baseFormat + FEATURES[feature].postgres),
+    useFormatOf: (feature: SyntaxFeature | 'modules') => raiseFormat(meta, baseFormat, feature),
     findOutdated: (feature: SyntaxFeature) => (isPostgres ? findOutdated(meta, feature) : null),
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,

@@ -7,7 +7,7 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
-import { checkEntries, READY, rowsOf, SHOP, user } from '../indexes/shop.ts'
+import { SHOP, user } from '../indexes/shop.ts'
 import { describeServers } from '../indexes/suite.ts'
 import { describeConformance } from '../postgres/conformance.ts'
 import { mirror } from '../postgres/mirror.ts'
@@ -78,11 +78,7 @@ test('the first index locks out a running server of 0.4.0', async () => {
   await using db = await connectPostgres(store, PATIENT)
   await db.modules.deploy(SHOP, PATIENT)
   await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow()
-  await old.killAll()
-  old.start(address)
-  await using _ = await connect({ servers: address, ...PATIENT })
-  const rows = await rowsOf([address])
-  expect([rows.has('user/o/twin'), checkEntries(rows)]).toEqual([false, READY])
+  expect(await db.has('user/o/twin', PATIENT)).toBe(false)
 })
 
 test('a slow writer commits, although a fast one keeps changing what it reads', async () => {

@@ -82,3 +82,17 @@ it('a running server of 0.4.0 prevents a deployment, and cannot start after it',
   old.start(address, release)
   await expect(old.died).rejects.toThrow(/exit status 1.*format/s)
 })
+
+it('the first index locks out a running server of 0.4.0 that cannot be recognized, as behind a pooler', async () => {
+  const [address = ''] = await freeAddresses(1)
+  server.query('CREATE DATABASE pooled')
+  const store = `${server.url('pooled')}?application_name=pooler`
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
+  old.start(address, { server: unpackServer('0.4.0', old.directory) })
+  await using outdated = await connect({ servers: address, ...PATIENT })
+  await outdated.put('user/o/a', user('a'), PATIENT)
+  await using db = await connectPostgres(server.url('pooled'))
+  await db.modules.deploy(SHOP)
+  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow()
+  expect(await db.has('user/o/twin')).toBe(false)
+})
