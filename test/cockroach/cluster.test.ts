@@ -77,7 +77,7 @@ test('the first index locks out a running server of 0.4.0', async () => {
   await outdated.put('user/o/a', user('a'), PATIENT)
   await using db = await connectPostgres(store, PATIENT)
   await db.modules.deploy(SHOP, PATIENT)
-  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow()
+  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow('now contains a different store')
   expect(await db.has('user/o/twin', PATIENT)).toBe(false)
 })
 

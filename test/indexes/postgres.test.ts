@@ -93,6 +93,6 @@ it('the first index locks out a running server of 0.4.0 that cannot be recognize
   await outdated.put('user/o/a', user('a'), PATIENT)
   await using db = await connectPostgres(server.url('pooled'))
   await db.modules.deploy(SHOP)
-  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow()
+  await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow('now contains a different store')
   expect(await db.has('user/o/twin')).toBe(false)
 })

@@ -28,9 +28,11 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
     [first, 'runs a version without indexes'],
   ] as const) {
     await lead(leader)
-    await expect(admin.modules.deploy(SHOP)).rejects.toThrow(new RegExp(`${old}.*${reason}.*upgrade all nodes first`))
+    await expect(administer(leader).modules.deploy(SHOP)).rejects.toThrow(
+      new RegExp(`${old}.*${reason}.*upgrade all nodes first`),
+    )
   }
-  expect(await admin.modules.listIndexes()).toEqual([])
+  expect(await administer(first).modules.listIndexes()).toEqual([])
 
   // A leader that has never heard from an absent member does not wait for it.
   await cluster.kill(old, 'SIGTERM')
