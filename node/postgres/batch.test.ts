@@ -58,8 +58,8 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
   expect(Math.max(...sizes)).toBeLessThan(MESSAGE_BYTES_MAX)
   const namesOf = (wanted: Statement) =>
     sent.flatMap(({ statement, values }) => (statement === wanted ? (values[0] as Buffer[]).map(String) : []))
-  // Skip the first fetched key, which holds the access tokens.
-  expect(namesOf(statements.entries).slice(1)).toEqual(keys)
+  // Skip the first fetched keys, which hold the access tokens and the list of indexes.
+  expect(namesOf(statements.entries).slice(2)).toEqual(keys)
   expect(namesOf(statements.writeEntries)).toEqual(keys)
   expect(namesOf(statements.writeSessions)).toEqual(sessions)
 })
