@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFailed } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -15,6 +15,7 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   const [outsider = '', old = '', first = '', second = ''] = servers
   const members = [old, first, second]
   await using cluster = new ProcessCluster(members, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  onTestFailed(() => void process.stderr.write(members.map((node) => cluster.output(node)).join('\n')))
   const server = unpackServer('0.4.0', cluster.directory)
   for (const node of members) cluster.start(node, node === old ? { server } : {})
   cluster.start(outsider, { server, nodeIps: [outsider] })
