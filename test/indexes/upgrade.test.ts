@@ -49,10 +49,8 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   }
   await expectToStop(/newer|upgrade/)
 
-  // The upgraded node has lost its data, so it receives the largest entry in a snapshot.
   await db.put('user/o/later', user('later'))
-  cluster.loseDisk(old)
-  cluster.start(old, { options: ['--join'] })
+  cluster.start(old)
   await waitFor('equal data', () => commonState(members))
   await lead(old)
   await expect(db.put('user/o/twin', LARGEST[1])).rejects.toMatchObject({ code: 'duplicate' })
@@ -67,3 +65,21 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   await expect(administer(outsider).restore(file)).rejects.toThrow(/format|newer/)
   expect((await rowsOf([outsider])).size).toBe(0)
 }, 180_000)
+
+it('the largest entry reaches a new node in a snapshot of the data file', async () => {
+  const [first = '', added = ''] = await freeAddresses(2)
+  await using cluster = new ProcessCluster([first], () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  cluster.start(first)
+  await using db = await connect({ servers: [first, added], callTimeoutMs: PATIENT.timeoutMs, ...PATIENT })
+  const admin = administer(first)
+  await admin.modules.deploy(SHOP, PATIENT)
+  await db.put(...LARGEST)
+  // After a restart, the node has no recent decrees to send instead.
+  await cluster.kill(first, 'SIGTERM')
+  cluster.start(first)
+  cluster.start(added, { options: ['--join'] })
+  await waitFor('the new node to lead', () => admin.handOff({ to: added }))
+  const rows = await rowsOf([added])
+  expect([rows.has(LARGEST[0]), checkEntries(rows)]).toEqual([true, READY])
+  await checkQueries(db, rows)
+})
