@@ -44,13 +44,13 @@ it('the OpenAPI document describes every route, parameter, response and error', 
   expect(brief).toEqual(
     expect.arrayContaining([
       'get /v1/kv/{key} timeoutMs at key if-match if-none-match 200 304 404 410 412 default',
-      'put /v1/kv/{key} timeoutMs ttlMs owner raw key if-match if-none-match idempotency-key 200 201 412 422 default',
+      'put /v1/kv/{key} timeoutMs ttlMs owner raw key if-match if-none-match idempotency-key 200 201 409 412 422 default',
       'delete /v1/kv/{key} timeoutMs key if-match if-none-match idempotency-key 200 412 422 default',
-      'put /v1/kv key timeoutMs ttlMs owner raw if-match if-none-match idempotency-key 200 201 412 422 default',
+      'put /v1/kv key timeoutMs ttlMs owner raw if-match if-none-match idempotency-key 200 201 409 412 422 default',
       'delete /v1/kv key timeoutMs if-match if-none-match idempotency-key 200 412 422 default',
       'get /v1/kv prefix after limit delimiter at timeoutMs 200 410 default',
       'get /v1/count prefix after at timeoutMs 200 410 default',
-      'post /v1/run timeoutMs warnings idempotency-key 200 422 default',
+      'post /v1/run timeoutMs warnings idempotency-key 200 409 422 default',
       'get /v1/watch prefix after previous lastEventId last-event-id 200 default',
     ]),
   )
