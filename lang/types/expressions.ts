@@ -161,7 +161,7 @@ export class Expressions {
       record.kind === 'record' &&
       !record.fields.some(({ name }) => name === 'next')
     )
-      return this.#operations.report(
+      return void this.#operations.report(
         node.at,
         `${subject} needs the field next: string?, which contains the page's cursor`,
       )
