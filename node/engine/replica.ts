@@ -45,6 +45,8 @@ export interface EngineParts {
 export class Replica {
   readonly core: Core
   readonly fileReceiver: FileReceiver
+  /** The core's latest request for rows during a file copy. If no file arrives, sending it saves the core a timeout. */
+  #withheld: Message | null = null
   readonly #fileSource: FileSource
   readonly #options: EngineOptions
   readonly #host: EngineHost
@@ -90,7 +92,7 @@ export class Replica {
 
   /** See `Engine.restTicks`. */
   get restTicks(): number {
-    if (this.#isStepping || this.fileReceiver.isActive) return 1
+    if (this.#isStepping || this.fileReceiver.isActive || this.#withheld !== null) return 1
     if (this.#flushAtTick === null) return this.core.restTicks(0)
     return Math.min(this.core.restTicks(1), Math.max(1, this.#flushAtTick - this.#parts.ticks()))
   }
@@ -110,6 +112,10 @@ export class Replica {
       comparison.tick(this.core.state)
       this.#repair.tick(this.core.state)
       this.fileReceiver.tick(this.core.state)
+      if (this.#withheld !== null && !this.fileReceiver.isActive) {
+        this.#parts.post(this.#withheld.to, { type: 'core', message: this.#withheld })
+        this.#withheld = null
+      }
       this.#fileSource.tick(this.core.state.tick)
       watching.tick(this.core)
     })
@@ -176,7 +182,8 @@ export class Replica {
     this.#flushIfDue()
     for (const message of send) {
       this.#parts.durable.assertCovers(message.body)
-      if (message.body.type === 'syncRequest' && this.fileReceiver.isActive) continue
+      if (message.body.type === 'syncRequest') this.#withheld = this.fileReceiver.isActive ? message : null
+      if (message === this.#withheld) continue
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
       this.#parts.log.onMessage(message)
       this.#parts.keepAlive.sent(message)

@@ -93,6 +93,24 @@ const KILLS: readonly (readonly [victim: 'source' | 'receiver', line: string, ot
   ['receiver', COPIED, 'this build'],
 ]
 
+it(
+  'a new node asks for rows without waiting for a timeout if the store is too small for a copy',
+  async () => {
+    const { cluster, servers } = await startFilled(['this build'])
+    await using _ = cluster
+    await leaderOf(servers)
+    await using db = await connect({ servers, ...PATIENT })
+    await db.put('small', 1)
+    const added = await freeAddress()
+    // With this setting, a request for rows times out only after the test has.
+    cluster.start(added, { nodeIps: [...servers, added], options: ['--suspect', '60s'] })
+    await waitFor('the node to be added', () => administer(servers).members.add(added))
+    expect(cluster.output(added)).not.toContain(BEGUN)
+    await commonState([...servers, added])
+  },
+  TEST_MS,
+)
+
 it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(
   'a node joins although the %s is killed at "%s", beside members on %s',
   async (victim, line, others) => {
