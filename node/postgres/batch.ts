@@ -287,8 +287,10 @@ class Batch {
     const outdated = task.syntax && this.#connection.statements.findOutdated(task.syntax)
     const [row] = outdated ? await this.#connection.run(outdated) : []
     const outdatedName = row && `The client of PostgreSQL's process ${row.pid}`
-    // A restore must find the entries that it has written, including those that have expired.
-    const prepare = () => (task.restores ? undefined : this.#deleteExpired(leaderState, deleted))
+    // A restore must find the entries that it has written, including those that have expired. And the build
+    // of an index must not work through a whole backlog, so it indexes the remaining expired records like any others.
+    const prepare = () =>
+      task.restores || deleted.size >= SCANNED_EXPIRED_MAX ? undefined : this.#deleteExpired(leaderState, deleted)
     await this.#fetching(() => task.change(leaderState, outdatedName), prepare)
   }
 
