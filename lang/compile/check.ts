@@ -20,11 +20,11 @@ import { adviceOnConstant, adviceOnFunction } from '../diagnostics/name-hint.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
+import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { formatIndex, formatKey, shortestPrefix } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { isInPlaceUpdate } from './in-place.ts'
-import { boundValues, calledIndex } from './index-reads.ts'
 
 /**
  * Identifies a literal. `slot` is its index among the program's literals, and `at` is its token index for error

@@ -2,7 +2,7 @@
 import type { CallExpression, DeclaredIndex, Expression, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
-import { definitionOf } from '../indexes/definition.ts'
+import { boundValues, definitionOf } from '../indexes/definition.ts'
 import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { costs } from '../limits.ts'
@@ -14,16 +14,6 @@ import { spendBytes } from '../values.ts'
 import { checkedValue, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
 import type { Row, Select } from './page.ts'
-
-/** Returns the index that an operand calls, if any. */
-export function calledIndex(operand: Expression, { indexes }: Pick<Scope, 'indexes'>): DeclaredIndex | undefined {
-  return operand.type === 'call' ? indexes?.get(operand.name) : undefined
-}
-
-/** Returns the values of a bound. As for a declared key, `key(a, b)` bounds the next two columns. */
-export function boundValues(bound: Expression, isDeclared: (name: string) => boolean): readonly Expression[] {
-  return bound.type === 'call' && bound.name === 'key' && !isDeclared('key') ? bound.args : [bound]
-}
 
 /** Compiles `get` or `exists` for a unique index. */
 export function compileLookUp(type: string, call: CallExpression, declared: DeclaredIndex, compile: Compile): Evaluate {

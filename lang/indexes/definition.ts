@@ -1,4 +1,4 @@
-import type { DeclaredIndex } from '../ast.ts'
+import type { DeclaredIndex, Expression } from '../ast.ts'
 import { fillParts, joinKey, type KeyPart, parseKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -80,4 +80,17 @@ export function hasLayout(parts: readonly KeyPart[], { layout }: IndexDefinition
         : kind === 'number'
     })
   )
+}
+
+/** Returns the index that an operand calls, if any. */
+export function calledIndex(
+  operand: Expression,
+  { indexes }: { readonly indexes?: ReadonlyMap<string, DeclaredIndex> },
+): DeclaredIndex | undefined {
+  return operand.type === 'call' ? indexes?.get(operand.name) : undefined
+}
+
+/** Returns the values of a bound. As for a declared key, `key(a, b)` bounds the next two columns. */
+export function boundValues(bound: Expression, isDeclared: (name: string) => boolean): readonly Expression[] {
+  return bound.type === 'call' && bound.name === 'key' && !isDeclared('key') ? bound.args : [bound]
 }

@@ -12,7 +12,7 @@ import type {
   Type,
 } from '../ast.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
-import { boundValues } from '../compile/index-reads.ts'
+import { boundValues } from '../indexes/definition.ts'
 import { costs } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'

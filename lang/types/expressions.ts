@@ -17,8 +17,8 @@ import type {
   Type,
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
-import { boundValues, calledIndex } from '../compile/index-reads.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import { partType, required } from '../module/conform.ts'

@@ -1,5 +1,3 @@
-import type { MigrationState } from './batch-program.ts'
-
 /** A slow batch does not shrink below this size, because a busy cluster makes every batch slow. */
 const KEYS_USUAL_MIN = 64
 /** The same bound for the passes that only list or count keys. */
@@ -19,7 +17,8 @@ export class BatchSize {
   #wasBusy = true
   #fastestMs = Number.POSITIVE_INFINITY
 
-  constructor(pass: MigrationState['pass'] = 'visit') {
+  /** `pass` is the migration's pass. All except `visit` only read. */
+  constructor(pass = 'visit') {
     this.#usualMin = pass === 'visit' ? KEYS_USUAL_MIN : READ_KEYS_USUAL_MIN
     this.#keys = this.#usualMin
   }
