@@ -13,7 +13,7 @@ import type {
 } from '../ast.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
 import { boundValues } from '../indexes/definition.ts'
-import { costs } from '../limits.ts'
+import { costs, limits } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
 
@@ -339,7 +339,11 @@ class Estimator {
     if (this.#module?.indexes.has(name)) {
       // A lookup that finds an entry also reads the record, and derives the entry from it.
       this.#touch(null)
-      const found = { least: 0, most: costs.get + costs.entry }
+      const hasList = this.#module.indexes.get(name)?.columns.some(({ isList }) => isList)
+      const found = {
+        least: 0,
+        most: costs.get + costs.entry + 2 * costs.step * (hasList ? limits.indexEntriesMax : 1),
+      }
       return sumCosts(costs.entry * args.length, cost, this.#keyChecks(args.length), found)
     }
     const callee = this.#module?.callee(name)

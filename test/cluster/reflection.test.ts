@@ -117,6 +117,7 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
         'removeModule',
         'getModule',
         'listModules',
+        'manageIndexes',
       ],
     ],
     ['client.KV', ['execute']],

@@ -99,18 +99,33 @@ it('a point in time can lie within a build, or within the deletion of an owner',
   await deleting.check({ ...READY, 'ages.byAge': 'ready' })
 })
 
-it('--skip-damaged omits the indexes, and a deployment builds them again', async () => {
+/** Returns the output of `backup --skip-damaged` after damaging every copy of `text` in the data file. */
+async function backUpDamaged(text: string, more = {}): Promise<string> {
   const source = await startFilled()
-  await source.db.put('user/o/damaged', { ...user('damaged'), note: 'a conspicuous text' })
+  await source.db.put('user/o/damaged', { ...user('noticeable'), ...more })
   const backUp = () => runClient(['--server-ip', source.address, 'backup', '--skip-damaged', file])
   expect(await backUp()).toMatchObject({ status: 0 })
   const path = join(source.dataDir, 'data.mdb')
-  writeFileSync(path, readFileSync(path, 'latin1').replaceAll('conspicuous', 'conspicuouz'), {
-    encoding: 'latin1',
-    flag: 'r+',
-  })
-  expect(await backUp()).toMatchObject({ status: 5, stdout: expect.stringContaining('The indexes were skipped') })
+  const damaged = readFileSync(path, 'latin1').replaceAll(text, `${text.slice(0, -1)}z`)
+  writeFileSync(path, damaged, { encoding: 'latin1', flag: 'r+' })
+  const { status, stdout } = await backUp()
+  expect(status).toBe(5)
+  return stdout
+}
 
+it('--skip-damaged keeps the indexes if only a record is damaged, and a rebuild deletes its entries', async () => {
+  expect(await backUpDamaged('conspicuous', { note: 'a conspicuous text' })).not.toContain('The indexes were skipped')
+  const target = await start()
+  await target.admin.restore(file)
+  await expect(target.db.put('user/o/twin', user('m1'))).rejects.toMatchObject({ code: 'duplicate' })
+  expect(await target.db.call('shop.find', { email: 'noticeable' })).toMatchObject({ value: null })
+  for (const { name } of (await target.admin.modules.verify(SHOP)).indexes ?? [])
+    await target.admin.modules.verify(SHOP, { rebuild: name })
+  await target.check()
+})
+
+it('--skip-damaged omits the indexes if their list is damaged, and a deployment builds them again', async () => {
+  expect(await backUpDamaged('isUnique')).toContain('The indexes were skipped')
   const target = await start()
   await target.admin.restore(file)
   expect(indexKeys(await rowsOf([target.address]))).toEqual([])
