@@ -149,10 +149,11 @@ export function describeIndexes(open: () => Promise<Store>): void {
     const { revision } = await store.db.put('user/o/start', user('start'), { ttlMs: 1 })
     await store.db.load(users(5), { ttlMs: 1 })
     // Unlike a read, a watch leaves the deletion to the sweeper of an SQL store.
-    const deleted = new Set<string>()
+    // On an SQL store, the watch can also repeat changes from before the revision.
+    const left = new Set(['user/o/start', ...Array.from(users(5), ([key]) => key)])
     for await (const { changes } of store.db.watch('user/', { after: revision })) {
-      for (const { key, value } of changes) if (value === null) deleted.add(key)
-      if (deleted.size === 6) break
+      for (const { key, value } of changes) if (value === null) left.delete(key)
+      if (left.size === 0) break
     }
     expect(indexKeys(await store.rows())).toEqual(['\0x'])
     await store.db.put('user/o/first', user('reused', { tags: ['t'] }), { ttlMs: 1 })
