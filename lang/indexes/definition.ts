@@ -1,5 +1,5 @@
 import type { DeclaredIndex, Expression } from '../ast.ts'
-import { fillParts, joinKey, type KeyPart, parseKey } from '../key-parts.ts'
+import { joinKey, type KeyPart, parseKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { isWellFormed } from '../text.ts'
@@ -56,9 +56,8 @@ const NOTHING = {}
 
 /** Returns the prefix of all keys in an index, or the only key if all parts are fixed. */
 export function recordPrefix({ layout }: IndexDefinition): string {
-  const parts = layout.map((part) => (typeof part !== 'string' && part.length === 1 ? (part[0] ?? '') : layout))
-  const fixed = fillParts<string>(parts, [])
-  return joinKey(fixed.length === layout.length ? fixed : [...fixed, ''])
+  const variable = layout.findIndex((part) => typeof part === 'string' || part.length > 1)
+  return joinKey(variable < 0 ? layout.flat() : [...layout.slice(0, variable).flat(), ''])
 }
 
 /**

@@ -222,7 +222,7 @@ export class Frame implements CallContext, IndexedState {
     // Insert the properties in alphabetical order, because the language's maps must be sorted by key.
     if (created !== undefined) properties.set('created', BigInt(created))
     if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
-    if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? HIDDEN_OWNER : owner)
+    if (owner !== undefined) properties.set('owner', this.mayRead(owner) ? owner : HIDDEN_OWNER)
     properties.set('revision', BigInt(this.#revisionOf(entry)))
     properties.set('value', value)
     properties.set('version', BigInt(version))
@@ -275,7 +275,7 @@ export class Frame implements CallContext, IndexedState {
     this.#entry(key, at)
     const guard = this.#guard
     if (guard?.isSharedOwner?.(key) === true) this.#checkOwned(key, guard, 'read', at)
-    const isShown = (each: string) => guard?.mayRead(each) !== false
+    const isShown = (each: string) => this.mayRead(each)
     if (page !== undefined) return this.#ownershipOf(key)?.page(key, page, isShown) ?? NONE
     const owned = new Set<string>()
     for (const each of this.#ownedBy(key)) if (isShown(each)) owned.add(each)
@@ -459,7 +459,7 @@ export class Frame implements CallContext, IndexedState {
     let before = entry === undefined || entry.value === null ? undefined : entry
     // Charge by value size only if the program may read the key. Otherwise a program with write-only access could infer
     // the value's size from the cost.
-    if (before !== undefined && this.#guard?.mayRead(key) !== false) {
+    if (before !== undefined && this.mayRead(key)) {
       const value = spendRead(before.value, this.spend)
       if (value !== before.value) before = { ...before, value }
     }
@@ -497,8 +497,8 @@ export class Frame implements CallContext, IndexedState {
   }
 
   /**
-   * Calls `take` for each key in the range, and stops after `most` calls have returned true. `take` receives the key, the current value,
-   * and the entry that was stored before the transaction, if any.
+   * Calls `take` for each key in the range, and stops after `most` calls have returned true. `take` receives the key,
+   * the current value, and the entry that was stored before the transaction, if any.
    */
   #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor, guard: Guard | undefined): void {
     const [prefix, from, to = '', isReverse = false] = range

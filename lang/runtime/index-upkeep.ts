@@ -11,7 +11,10 @@ export interface IndexedState {
   mayRead(key: string): boolean
   /** Returns a key's current value. */
   peek(key: string): Value
-  /** Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. If `isSecret` is true, the write stays even if it restores the stored value. */
+  /**
+   * Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. If
+   * `isSecret` is true, the write is kept even if it restores the stored value.
+   */
   writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void
   /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
   finishDeletion(key: string, at: number): void

@@ -45,7 +45,7 @@ export interface IndexProgress {
 /** The result of comparing an index with its records. */
 export interface IndexVerification {
   readonly name: string
-  /** Only a `ready` index has been compared. The store lacks an index that is `absent` although this source is deployed, or `new`. */
+  /** Only a `ready` index has been compared. A missing index is `absent` if this source is deployed, and `new` otherwise. */
   readonly state: StoredIndex['state'] | 'absent' | 'new'
   readonly entries: number
   /** The number of differences that remain. */

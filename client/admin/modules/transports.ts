@@ -49,8 +49,7 @@ export function modulesInProcess(
     (request, options) =>
       cancellable(options, (signal) => {
         const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
-        // After a temporary failure, the outcome of a deployment or removal is unknown, because the change may still be
-        // committed later.
+        // After a temporary failure, the outcome of a change is unknown, because it may still be committed later.
         const outcome = request.type === 'list' || request.type === 'get' ? 'none' : 'unknown'
         return retryTemporaryFailures(
           timeoutMs,
