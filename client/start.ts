@@ -67,9 +67,8 @@ async function start(given: StartOptions): Promise<number> {
   for (const { address } of servers) {
     const error = await probe(address)
     if (error === null) continue
-    printLine(
-      `${sentence(describeListenError(address, error))} To choose another port, run \`${START_COMMAND} --port N\`.`,
-    )
+    printLine(sentence(describeListenError(address, error)))
+    printLine(`If a cluster is already running, use its prompt. Otherwise, run \`${START_COMMAND} --port N\`.`)
     return 1
   }
   if (given.fresh && !deleteData(servers, given.yes ?? false)) return 1

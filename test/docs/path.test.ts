@@ -14,7 +14,7 @@ import { ROOT, readPage, TUTORIAL } from './blocks.ts'
  * The commands that need the npm registry or would change the machine. The test links the packages and starts the units
  * itself. test/package installs the real package.
  */
-const NOT_RUN = /^(npm (pack|install)|useradd|ufw|systemctl) .*$/gm
+const NOT_RUN = /^(npm (pack|install)|ln -s|useradd|ufw|systemctl) .*$/gm
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-path-'))
 const project = join(directory, 'bank')
