@@ -56,3 +56,20 @@ it.each([
     expect(release).toHaveBeenCalledOnce()
   },
 )
+
+it.each([
+  { members: ['leader', 'old', 'other'], asked: ['other', 'leader'] },
+  { members: ['old'], asked: ['old'] },
+])('a replacement in $members asks $asked, and falls back to rows as soon as they decline', ({ members, asked }) => {
+  const options = { id: 'new', seed: 1, receivesFile: true } as unknown as EngineOptions
+  const config = { members: members.map((id) => ({ id })), change: { add: { id: 'new' }, remove: 'old' } }
+  const state = { id: 'new', config, leader: members[0], tick: 0 } as unknown as Core['state']
+  const requests: { readonly to: string; readonly id: number }[] = []
+  const files = { partBytes: 10, mayReceive: () => true } as unknown as FileHost
+  const receiver = new FileReceiver(options, state, files, (to, { id }) => requests.push({ to, id }))
+
+  receiver.tick(state)
+  for (const { to, id } of requests) receiver.receive(to, { type: 'fileDeclined', id })
+  expect(requests.map(({ to }) => to)).toEqual(asked)
+  expect(receiver.isActive).toBe(false)
+})

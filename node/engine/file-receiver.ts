@@ -44,7 +44,7 @@ interface Download extends Pick<FilePart, 'tag' | 'fileBytes' | 'keys'> {
 }
 
 /**
- * Fetches another member's data file for a joining node that has no data yet. It asks each member once, and becomes
+ * Fetches another member's data file for a joining node that has no data yet. It asks the members in turn, and becomes
  * inactive if none of them supplies a sound file. The node then catches up by rows.
  *
  * The file replaces all of the node's rows. While this object is active, the node must therefore neither vote nor merge.
@@ -80,9 +80,7 @@ export class FileReceiver {
     if (!this.isActive) return
     if (!isLearner(state)) return this.stop()
     if (this.#sources === null && (state.leader !== null || state.tick > this.#timeoutTicks)) {
-      // Spare the leader. A member that is being replaced is probably down.
-      const rankOf = (id: NodeId) => (id === state.config.change?.remove ? 2 : Number(id === state.leader))
-      this.#sources = state.config.members.map(({ id }) => id).sort((a, b) => rankOf(a) - rankOf(b))
+      this.#sources = sourcesOf(state)
       this.#askNext()
     }
     const attempt = this.#attempt
@@ -174,6 +172,15 @@ export class FileReceiver {
     this.#sources = []
     this.#endAttempt()
   }
+}
+
+/**
+ * Returns the members to ask, with the leader last. A member that is being replaced is probably down, and waiting for it
+ * would delay the fallback to rows, so it is asked only if it is the only member.
+ */
+function sourcesOf({ config: { members, change }, leader }: State): NodeId[] {
+  const ids = members.map(({ id }) => id).filter((id) => id !== change?.remove || members.length === 1)
+  return ids.sort((a, b) => Number(a === leader) - Number(b === leader))
 }
 
 function isLearner({ id, config }: State): boolean {
