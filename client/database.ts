@@ -509,7 +509,7 @@ export class Database implements AsyncDisposable {
   /**
    * Closes the connection, so that the process can exit. Pending calls and watches fail with `closed`. Closing more
    * than once is harmless. The connection's locks are released, which can take a few seconds if the cluster does
-   * not respond.
+   * not respond, or up to a minute if it is still running the connection's writes.
    *
    * To close gracefully, pass `timeoutMs`. Calls in progress then have that long to finish, while new calls fail with
    * `closed`. Each page of a scan counts as a separate call. Locks stay held in the meantime.

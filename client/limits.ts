@@ -31,10 +31,12 @@ export const LIMITS = {
   /** Default call timeout. */
   timeoutMs: 5_000,
   /**
-   * How long `close` waits for pending writes to be cancelled, and then for the locks to be released. Either can wait for a second behind requests
-   * that have already been sent.
+   * How long `close` waits for pending writes to be cancelled if the cluster executes nothing, and then for the locks to be
+   * released.
    */
   closeLocksMs: 3_000,
+  /** How long `close` waits for pending writes to be cancelled while the cluster is executing the connection's requests. */
+  closeBacklogMsMax: 60_000,
   /** How often an active client refreshes a renewable access token, so that the token is replaced before it expires. */
   tokenMs: 10_000,
   /** How often the client sends its per-node latency measurements to the leader. See `LatencyReporter`. */

@@ -1,5 +1,6 @@
 import { calledName } from '../../lang/module/names.ts'
 import type { Failed, Membership, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
+import { whenStalled } from '../../proto/util/timers.ts'
 import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkTimeout } from '../arguments.ts'
 import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
@@ -75,6 +76,8 @@ export class Session implements StreamOwner {
   #isRetired = false
   /** The result of `beginClosing`, once that has been called. */
   #closing: Promise<boolean> | undefined
+  /** The number of responses to executed requests, including those that no call was waiting for. */
+  #executed = 0
   isClosed = false
 
   constructor(
@@ -163,8 +166,17 @@ export class Session implements StreamOwner {
       this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
     }
     // A write can wait on the leader while a release passes it. An outcome query cancels such a write.
-    const queries = inDoubt.reverse().map((request) => this.outcome(request, { timeoutMs: LIMITS.closeLocksMs }))
-    this.#closing = Promise.allSettled(queries).then((all) => all.every(({ status }) => status === 'fulfilled'))
+    const queries = inDoubt.reverse().map((request) => this.outcome(request, { timeoutMs: LIMITS.closeBacklogMsMax }))
+    const confirmed = Promise.allSettled(queries).then((all) => all.every(({ status }) => status === 'fulfilled'))
+    // The queries usually wait behind the writes, so keep waiting while the cluster works through those.
+    this.#closing = new Promise((resolve) => {
+      const cancel = whenStalled(
+        () => this.#executed,
+        LIMITS.closeLocksMs,
+        () => resolve(false),
+      )
+      void confirmed.then(resolve).then(cancel)
+    })
     return this.#closing
   }
 
@@ -196,6 +208,7 @@ export class Session implements StreamOwner {
   responded(stream: Stream, response: Response): void {
     const call = this.#calls.get(response.number)
     const { kind } = response
+    if (kind?.$case === 'committed' || kind?.$case === 'aborted') this.#executed += 1
     if (call === undefined) {
       // No call is waiting for this response, but it may be the reply to a probe of the preferred server. If that
       // server has recovered, switch back to it.
