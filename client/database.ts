@@ -104,7 +104,9 @@ export class Database implements AsyncDisposable {
     run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
+    writesEnded: () => this.#writesEnded,
   }
+  #writesEnded: Promise<void> | undefined
 
   /** A cleanup callback that runs at the end of `close`, for example to shut down an embedded store. */
   readonly #onClosed: () => Promise<void>
@@ -522,7 +524,10 @@ export class Database implements AsyncDisposable {
     if (!this.#locks.isEmpty) {
       // Stop the other calls first, so that none runs after the lock that protects it has been released. If that is
       // uncertain, the releases fail and the locks expire.
-      if (!(await this.#session.beginClosing())) this.#session.close()
+      this.#writesEnded ??= this.#session.beginClosing().then((isCertain) => {
+        if (!isCertain) this.#session.close()
+      })
+      await this.#writesEnded
       await this.#locks.releaseAll()
     }
     this.#session.close()

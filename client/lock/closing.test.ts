@@ -4,6 +4,7 @@ import { waitFor } from '../../test/support/wait.ts'
 import type { Database } from '../database.ts'
 import { LIMITS } from '../limits.ts'
 import { type Cluster, startCluster } from '../local.ts'
+import { Session } from '../session/session.ts'
 import { failure } from '../testing/connections.ts'
 import type { Lock } from './lock.ts'
 import { RENEW } from './programs.ts'
@@ -77,20 +78,42 @@ describe('closing a connection', () => {
     expect([...(await other.getMany(['early', 'late', place])).keys()]).toEqual(['early'])
   })
 
-  test('cancels a write that waits on the leader, so that it cannot follow the release', async () => {
-    await db.lock('job', LONG)
-    const parse = vi.spyOn(Parser.prototype, 'parse').mockImplementation(() => {})
-    onTestFinished(() => parse.mockRestore())
-    // A deeply nested program goes to the parser's thread.
-    const write = failure(db.run(`put "late" ${'('.repeat(25)}1${')'.repeat(25)};`, {}, { timeoutMs: 60_000 }))
-    const [job] = await waitFor('the parser', () => parse.mock.calls[0])
-    await db.close()
-    expect(await other.count('lock/')).toBe(0)
-    const [[, parsed], parser] = [parse.mock.calls[0]!, parse.mock.contexts[0] as Parser]
-    parse.mockRestore()
-    await new Promise<void>((resolve) => parser.parse(job, (outcome) => resolve(parsed(outcome))))
-    expect(await other.outcome((await write).requestId ?? '')).toMatchObject({ status: 'not_executed' })
-    expect(await other.get('late')).toBeNull()
+  test.each(['pending', 'abandoned'])(
+    'keeps a write that is %s on the leader from following the release',
+    async (state) => {
+      const abandon = new AbortController()
+      await db.lock('job', LONG)
+      const parse = vi.spyOn(Parser.prototype, 'parse').mockImplementation(() => {})
+      onTestFinished(() => parse.mockRestore())
+      // A deeply nested program goes to the parser's thread.
+      const write = failure(
+        db.run(`put "late" ${'('.repeat(25)}1${')'.repeat(25)};`, {}, { timeoutMs: 60_000, signal: abandon.signal }),
+      )
+      const [job] = await waitFor('the parser', () => parse.mock.calls[0])
+      if (state === 'abandoned') abandon.abort()
+      await db.close()
+      expect(await other.count('lock/')).toBe(0)
+      const [[, parsed], parser] = [parse.mock.calls[0]!, parse.mock.contexts[0] as Parser]
+      parse.mockRestore()
+      await new Promise<void>((resolve) => parser.parse(job, (outcome) => resolve(parsed(outcome))))
+      expect(await other.outcome((await write).requestId ?? '')).toMatchObject({ status: 'not_executed' })
+      expect(await other.get('late')).toBeNull()
+    },
+  )
+
+  test('holds back a release until the cluster has confirmed that no write can follow it', async () => {
+    const lock = await db.lock('job', LONG)
+    // The confirmation fails, but only after a write that was sent later has committed.
+    const unconfirmed = () =>
+      other
+        .put('later', true)
+        .then(() => other.put('later', true))
+        .then(() => false)
+    const confirm = vi.spyOn(Session.prototype, 'beginClosing').mockImplementation(unconfirmed)
+    onTestFinished(() => confirm.mockRestore())
+    const [, error] = await Promise.all([db.close(), failure(lock.release())])
+    expect(error).toMatchObject({ code: 'closed' })
+    expect(await other.count('lock/')).toBe(1)
   })
 
   test('during an outage makes release fail, because the lock is still taken', async () => {

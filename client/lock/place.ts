@@ -17,6 +17,8 @@ export interface LockStore {
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result>
   outcome(requestId: string, options: CallOptions): Promise<Ended>
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>
+  /** While the connection is closing, resolves once its writes can no longer run, or once it has closed. */
+  writesEnded?(): Promise<void> | undefined
 }
 
 /** What an election candidate publishes once it becomes the leader. */
@@ -41,9 +43,9 @@ type LockRequest = readonly [text: string, parameters: Parameters]
 /** How long we try to delete our queue entry when we give up on a lock. After that, the entry is left to expire. */
 const LEAVE_TIMEOUT_MS = 1_000
 
-/** Returns how long to try after `error` has ended the wait for a lock. A closing connection allows more time. */
+/** Returns how long to try after `error` has ended the wait for a lock. A closing connection gives up by itself. */
 function leaveTimeoutMs(error: unknown): number {
-  return DecreeError.from(error).code === 'closed' ? LIMITS.closeLocksMs : LEAVE_TIMEOUT_MS
+  return DecreeError.from(error).code === 'closed' ? LIMITS.closeBacklogMsMax : LEAVE_TIMEOUT_MS
 }
 
 export type LockPlace = NonNullable<Awaited<ReturnType<typeof enqueue>>>
@@ -247,6 +249,9 @@ async function enqueue(
 
     /** Like `leave`, but does not resolve until the entry has been deleted or its TTL has run out. */
     async release(): Promise<void> {
+      // A write that has failed with `closed` may still be waiting on the leader, and must not follow the release.
+      const writesEnded = store.writesEnded?.()
+      if (writesEnded !== undefined) await writesEnded
       try {
         await store.run(...departure, { timeoutMs: Math.max(place.leftMs, LEAVE_TIMEOUT_MS) })
       } catch (error) {

@@ -76,8 +76,8 @@ export class Session implements StreamOwner {
   #isRetired = false
   /** The result of `beginClosing`, once that has been called. */
   #closing: Promise<boolean> | undefined
-  /** The number of responses to executed requests, including those that no call was waiting for. */
-  #executed = 0
+  /** Measures progress through the requests that were sent. It omits renewals, because they overtake the others. */
+  #answered = 0
   isClosed = false
 
   constructor(
@@ -160,10 +160,12 @@ export class Session implements StreamOwner {
     const inDoubt: RequestName[] = []
     // Fail the queued calls first, because they would take the places of the calls in flight.
     for (const call of [...this.#calls].reverse()) {
-      if (isNeededForLocks(call)) continue
       const { session, number } = call
-      if (outcomeOf(call) === 'unknown' && session !== undefined) inDoubt.push({ session, number })
-      this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
+      const isKept = isNeededForLocks(call)
+      // A write that was abandoned earlier has been replaced by a query with the same number.
+      const mayRun = isKept ? this.#unknown.open.has(call) : outcomeOf(call) === 'unknown'
+      if (mayRun && session !== undefined) inDoubt.push({ session, number })
+      if (!isKept) this.#fail(call, failureOf(call, 'closed', 'the connection was closed'))
     }
     // A write can wait on the leader while a release passes it. An outcome query cancels such a write.
     const queries = inDoubt.reverse().map((request) => this.outcome(request, { timeoutMs: LIMITS.closeBacklogMsMax }))
@@ -171,7 +173,7 @@ export class Session implements StreamOwner {
     // The queries usually wait behind the writes, so keep waiting while the cluster works through those.
     this.#closing = new Promise((resolve) => {
       const cancel = whenStalled(
-        () => this.#executed,
+        () => this.#answered,
         LIMITS.closeLocksMs,
         () => resolve(false),
       )
@@ -208,7 +210,7 @@ export class Session implements StreamOwner {
   responded(stream: Stream, response: Response): void {
     const call = this.#calls.get(response.number)
     const { kind } = response
-    if (kind?.$case === 'committed' || kind?.$case === 'aborted') this.#executed += 1
+    if (kind?.$case !== 'redirect' && (call === undefined || !isUpkeep(call))) this.#answered += 1
     if (call === undefined) {
       // No call is waiting for this response, but it may be the reply to a probe of the preferred server. If that
       // server has recovered, switch back to it.
@@ -523,7 +525,8 @@ export class Session implements StreamOwner {
     this.#unknown.open.delete(call)
     this.#detach(call)
     this.#pump()
-    if (this.#isRetired && this.#calls.size === 0) this.close()
+    // A closing session must stay open for its outcome queries.
+    if (this.#isRetired && this.#closing === undefined && this.#calls.size === 0) this.close()
   }
 
   /** Frees the call's in-flight slot, removes the call from all queues and detaches its abort listener. */
