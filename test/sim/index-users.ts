@@ -67,12 +67,15 @@ export class IndexUsers {
   readonly #world: World
   readonly #random: Random
   readonly #operator: Operator
+  /** False if a clock may jump, which can expire a request's record before its retry arrives. */
+  readonly #isTimely: boolean
   #leader: Machine | undefined
   #hasWriter = false
   #requests = 0
 
-  constructor(world: World, random: Random) {
+  constructor(world: World, random: Random, isTimely: boolean) {
     this.#world = world
+    this.#isTimely = isTimely
     this.#random = random
     this.#operator = new Operator(world, random)
   }
@@ -222,7 +225,7 @@ export class IndexUsers {
     const send = (machine: Machine, redirectsLeft: number): void => {
       const responded = (response: Response): void => {
         this.#leader = response.type === 'redirect' ? leaderIn(response, this.#world) : machine
-        if (response.type === 'redirect' && redirectsLeft > 0)
+        if (response.type === 'redirect' && redirectsLeft > 0 && (this.#isTimely || !response.proposed))
           this.#later(this.#leader === undefined ? 200 : 5, () =>
             send(this.#leader ?? this.#random.pick(machines), redirectsLeft - 1),
           )

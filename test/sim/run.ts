@@ -145,7 +145,7 @@ class Run {
     const isTimely = !this.#swarm.faults.some(({ fault }) => fault.name === 'clock far ahead')
     this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
-    this.#indexUsers = hasIndexes ? new IndexUsers(this.#world, random.stream('indexes')) : null
+    this.#indexUsers = hasIndexes ? new IndexUsers(this.#world, random.stream('indexes'), isTimely) : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
