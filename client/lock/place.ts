@@ -43,7 +43,7 @@ type LockRequest = readonly [text: string, parameters: Parameters]
 /** How long we try to delete our queue entry when we give up on a lock. After that, the entry is left to expire. */
 const LEAVE_TIMEOUT_MS = 1_000
 
-/** Returns how long to try after `error` has ended the wait for a lock. A closing connection gives up by itself. */
+/** Returns how long to try after `error` has ended the wait for a lock. If the connection is closing, `close` ends the attempt. */
 function leaveTimeoutMs(error: unknown): number {
   return DecreeError.from(error).code === 'closed' ? LIMITS.closeBacklogMsMax : LEAVE_TIMEOUT_MS
 }

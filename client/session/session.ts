@@ -76,7 +76,7 @@ export class Session implements StreamOwner {
   #isRetired = false
   /** The result of `beginClosing`, once that has been called. */
   #closing: Promise<boolean> | undefined
-  /** Measures progress through the requests that were sent. It omits renewals, because they overtake the others. */
+  /** Counts the responses since `beginClosing`. Renewals do not count, because they overtake other requests. */
   #answered = 0
   isClosed = false
 
@@ -210,7 +210,8 @@ export class Session implements StreamOwner {
   responded(stream: Stream, response: Response): void {
     const call = this.#calls.get(response.number)
     const { kind } = response
-    if (kind?.$case !== 'redirect' && (call === undefined || !isUpkeep(call))) this.#answered += 1
+    if (this.#closing !== undefined && kind?.$case !== 'redirect' && (call === undefined || !isUpkeep(call)))
+      this.#answered += 1
     if (call === undefined) {
       // No call is waiting for this response, but it may be the reply to a probe of the preferred server. If that
       // server has recovered, switch back to it.
