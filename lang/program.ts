@@ -134,7 +134,7 @@ export class BoundProgram implements Program {
         return this.#execute(frame, options)
       } catch (error) {
         const isBeyondLimit = error instanceof TokenError && error.code === 'limit_exceeded'
-        if (!isBeyondLimit || frame.ownedDeleted === 0 || options.ownedMax === undefined) throw error
+        if (!isBeyondLimit || !frame.isCostElastic) throw error
         return this.#execute(new Frame(facts, this.#literals, checked, view, options, true), options)
       }
     })
@@ -193,15 +193,16 @@ export class BoundProgram implements Program {
   #reads(frame: Frame): RunResult['reads'] {
     const { literalReads, parameterReads } = this.#compiled.facts
     // The casts are safe, because these literals and parameters have already been validated as keys.
-    for (const slot of literalReads) frame.addToReadSet(this.#literals[slot] as string)
-    for (const name of parameterReads) frame.addToReadSet(frame.parameters.get(name) as string)
+    for (const slot of literalReads) frame.transaction.addToReadSet(this.#literals[slot] as string)
+    for (const name of parameterReads) frame.transaction.addToReadSet(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()
-    for (const [key, before] of frame.readEntries()) reads.set(key, before.value)
+    for (const [key, before] of frame.transaction.readEntries()) reads.set(key, before.value)
     return reads
   }
 
   #result(frame: Frame, reads: RunResult['reads']): RunResult {
-    const { hasAborted, value, writes, deferred } = frame
+    const { hasAborted, value } = frame
+    const { writes, deferred } = frame.transaction
     const status = hasAborted ? 'aborted' : 'committed'
     let bytes = valueBytes(value)
     for (const [key, read] of reads) bytes += Buffer.byteLength(key) + valueBytes(read) + READ_BYTES

@@ -15,10 +15,12 @@ export interface CallContext {
   readonly caller?: string | undefined
   /** Returns a new id with each call. */
   uuid(): string
-  /** Returns a map that describes the key's entry, or null if the key does not exist. */
-  entry(key: string, at: number): Value
-  /** Returns the keys whose owner is `key`. */
-  keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[]
+  readonly transaction: {
+    /** Returns a map that describes the key's entry, or null if the key does not exist. */
+    entry(key: string, at: number): Value
+    /** Returns the keys whose owner is `key`. */
+    keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[]
+  }
 }
 
 /** A built-in function. */

@@ -79,14 +79,14 @@ export class BuiltinCall {
     return key
   }
 
-  /** Validates the key and calls `CallContext.entry`. */
+  /** Validates the key and calls `Transaction.entry`. */
   entry(key: Value): Value {
-    return this.context.entry(this.key(key), this.#at)
+    return this.context.transaction.entry(this.key(key), this.#at)
   }
 
-  /** Validates the key and calls `CallContext.keysOwnedBy`. */
+  /** Validates the key and calls `Transaction.keysOwnedBy`. */
   owned(key: Value, page?: OwnedPage): Value {
-    return this.context.keysOwnedBy(this.key(key), this.#at, page)
+    return this.context.transaction.keysOwnedBy(this.key(key), this.#at, page)
   }
 
   key(value: Value): string {

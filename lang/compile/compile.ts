@@ -62,7 +62,7 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
       const key = compileKey(statement.key, scope)
       return (frame) => {
         frame.step(at)
-        frame.put(key(frame), null, at)
+        frame.transaction.put(key(frame), null, at)
         return NEXT
       }
     }
@@ -135,7 +135,7 @@ function compilePut(put: Put, scope: Scope): Perform {
     const written = value(frame)
     if (written === null && frame.isStrict)
       throw new TokenError('type_error', 'cannot put null; use delete to remove a key', at)
-    frame.put(name, isChecked ? checkedValue(name, written, frame, at) : written, at, lifetime(frame))
+    frame.transaction.put(name, isChecked ? checkedValue(name, written, frame, at) : written, at, lifetime(frame))
     return NEXT
   }
 }
@@ -178,7 +178,7 @@ function compileDeleteScan(scan: Scan, scope: Scope): Perform {
   return (frame) => {
     frame.step(at)
     const [keys, most] = range(frame)
-    frame.deleteAll(keys, most, at)
+    frame.transaction.deleteAll(keys, most, at)
     return NEXT
   }
 }

@@ -195,19 +195,19 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
   const key = compileKey(expression, scope)
   switch (type) {
     case 'get':
-      if (!mayBeDeclared(expression, scope)) return (frame) => frame.get(key(frame), at)
+      if (!mayBeDeclared(expression, scope)) return (frame) => frame.transaction.get(key(frame), at)
       return (frame) => {
         const name = key(frame)
-        return checkedValue(name, frame.get(name, at), frame, at)
+        return checkedValue(name, frame.transaction.get(name, at), frame, at)
       }
     case 'exists':
-      return (frame) => frame.exists(key(frame), at)
+      return (frame) => frame.transaction.exists(key(frame), at)
     case 'version':
-      return (frame) => frame.version(key(frame), at)
+      return (frame) => frame.transaction.version(key(frame), at)
     case 'revision':
-      return (frame) => frame.revision(key(frame), at)
+      return (frame) => frame.transaction.revision(key(frame), at)
     case 'expires':
-      return (frame) => frame.expires(key(frame), at)
+      return (frame) => frame.transaction.expires(key(frame), at)
     default:
       return type satisfies never
   }

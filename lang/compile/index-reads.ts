@@ -1,28 +1,25 @@
 // Compiles `get`, `exists` and the range of a `scan` or `page` whose operand is an index.
 import type { CallExpression, DeclaredIndex, Expression, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { TokenError } from '../errors.ts'
-import { boundValues, definitionOf } from '../indexes/definition.ts'
+import { boundValues } from '../indexes/definition.ts'
 import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
-import { recordOf } from '../runtime/index-upkeep.ts'
 import type { Value } from '../value.ts'
 import { spendBytes } from '../values.ts'
 import { checkedValue, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
-import type { Row, Select } from './page.ts'
+import type { Select } from './page.ts'
 
 /** Compiles `get` or `exists` for a unique index. */
 export function compileLookUp(type: string, call: CallExpression, declared: DeclaredIndex, compile: Compile): Evaluate {
   const open = compileOpening(call, declared, compile)
   return (frame) => {
-    const { index, leading } = open(frame)
-    const entry = index.prefix + leading
+    const { reader, leading } = open(frame)
     frame.step(call.at, costs.get)
-    const record = recordOf(frame, index, entry, frame.peek(entry))
+    const record = reader.get(leading)
     if (type === 'exists') return record !== undefined
     if (record === undefined) return null
     return checkedValue(remember(record[0], declared.key.value, frame), record[1], frame, call.at)
@@ -49,19 +46,12 @@ export function compileIndexRange(
   }
   const [lower, upper] = [compileBound(from), compileBound(to)]
   return (frame) => {
-    const { index, leading } = open(frame)
+    const { reader, leading } = open(frame)
+    const { index } = reader
     return {
       range: [index.prefix + leading, lower(frame, index, leading), upper(frame, index, leading), isReverse],
       identity: index.text + leading,
-      read(range, most) {
-        const rows: Row[] = []
-        frame.forEachEntry(range, most, at, (position, stored) => {
-          const record = recordOf(frame, index, position, stored)
-          if (record !== undefined) rows.push({ position, key: record[0], value: record[1] })
-          return record !== undefined || frame.isPredicting
-        })
-        return rows
-      },
+      read: (range, most) => reader.scan(range, most, at),
     }
   }
 }
@@ -81,15 +71,8 @@ function compileOpening({ args, at }: CallExpression, declared: DeclaredIndex, c
     const given = sources.map((source) => values[source])
     const unknown = given.findIndex((value) => keyPartProblem(value) !== undefined)
     const fixed = fillParts(parts, (unknown < 0 ? given : given.slice(0, unknown)) as KeyPart[])
-    frame.checkReadable(joinKey(unknown < 0 ? fixed : [...fixed, '']), unknown < 0, at)
-    const index = frame.indexes.find(definitionOf(declared))
-    if (index?.state === 'ready') return { index, leading }
-    const problem = index?.state === 'building' ? 'is not completely built' : 'is not deployed'
-    throw new TokenError(
-      'unknown_index',
-      `the index ${declared.name} ${problem}; run decree-client deploy with this module or call modules.deploy, unless this program is outdated`,
-      at,
-    )
+    const start = joinKey(unknown < 0 ? fixed : [...fixed, ''])
+    return { reader: frame.transaction.openIndex(declared, start, unknown < 0, at), leading }
   }
 }
 

@@ -5,19 +5,13 @@ import { TokenError } from '../errors.ts'
 import { ENTRY_KEY_BYTES_MAX } from '../indexes/entries.ts'
 import { costs } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
+import type { Row } from '../runtime/index-reader.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
 import { spendBytes, typeName } from '../values.ts'
 import { checkedValue, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
 import { checkedLimit, compileRange, rangeOf, readWithin } from './scan.ts'
-
-/** A record, and its place in the order of a scan: its entry in the index, or else its key. */
-export interface Row {
-  readonly position: string
-  readonly key: string
-  readonly value: Value
-}
 
 /** Evaluates the operand and the bounds of a scan. */
 export type Select = (frame: Frame) => {
@@ -33,7 +27,7 @@ export function compileKeyRange(scan: Scan, compile: Compile): Select {
   return (frame) => {
     const [range, bound] = evaluate(frame)
     const read = (part: ScanRange, most: number) =>
-      frame.scan(part, bound ?? most, scan.at).map(([key, value]) => ({ position: key, key, value }))
+      frame.transaction.scan(part, bound ?? most, scan.at).map(([key, value]) => ({ position: key, key, value }))
     return { range, identity: range[0], read }
   }
 }
@@ -77,7 +71,8 @@ export function compileIndexDeletion(scan: Scan, select: Select, compile: Compil
   const limit = compileLimit(scan, compile)
   return (frame) => {
     const { range, read } = select(frame)
-    for (const { key } of read(range, limit(frame) ?? Number.POSITIVE_INFINITY)) frame.put(key, null, scan.at)
+    for (const { key } of read(range, limit(frame) ?? Number.POSITIVE_INFINITY))
+      frame.transaction.put(key, null, scan.at)
   }
 }
 

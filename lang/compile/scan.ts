@@ -12,7 +12,7 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   const range = compileRange(scan, compile)
   return (frame) => {
     const [keys, most, limit] = range(frame)
-    return readWithin(frame, scan, limit, (count) => frame.scan(keys, most ?? count, scan.at))
+    return readWithin(frame, scan, limit, (count) => frame.transaction.scan(keys, most ?? count, scan.at))
   }
 }
 

@@ -4,13 +4,18 @@ import { costs } from '../limits.ts'
 import { spendRead } from '../size.ts'
 import type { Value } from '../value.ts'
 import type { Spend } from '../values.ts'
+import type { ScanRange } from './run.ts'
 
-/** A transaction's view of records and index entries, without access checks. `Frame` implements it. */
+/** A transaction's view of records and index entries, without access checks. */
 export interface IndexedState {
   readonly spend: Spend
+  /** See `ProgramView.isPrediction`. */
+  readonly isPredicting: boolean
   mayRead(key: string): boolean
   /** Returns a key's current value. */
   peek(key: string): Value
+  /** Visits the entries of an index until `take` has accepted `most` of them. */
+  forEachEntry(range: ScanRange, most: number, at: number, take: (entry: string, value: Value) => boolean): void
   /**
    * Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. If
    * `isSecret` is true, the write is kept even if it restores the stored value.

@@ -43,7 +43,12 @@ function callWithCost(
   }
   const value = builtin.call(
     args,
-    { spend, nowMs: 1_700_000_000_000, uuid: () => 'an-id', entry: (key) => key, keysOwnedBy: (key) => [key] },
+    {
+      spend,
+      nowMs: 1_700_000_000_000,
+      uuid: () => 'an-id',
+      transaction: { entry: (key) => key, keysOwnedBy: (key) => [key] },
+    },
     7,
   )
   return { value, cost }

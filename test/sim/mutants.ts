@@ -696,9 +696,9 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('a parsed shape is still waited for', 'node/exec/parking.ts', '    this.#forget(shape, waiting)\n', ''),
   mutant(
     'a key expires by the clock of its reader',
-    'lang/runtime/frame.ts',
+    'lang/runtime/transaction.ts',
     'let before = entry === undefined || entry.value === null ? undefined : entry',
-    'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.nowMs ? undefined : entry',
+    'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.#nowMs ? undefined : entry',
   ),
   mutant(
     'a key expires although it was renewed meanwhile',
