@@ -219,10 +219,12 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
   const compile = INSPECTING_FUNCTIONS.has(name) ? compileBorrowed : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
   const isChecked = name === 'entry' && mayBeDeclared(args[0], scope)
+  const mayBecomeBound = name === 'key' && Boolean(scope.indexes?.size)
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, costs.call)
     const result = builtin.call(values, frame, at)
+    if (mayBecomeBound) frame.keyParts = (frame.keyParts ?? new Map()).set(result, values)
     return isChecked ? checkedEntry(values[0] as string, result, frame, at) : result
   }
 }

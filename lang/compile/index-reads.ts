@@ -1,11 +1,13 @@
 // Compiles `get`, `exists` and the range of a `scan` or `page` whose operand is an index.
 import type { CallExpression, DeclaredIndex, Expression, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { boundValues } from '../indexes/definition.ts'
+import { TokenError } from '../errors.ts'
+import { AMBIGUOUS_BOUND, boundValues } from '../indexes/definition.ts'
 import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
+import { typeProblem } from '../module/stored-records.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import { spendBytes } from '../values.ts'
@@ -41,7 +43,10 @@ export function compileIndexRange(
     const evaluate = compileColumns(nodes, declared, call.args.length, compile, !needsBounds && nodes[0] === bound)
     return (frame: Frame, index: Index, leading: string) => {
       const values = evaluate(frame)
-      return (values[0] ?? null) === null ? '' : index.prefix + encodeAll(leading, values, declared, frame, at)
+      const [first = null] = values
+      if (nodes[0] === bound && isAmbiguous(first, declared.columns.slice(call.args.length), frame))
+        throw new TokenError('invalid_argument', AMBIGUOUS_BOUND, bound.at)
+      return first === null ? '' : index.prefix + encodeAll(leading, values, declared, frame, at)
     }
   }
   const [lower, upper] = [compileBound(from), compileBound(to)]
@@ -54,6 +59,13 @@ export function compileIndexRange(
       read: (range, most) => reader.scan(range, most, at),
     }
   }
+}
+
+/** Whether a bound is a string from `key(…)`, and that call would select other records if it were written in place. */
+function isAmbiguous(bound: Value, columns: DeclaredIndex['columns'], frame: Frame): boolean {
+  const parts = frame.keyParts?.get(bound)
+  if (parts === undefined || parts[0] === bound) return false
+  return parts.every((part, offset) => columns[offset] && typeProblem(part, columns[offset].type, '') === undefined)
 }
 
 /** Compiles the leading values. The result checks the caller's access, and finds the index in the store. */

@@ -1,9 +1,9 @@
 /** The releases that have checked modules, oldest first. See "Rules and releases" in docs/internals/language.md. */
-export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const
+export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const
 
 export type Release = (typeof RELEASES)[number]
 
-export const LATEST: Release = '0.5.0'
+export const LATEST: Release = '0.6.0'
 
 export function isBefore(release: Release, other: Release): boolean {
   return RELEASES.indexOf(release) < RELEASES.indexOf(other)
@@ -38,6 +38,8 @@ export const RULES = {
   'reserved-prefix': { severity: 'warning', since: '0.5.0' },
   'text-range': { severity: 'warning', since: '0.5.0' },
   'unknown-rule': { severity: 'warning', since: '0.5.0' },
+  'index-bound': { severity: 'warning', since: '0.6.0' },
+  'always-unique': { severity: 'warning', since: '0.6.0' },
 } as const
 
 export type Rule = keyof typeof RULES

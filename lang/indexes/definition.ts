@@ -93,3 +93,6 @@ export function calledIndex(
 export function boundValues(bound: Expression, isDeclared: (name: string) => boolean): readonly Expression[] {
   return bound.type === 'call' && bound.name === 'key' && !isDeclared('key') ? bound.args : [bound]
 }
+
+export const AMBIGUOUS_BOUND =
+  'this bound of an index was built by key(…) elsewhere, so it is one string; write key(a, b) here to bound several columns, or key(x) to compare the next column with the string x'

@@ -1,6 +1,7 @@
 import type { Note } from '../diagnostics/notes.ts'
 import { isBefore, LATEST, RELEASES, type Release, RULES, type Rule } from '../diagnostics/rules.ts'
 import { checkTypes } from '../types/check.ts'
+import { checkIndexes } from '../types/index-uses.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import type { Value } from '../value.ts'
 import type { CheckedProgram } from './check.ts'
@@ -34,7 +35,8 @@ export function findingsOf(
   observe?: TypeObserver,
 ): Findings {
   const suppressions = source.suppressions()
-  const found = [...suppressions.filter(checkTypes(programs, literals, observe)), ...suppressions.mistakes]
+  const all = [...checkTypes(programs, literals, observe), ...checkIndexes([...module.indexes.values()], programs)]
+  const found = [...suppressions.filter(all), ...suppressions.mistakes]
   const first = firstRelease(module)
   const dated = found
     .map((finding) => ({ ...finding, ...RULES[finding.rule], ...suppressions.dateOf(finding) }))

@@ -47,6 +47,8 @@ export class Frame implements CallContext, Meter {
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The value type of each key that came from a declaration (see `compile/declared-keys.ts`). */
   keyTypes: Map<string, Type> | undefined = undefined
+  /** The arguments from which `key(…)` has built each string. Recorded only for the bounds of indexes (see `index-reads.ts`). */
+  keyParts: Map<Value, readonly Value[]> | undefined = undefined
   /** The cost so far. */
   cost = 0
   /** See `RunUsage`. */
