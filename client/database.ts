@@ -34,7 +34,7 @@ import type { LockStore } from './lock/place.ts'
 import { type DryRunOption, type DryRunResult, decodeDryRun, requestText } from './program/dry-run.ts'
 import { checkKeys, Entries } from './program/entries.ts'
 import { callText, definedArguments, type ModuleProgram, withProgramName } from './program/named.ts'
-import { NoteWarnings, type NoteWarningsOption } from './program/note-warnings.ts'
+import { NOTE_WARNINGS, type NoteWarningsOption } from './program/note-warnings.ts'
 import {
   encodeProgram,
   explainUnused,
@@ -75,12 +75,6 @@ import type { WatchBatch, WatchOptions } from './watch/options.ts'
 import { Watches } from './watch/watches.ts'
 
 const OPTIONS = 'the options'
-
-/**
- * Warns about likely mistakes in programs. All connections share this instance, so reconnecting does not repeat the
- * warnings.
- */
-const NOTE_WARNINGS = new NoteWarnings()
 
 /**
  * A connection to a cluster, created by `connect`. A process can share one `Database` among all its concurrent calls.
@@ -124,8 +118,8 @@ export class Database implements AsyncDisposable {
     this.#session = session
     this.#onClosed = afterwards
     this.#watches = new Watches(session)
-    this.#entries = new Entries(createRequester(session))
-    this.#changes = new Changes(createRequester(session))
+    this.#entries = new Entries(createRequester(session, noteWarnings))
+    this.#changes = new Changes(createRequester(session, noteWarnings))
   }
 
   /**
@@ -423,7 +417,9 @@ export class Database implements AsyncDisposable {
   load(entries: LoadEntries<Input, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
     validateCallOptions(options, OPTIONS)
-    return this.#write('load', options, () => load(createRequester(this.#session), entries, options))
+    return this.#write('load', options, () =>
+      load(createRequester(this.#session, this.#noteWarnings), entries, options),
+    )
   }
 
   /**
@@ -572,7 +568,12 @@ export class Database implements AsyncDisposable {
   }
 
   #transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return transact(createRequester(this.#session), this.#conflicts, work, withTimeout(options, this.#callTimeoutMs))
+    return transact(
+      createRequester(this.#session, this.#noteWarnings),
+      this.#conflicts,
+      work,
+      withTimeout(options, this.#callTimeoutMs),
+    )
   }
 
   #runOrTry(

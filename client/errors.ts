@@ -50,6 +50,7 @@ export interface DecreeErrorDetails {
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
+  readonly indexHash?: string | undefined
   readonly partial?: PartialChange | undefined
   readonly cause?: unknown
 }
@@ -98,6 +99,8 @@ export class DecreeError extends Error {
    * - `not_allowed`: the string `token`, if the credentials are missing or invalid.
    */
   declare readonly subject?: string
+  /** For a `duplicate` error, identifies the index's definition. Unlike `subject`, it does not depend on any name. */
+  declare readonly indexHash?: string
   /** Present if a migration or restore failed after it had begun to write. `outcome` concerns only its last transaction. */
   declare readonly partial?: PartialChange
 
@@ -115,8 +118,10 @@ export class DecreeError extends Error {
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
     if (details.partial !== undefined) this.partial = details.partial
-    // If the cause has the same code, this error only adds context. In that case, default to the cause's `subject`.
-    const { cause, subject = cause instanceof DecreeError && cause.code === code ? cause.subject : undefined } = details
+    // If the cause has the same code, this error only adds context. In that case, default to the cause's details.
+    const original = details.cause instanceof DecreeError && details.cause.code === code ? details.cause : undefined
+    const { subject = original?.subject, indexHash = original?.indexHash } = details
+    if (indexHash !== undefined) this.indexHash = indexHash
     if (subject !== undefined) this.subject = subject
   }
 

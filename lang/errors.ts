@@ -45,6 +45,8 @@ export class LanguageError extends Error {
   readonly limit?: LimitDetails
   /** The name of the offending parameter, if the caller passed an unexpected one or one of the wrong type. For `duplicate`, the name of the index. */
   readonly parameter?: string
+  /** For `duplicate`, see `hashDefinition`. */
+  readonly indexHash?: string
 
   constructor(
     code: LanguageErrorCode,
@@ -53,6 +55,7 @@ export class LanguageError extends Error {
       readonly position?: Position
       readonly limit?: LimitDetails | undefined
       readonly parameter?: string | undefined
+      readonly indexHash?: string | undefined
     } = {},
   ) {
     super(message)
@@ -60,6 +63,7 @@ export class LanguageError extends Error {
     if (details.position !== undefined) this.position = details.position
     if (details.limit !== undefined) this.limit = details.limit
     if (details.parameter !== undefined) this.parameter = details.parameter
+    if (details.indexHash !== undefined) this.indexHash = details.indexHash
   }
 
   /** The name of the exceeded limit or the rejected parameter. Applications see it as `DecreeError.subject`. */
@@ -78,6 +82,7 @@ export class TokenError extends Error {
   readonly at: number | undefined
   readonly limit: LimitDetails | undefined
   parameter: string | undefined
+  indexHash: string | undefined
   /** The calls between a module's programs that led to the error, outermost first. */
   readonly calls: { readonly name: string; readonly at: number }[] = []
 

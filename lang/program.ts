@@ -3,6 +3,7 @@ import { type Shape, shapeOfTree } from './compile/shape.ts'
 import { languageError, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
 import { exceeded, type LanguageError, TokenError } from './errors.ts'
+import { describeGap } from './indexes/gaps.ts'
 import { limits } from './limits.ts'
 import { parseShape, treeOf } from './parse/parse.ts'
 import { scanProgram } from './parse/scan.ts'
@@ -182,9 +183,15 @@ export class BoundProgram implements Program {
     try {
       this.#compiled.perform(frame)
       const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
-      if (frame.notes.found === undefined) return result
-      const notes = [...frame.notes.found].flatMap(([at, sentence]) => this.#runNote(at, sentence))
-      return notes.length === 0 ? result : { ...result, notes }
+      const gaps = frame.hasAborted ? undefined : frame.transaction.gaps
+      if (frame.notes.found === undefined && gaps === undefined) return result
+      const notes = [
+        ...[...(frame.notes.found ?? [])].flatMap(([at, sentence]) => this.#runNote(at, sentence)),
+        ...(gaps ?? [])
+          .flatMap((gap) => this.#runNote(gap.at, describeGap(gap)))
+          .map((note) => ({ ...note, isIndexGap: true })),
+      ]
+      return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
     } finally {
       options.onCost?.(frame.cost, frame)
     }

@@ -2,6 +2,8 @@ import { programName } from '../../lang/module/names.ts'
 import { withoutLiterals } from '../../lang/parse/without-literals.ts'
 import type { Note } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import type { ProgramResult } from '../session/call.ts'
+import { indexGapsIn } from './notes.ts'
 
 /** The `noteWarnings` option, which can be set on a connection or on an individual `run` or `call`. */
 export interface NoteWarningsOption {
@@ -47,15 +49,23 @@ export class NoteWarnings {
     this.#emitOnce(describeProgram(text), 'limit', message, 'DECREE_NEAR_LIMIT')
   }
 
+  /** Emits the notes about indexes that did not apply to a write by one of the library's own programs. */
+  emitIndexGaps(response: ProgramResult): void {
+    for (const message of indexGapsIn(response.value)) this.#emitOnce('', message, message, 'DECREE_NOTE')
+  }
+
   #emitOnce(program: string, topic: string, message: string, code: string): void {
     const key = `${program}\n${topic}`
     if (this.#emitted.size > LIMITS.noteWarningsMax || this.#emitted.has(key)) return
     this.#emitted.add(key)
     if (this.#emitted.size > LIMITS.noteWarningsMax) return warn('further notes are only reported in result.notes')
     const shown = program.length > SHOWN_LENGTH ? `${program.slice(0, SHOWN_LENGTH)}…` : program
-    warn(`${message} in: ${shown}`, code)
+    warn(shown === '' ? message : `${message} in: ${shown}`, code)
   }
 }
+
+/** Shared by all connections, so that a process reports each note once. */
+export const NOTE_WARNINGS = new NoteWarnings()
 
 function describeProgram(text: string): string {
   try {

@@ -8,3 +8,10 @@ export function notesIn({ notes }: { readonly notes?: Notes | undefined }): read
     position === undefined ? [] : [{ message: escapeInvisible(message), position }],
   )
 }
+
+/** Returns the warnings about indexes that did not apply to a write, without their positions in the program. */
+export function indexGapsIn({ notes }: { readonly notes?: Notes | undefined }): readonly string[] {
+  return (notes?.notes ?? []).flatMap(({ message, isIndexGap }) =>
+    isIndexGap ? escapeInvisible(message.replace(/ \(line \d+, column \d+\)$/, '')) : [],
+  )
+}

@@ -4,6 +4,7 @@ import { DecreeError } from '../errors.ts'
 import type { CallOptions, Operation, ProgramResult } from '../session/call.ts'
 import type { Session } from '../session/session.ts'
 import { asInt, asList } from '../wire/parts.ts'
+import { NOTE_WARNINGS } from './note-warnings.ts'
 import { mayWrite } from './program.ts'
 
 /** Sends a program to the cluster and returns the raw result. One library call may send several programs. */
@@ -16,14 +17,16 @@ export type Request = (program: Operation) => Promise<ProgramResult>
  * Returns a function that sends the library's own programs through `session`. The function strips line and column
  * numbers from errors, because they refer to code that the application never sees.
  */
-export function createRequester(session: Pick<Session, 'execute'>): SendProgram {
+export function createRequester(session: Pick<Session, 'execute'>, noteWarnings = true): SendProgram {
   return async (program, options) => {
     try {
-      return await session.execute(
+      const response = await session.execute(
         program,
         'text' in program ? mayWrite(program.text) : program.$case !== 'rows',
         options,
       )
+      if (noteWarnings && response.value.notes !== undefined) NOTE_WARNINGS.emitIndexGaps(response)
+      return response
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       if (error.position === undefined) throw error

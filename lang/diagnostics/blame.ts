@@ -17,13 +17,13 @@ export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: 
  * with a caret under the error.
  */
 export function languageError(fault: TokenError, text: string, withExcerpt: boolean): LanguageError {
-  const { code, message, limit, parameter } = fault
+  const { code, message, limit, parameter, indexHash } = fault
   const offset = offsetOf(fault, text)
-  if (offset === undefined) return new LanguageError(code, message, { limit, parameter })
+  if (offset === undefined) return new LanguageError(code, message, { limit, parameter, indexHash })
   const position = positionAt(text, offset)
   const sentence = `${message} (line ${position.line}, column ${position.column})`
   const excerpt = withExcerpt ? `\n${excerptAt(text, offset)}` : ''
-  return new LanguageError(code, sentence + excerpt, { position, limit, parameter })
+  return new LanguageError(code, sentence + excerpt, { position, limit, parameter, indexHash })
 }
 
 /**

@@ -17,6 +17,8 @@ export interface Note {
   readonly rule?: Rule
   /** Present if earlier releases did not report the note. */
   readonly since?: Release
+  /** Set if an index did not apply to a write. */
+  readonly isIndexGap?: boolean | undefined
 }
 
 /** Runs the lint checks on a program text. Returns the first `NOTES_MAX` notes, in source order. */

@@ -16,6 +16,8 @@ export type StoredIndex = Pick<Index, 'id' | 'name' | 'state' | 'text'>
 /** The indexes of a store. */
 export class Catalog {
   static readonly EMPTY = new Catalog([])
+  /** Stands for a catalog that is unreadable on every node. */
+  static readonly LOST = new Catalog([])
   /** An SQL store reads its catalog in every transaction, so the result of `decode` is reused. */
   static #latest = { value: null as Value, catalog: Catalog.EMPTY }
 
@@ -59,12 +61,17 @@ export class Catalog {
     return this.#byText.get(text)
   }
 
-  /** Returns a function that derives the key's entries from its value, or undefined if no index covers the key. */
-  deriverFor(key: string): ((value: Value) => Derived) | undefined {
+  /** Returns the maintained indexes that the key's first part does not rule out, if there are any. */
+  candidatesFor(key: string): readonly Index[] | undefined {
     if (this.#maintained.size === 0) return undefined
     const first = firstPart(key)
     const [fixed, variable] = [first === '' ? undefined : this.#maintained.get(first), this.#maintained.get('')]
-    const candidates = fixed && variable ? [...fixed, ...variable] : (fixed ?? variable)
+    return fixed && variable ? [...fixed, ...variable] : (fixed ?? variable)
+  }
+
+  /** Returns a function that derives the key's entries from its value, or undefined if no index covers the key. */
+  deriverFor(key: string): ((value: Value) => Derived) | undefined {
+    const candidates = this.candidatesFor(key)
     const parts = candidates && partsOf(key)
     if (candidates === undefined || parts === undefined) return undefined
     const indexes = candidates.filter(({ definition }) => hasLayout(parts, definition))

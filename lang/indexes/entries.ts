@@ -27,6 +27,8 @@ export interface Derived {
   count: number
   /** Set if the record exceeds a limit. It cannot be written then, and `entries` omits those that cannot exist. */
   excess?: (at: number | undefined) => TokenError
+  /** An index that omits the record, or an element of its list, because the value does not fit the declaration. */
+  misfit?: Index
 }
 
 /** An upper bound on the size of an entry's key. It is below LMDB's limit of 1,978 bytes. */
@@ -50,7 +52,10 @@ export function deriveEntries(
     exceeded('indexEntriesMax', `indexing ${JSON.stringify(key)} with ${count} entries`, count, at)
   for (const index of indexes) {
     const columns = columnsOf(index.definition, parts, value)
-    if (columns === undefined) continue
+    if (columns === undefined) {
+      if (hasInvalidColumn(index.definition, value)) derived.misfit = index
+      continue
+    }
     const { before, elements, after } = columns
     if (elements.length > limits.indexEntriesMax) {
       derived.excess = tooMany(elements.length)
@@ -59,6 +64,7 @@ export function deriveEntries(
     derived.count += elements.length
     for (const element of elements) {
       const middle = element === NO_LIST ? '' : encodeValue(element)
+      if (middle === undefined && element !== null) derived.misfit = index
       if (middle === undefined || only?.startsWith(middle, index.prefix.length + before.length) === false) continue
       const values = before + middle + after
       if (fitsInEntry(values))
@@ -100,7 +106,17 @@ function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], valu
   return { before, elements, after }
 }
 
-function fieldOf(value: Value, name: string): Value {
+/** Whether the value is not a record, or has a column that is neither null nor of a kind that the index can contain. */
+function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
+  return columns.some((column) => {
+    if (typeof column === 'number') return false
+    const field = fieldOf(value, String(column))
+    if (field === null) return !isMap(opened(value))
+    return typeof column === 'object' ? !isList(opened(field)) : encodeValue(field) === undefined
+  })
+}
+
+export function fieldOf(value: Value, name: string): Value {
   const record = opened(value)
   return isMap(record) ? (record.get(name) ?? null) : null
 }

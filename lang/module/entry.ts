@@ -7,6 +7,8 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { tokenOffsets } from '../diagnostics/blame.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
+import { definitionOf } from '../indexes/definition.ts'
+import type { IndexGap } from '../indexes/gaps.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { positionAt } from '../source.ts'
 import type { Value } from '../value.ts'
@@ -30,6 +32,8 @@ export class EntryPoint {
   readonly #program: CheckedProgram
   readonly #helpers: readonly Declaration[]
   readonly #routine: Routine
+  /** What to report for each declared unique index, if the store does not enforce it. */
+  readonly #uniqueIndexes: readonly IndexGap[]
   /** Set if the result contains a named type, whose undeclared fields the caller must not receive. */
   readonly #result: Expectation | null
   readonly #parameters: readonly (Expectation & { readonly name: string })[]
@@ -47,6 +51,13 @@ export class EntryPoint {
     this.#program = program
     this.#helpers = module.programs.filter(({ isExported }) => !isExported)
     this.#routine = compileRoutine(program, new Map())
+    this.#uniqueIndexes = [...module.indexes.values()]
+      .filter(({ isUnique }) => isUnique)
+      .map((each) => ({
+        cause: 'unready',
+        index: { name: `${module.name}.${each.name}`, text: definitionOf(each) },
+        at: each.at,
+      }))
     const { result: type, at } = program.declaration
     this.#result = type !== null && mentionsName(type) ? { type, subject: 'the result', at, undeclared: 'drop' } : null
     this.#parameters = program.declaration.parameters.map((field) => ({
@@ -84,6 +95,10 @@ export class EntryPoint {
       const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
       const result = this.#result === null ? value : conform(value, this.#result, frame.spend)
       frame.end(result, false, this.#program.declaration.at)
+      const { transaction } = frame
+      if (transaction.writes.size === 0) return
+      for (const gap of this.#uniqueIndexes)
+        if (transaction.indexes.find(gap.index.text)?.state !== 'ready') transaction.reportGap(gap)
     } catch (error) {
       if (error !== ABORTED) throw error
     }

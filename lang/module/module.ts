@@ -30,6 +30,8 @@ export interface Module extends Findings {
   readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
   readonly indexes: readonly (DeclaredIndex & { readonly doc: string })[]
   readonly programs: readonly ExportedProgram[]
+  /** Whether the programs' texts declare the unique indexes of their keys, so that a store can warn if it lacks one. */
+  readonly carriesUniqueIndexes: boolean
   readonly parts: readonly ModulePart[]
 }
 
@@ -82,7 +84,7 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
       })),
       keys: Array.from(module.keys.values(), (key) => ({ ...key, doc: source.docBefore(key.at) })),
       indexes: Array.from(module.indexes.values(), (index) => ({ ...index, doc: source.docBefore(index.at) })),
-      programs: exported.map((program) => extract(program, module, source)),
+      ...extractAll(exported, module, source),
       parts: outline(module, programs, source, literals),
     }
   })
@@ -97,11 +99,34 @@ function syntaxOf({ usesIndexSyntax, keys, usesTypeSyntax, programs }: ResolvedM
   return usesTypeSyntax || usesCaller ? 'types' : undefined
 }
 
-function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSource): ExportedProgram {
+/** Half of the limit on a stored module. Larger texts do not carry unique indexes, which could prevent a deployment. */
+const CARRYING_TEXTS_BYTES_MAX = 512 * 1024
+
+function extractAll(exported: readonly CheckedProgram[], module: ResolvedModule, source: ModuleSource) {
+  const unique = [...module.indexes.values()].filter(({ isUnique }) => isUnique)
+  try {
+    const programs = exported.map((program) => extract(program, module, source, unique))
+    const bytes = programs.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
+    if (unique.length === 0 || bytes <= CARRYING_TEXTS_BYTES_MAX)
+      return { programs, carriesUniqueIndexes: unique.length > 0 }
+  } catch (error) {
+    // The program may fit the limits without the indexes.
+    if (!(error instanceof TokenError)) throw error
+  }
+  return { programs: exported.map((program) => extract(program, module, source, [])), carriesUniqueIndexes: false }
+}
+
+function extract(
+  entry: CheckedProgram,
+  module: ResolvedModule,
+  source: ModuleSource,
+  unique: readonly DeclaredIndex[],
+): ExportedProgram {
   const { name, parameters, at } = entry.declaration
   const needed = withCallees(entry)
   const keys = new Set(needed.flatMap(({ facts }) => [...facts.builtKeys]))
   const indexes = new Set(needed.flatMap(({ facts }) => [...facts.readIndexes]))
+  for (const index of unique) if (keys.has(index.key)) indexes.add(index)
   const types = module.typesUsedBy([...keys, ...needed.map(({ declaration }) => declaration)])
   const ranges = [
     HEADER,

@@ -1,5 +1,7 @@
 import { TokenError } from '../errors.ts'
+import { hashDefinition } from '../indexes/definition.ts'
 import { type Derived, entriesIn, entryValue, type Index, recordKeyOf } from '../indexes/entries.ts'
+import type { IndexGap } from '../indexes/gaps.ts'
 import { costs } from '../limits.ts'
 import { spendRead } from '../size.ts'
 import type { Value } from '../value.ts'
@@ -23,6 +25,7 @@ export interface IndexedState {
   writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void
   /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
   finishDeletion(key: string, at: number): void
+  reportGap(gap: IndexGap): void
 }
 
 /** Replaces the entries of a record's old value with those of its new value. Throws a TokenError if that is not allowed. */
@@ -34,8 +37,9 @@ export function maintainIndexes(
 ): void {
   const isReadable = state.mayRead(key)
   const { entries: old, count: oldCount } = derive(isReadable ? before : spendRead(before, state.spend))
-  const { entries, count, excess } = derive(after)
+  const { entries, count, excess, misfit } = derive(after)
   if (excess !== undefined) throw excess(at)
+  if (misfit !== undefined) state.reportGap({ cause: 'value', index: misfit, at })
   // Unchanged entries count too. Otherwise a caller without read access could test guesses against the limits.
   state.spend(costs.indexEntry * (oldCount + count))
   for (const [entry, index] of old) {
@@ -52,6 +56,7 @@ export function maintainIndexes(
 }
 
 function checkUnique(state: IndexedState, index: Index, entry: string, key: string, at: number): void {
+  if (index.state !== 'ready') state.reportGap({ cause: 'unready', index, at })
   state.spend(costs.get)
   const holder = recordKeyOf(index, entry, state.peek(entry))
   if (holder === undefined || holder === key) return
@@ -59,7 +64,9 @@ function checkUnique(state: IndexedState, index: Index, entry: string, key: stri
   if (recordOf(state, index, entry, holder) === undefined) return
   const other = state.mayRead(holder) ? JSON.stringify(holder) : 'another key'
   const sentence = `${JSON.stringify(key)} would have the same value as ${other} in the unique index ${index.name}`
-  throw new TokenError('duplicate', sentence, at).withParameter(index.name)
+  const error = new TokenError('duplicate', sentence, at).withParameter(index.name)
+  error.indexHash = hashDefinition(index.text)
+  throw error
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Note } from '../diagnostics/notes.ts'
 import type { Catalog } from '../indexes/catalog.ts'
+import type { IndexGap } from '../indexes/gaps.ts'
 import type { Value } from '../value.ts'
 
 /** The state of a key. */
@@ -80,6 +81,8 @@ export interface RunResult {
    * Run-time warnings about probable mistakes, if there are any. Warnings from `Program.notes` are not repeated here.
    */
   readonly notes?: readonly Note[]
+  /** The indexes that did not apply to a write. Each also has a note. */
+  readonly gaps?: readonly IndexGap[]
 }
 
 /** Access control for a program. Keys are checked before lookup, so an error reveals nothing about the data. */

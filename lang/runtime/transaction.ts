@@ -2,6 +2,7 @@ import type { DeclaredIndex } from '../ast.ts'
 import type { OwnedPage } from '../builtins/builtin.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { Catalog } from '../indexes/catalog.ts'
+import { type IndexGap, intendedIndex } from '../indexes/gaps.ts'
 import { endOfScan, FIRST_USER_KEY, HIDDEN_OWNER, maxKey } from '../keys.ts'
 import { costs, limits, PAGING_RECIPE } from '../limits.ts'
 import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
@@ -16,12 +17,14 @@ import { Ownership } from './ownership.ts'
 import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
 import type { Lifetime } from './ttl.ts'
 
-/** The cost of an execution, which a transaction shares with the interpreter. */
+/** What a transaction needs from the interpreter, mainly the cost that they share. */
 export interface Meter {
   readonly cost: number
   readonly costMax: number
   /** The token at which an exceeded limit is reported. */
   at: number | undefined
+  /** The keys that came from a declaration. */
+  readonly keyTypes: ReadonlyMap<string, unknown> | undefined
   readonly spend: Spend
   /** Like `spend`. `advice` ends the error message. */
   charge(units: number, advice?: string): void
@@ -31,6 +34,8 @@ export interface Meter {
 export class Transaction {
   readonly indexes: Catalog
   readonly writes = new Map<string, Written>()
+  /** The indexes that did not apply to a write. */
+  gaps: IndexGap[] | undefined = undefined
   /**
    * The owners whose cascading delete was too large for this transaction. Later transactions delete the remaining keys.
    * Undefined if this transaction must delete everything itself.
@@ -286,6 +291,10 @@ export class Transaction {
     const derive = this.indexes.deriverFor(key)
     if (derive !== undefined)
       maintainIndexes(this.#unchecked(), derive, [key, (own ?? before)?.value ?? null, value], at)
+    else if (value !== null) {
+      const index = intendedIndex(this.indexes, key, value, this.#meter.keyTypes?.has(key) === true)
+      if (index !== undefined) this.reportGap({ cause: 'key', index, at })
+    }
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
       spendBytes(bytes, this.#meter.spend)
@@ -320,6 +329,12 @@ export class Transaction {
     if (isNew) this.#writtenKeys?.add(key)
   }
 
+  reportGap(gap: IndexGap): void {
+    this.gaps ??= []
+    const isKnown = this.gaps.some(({ cause, index }) => cause === gap.cause && index.text === gap.index.text)
+    if (!isKnown && this.gaps.length < GAPS_MAX) this.gaps.push(gap)
+  }
+
   #mayRead(key: string): boolean {
     return this.#guard?.mayRead(key) !== false
   }
@@ -343,6 +358,7 @@ export class Transaction {
       forEachEntry: (range, most, at, take) => this.#forEachInRange(range, most, at, take, undefined),
       writeEntry: (entry, assumed, value, isSecret) => this.#writeEntry(entry, assumed, value, isSecret),
       finishDeletion: (key, at) => this.#finishDeletion(key, at),
+      reportGap: (gap) => this.reportGap(gap),
     }
     return this.#indexedState
   }
@@ -489,6 +505,8 @@ export class Transaction {
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000
+
+const GAPS_MAX = 5
 
 const READS_TOO_MUCH = `: the program reads too much; read fewer entries at a time, with scan prefix after key limit n; see ${PAGING_RECIPE}`
 

@@ -52,7 +52,7 @@ export class CallTimes {
     }
   }
 
-  get summary(): Omit<LoadStatus, 'programs' | 'heavy'> {
+  get summary(): Omit<LoadStatus, 'programs' | 'heavy' | 'indexGaps'> {
     const durations: LoadStatus['durations'] = []
     for (const [range, count] of this.#counts.entries()) {
       if (count > 0) durations.push({ ms: upperBoundOf(range) / 1_000, count })

@@ -31,6 +31,8 @@ export interface Failure {
    * `TOKEN_SUBJECT`.
    */
   readonly subject?: string
+  /** For `duplicate`, identifies the index whatever its name. */
+  readonly indexHash?: string
 }
 
 export function failed(code: ErrorCode, message: string, outcome: Failure['outcome'] = 'none'): Failure {
@@ -44,8 +46,10 @@ const SUBJECT_LENGTH_MAX = 256
  * Sets a failure's `subject`, such as the name of a rejected parameter. Returns the failure unchanged if `subject` is
  * undefined or too long.
  */
-export function withSubject(failure: Failure, subject: string | undefined): Failure {
-  return subject === undefined || subject.length > SUBJECT_LENGTH_MAX ? failure : { ...failure, subject }
+export function withSubject(failure: Failure, subject: string | undefined, indexHash?: string): Failure {
+  return subject === undefined || subject.length > SUBJECT_LENGTH_MAX
+    ? failure
+    : { ...failure, subject, ...(indexHash && { indexHash }) }
 }
 
 /** The outcome of a request, as sent to clients and recorded in sessions. */
@@ -83,9 +87,9 @@ export type Result =
 export function encodeFullResult(result: Result): Uint8Array {
   if (result.type === 'committed') return encodeToSharedBuffer((writer) => writeCommitted(writer, result))
   if (result.type === 'aborted') return encodeToSharedBuffer((writer) => writeAborted(writer, result))
-  const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject } = result
+  const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject, indexHash } = result
   const about = { notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
-  const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, ...about }
+  const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, indexHash, ...about }
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 

@@ -242,7 +242,10 @@ export class Engine {
   }
 
   /** The executor's status. */
-  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'unsentResponses'> {
+  get executor(): Pick<
+    Executor,
+    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'unsentResponses'
+  > {
     return this.#executor
   }
 

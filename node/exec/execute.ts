@@ -12,6 +12,7 @@ import { limitWarning, nearLimit } from './heavy-programs.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
+import { LOST_CATALOG, needsLostCatalog } from './manage-indexes.ts'
 import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
 import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
@@ -442,6 +443,8 @@ function runCall(
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
     return run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
   })
+  if (needsLostCatalog(layers, ran.writes)) return runWithoutWrites(LOST_CATALOG)
+  if (ran.gaps !== undefined && !isDryRun) for (const gap of ran.gaps) context.foundGap(gap)
   return usage === undefined || ran.result.type === 'failed' ? ran : { ...ran, result: { ...ran.result, usage } }
 }
 

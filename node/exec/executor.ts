@@ -11,6 +11,7 @@ import { execute, type Postponement } from './execute.ts'
 import { SessionExpiry } from './expiry.ts'
 import { HeavyPrograms } from './heavy-programs.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
+import { RecentIndexGaps } from './index-gaps.ts'
 import type { HeldResponse } from './layers.ts'
 import { LeaderState } from './leader-state.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
@@ -79,6 +80,7 @@ export class Executor {
   readonly #time = new DecreeTime()
   readonly #loads = new ProgramLoads()
   readonly heavyPrograms = new HeavyPrograms()
+  readonly indexGaps = new RecentIndexGaps()
 
   /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
@@ -113,6 +115,7 @@ export class Executor {
       isStorageSlow: () => host.isStorageSlow?.() === true,
       shortage: null,
       keepAlive: () => host.keepAlive?.(),
+      foundGap: (gap) => this.indexGaps.add(gap, this.#nowMs),
       ran: (program, cost, near) => {
         this.#loads.add(program, cost)
         if (near !== undefined) this.heavyPrograms.add(program, near, this.#nowMs)

@@ -1,4 +1,5 @@
 import type { ParseJob, Program } from '../../lang/index.ts'
+import type { IndexGap } from '../../lang/indexes/gaps.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
@@ -111,6 +112,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   readonly keepAlive?: () => void
   /** Records the cost of a program run. `near` is set if the run must be reported as near a limit. */
   ran(program: Program, cost: number, near: NearLimit | undefined): void
+  /** Records that an index did not apply to a write. */
+  foundGap(gap: IndexGap): void
 }
 
 /** What the leader needs to change tokens, change modules or restore a backup. */

@@ -237,6 +237,28 @@ describe('a lost row', () => {
     expect(await run(TAGGED)).toMatchObject({ value: ['user/a/ann'] })
   })
 
+  /** The leader caches the catalog until it changes, so this renames an index first. */
+  async function loseCatalog(): Promise<void> {
+    await step('add', BY_TAG, { name: 'app.renamed' })
+    lose(CATALOG_KEY)
+  }
+
+  it('that is the catalog fails all writes except deletions, until the indexes are deployed again', async () => {
+    await run('put "other" 1;')
+    await deploy()
+    await loseCatalog()
+    const twin = 'put user("a", "bob") {mail: "m"};'
+    expect(await run(twin)).toMatchObject({ code: 'internal', message: expect.stringContaining('deploy all modules') })
+    expect(await run('delete "other"; return exists user("a", "bob");')).toMatchObject({ value: false })
+    await build()
+    expect(await run(twin)).toMatchObject({ code: 'duplicate' })
+  })
+
+  it('that is the catalog does not fail writes if no deployment could replace it', async () => {
+    await loseCatalog()
+    expect(await run('put "other" 1;')).toMatchObject(COMMITTED)
+  })
+
   it('that is an entry does not prevent the removal of its index', async () => {
     lose(ENTRY)
     await finish('remove', BY_TAG)

@@ -289,9 +289,12 @@ export class Layers implements ProgramView {
     this.#building.isWatched = isWatched
   }
 
-  /** The current indexes. If their list is lost, there are none until their modules are deployed again. */
+  /** The current indexes. A lost catalog is not cached, because a member may still return with a copy. */
   get indexes(): Catalog {
-    this.#indexes ??= Catalog.decode(this.replacedEntry(CATALOG_KEY)?.value ?? null)
+    if (this.#indexes !== null) return this.#indexes
+    const entry = orLost(() => this.get(CATALOG_KEY))
+    if (entry === LOST) return Catalog.LOST
+    this.#indexes = Catalog.decode(entry?.value ?? null)
     return this.#indexes
   }
 

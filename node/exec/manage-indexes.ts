@@ -1,4 +1,4 @@
-import { limits, type Value } from '../../lang/index.ts'
+import { limits, orLost, type Value, type Written } from '../../lang/index.ts'
 import { CATALOG_KEY, Catalog, type StoredIndex } from '../../lang/indexes/catalog.ts'
 import { parseDefinition } from '../../lang/indexes/definition.ts'
 import { ENTRY_KEY_BYTES_MAX, type Index } from '../../lang/indexes/entries.ts'
@@ -102,8 +102,26 @@ function remove(layers: Layers, index: Index, limit: number): Change | Failure {
   return { ...report({ count: entries.length, after: after ?? undefined }, [...writes, ...catalog]), needsSpace: false }
 }
 
+export const LOST_CATALOG = failed(
+  'internal',
+  'the list of indexes is damaged on every node, so writes cannot maintain the indexes; deploy all modules with indexes again, as docs/operating/disks.md describes',
+)
+
+/**
+ * Whether the writes could bypass a deployed module's index. Deletions cannot create a duplicate, and may be needed to
+ * free disk space. And if no module declares an index, no deployment would replace the catalog.
+ */
+export function needsLostCatalog(layers: Layers, writes: ReadonlyMap<string, Written>): boolean {
+  if (layers.indexes !== Catalog.LOST || [...writes.values()].every(({ value }) => value === null)) return false
+  return orLost(() => deployedModules(layers).some(({ indexes }) => indexes.length > 0)) !== false
+}
+
+function deployedModules(layers: Layers) {
+  return Array.from(layers.scan(SUMMARY_PREFIX, ''), ([, { value }]) => decodeModule(value))
+}
+
 function listIndexes(layers: Layers): IndexReport['indexes'] {
-  const modules = Array.from(layers.scan(SUMMARY_PREFIX, ''), ([, { value }]) => decodeModule(value))
+  const modules = layers.indexes.all.length === 0 ? [] : deployedModules(layers)
   return layers.indexes.all.map(({ id, name, state, text }) => {
     const users = modules.filter(({ indexes }) => indexes.includes(id))
     return { id, name, state, definition: text, modules: users.map((module) => module.name) }

@@ -29,10 +29,14 @@ export class Redactor {
 
   redact(result: Result, program: string, nowMs: number, context: RedactionContext): Result {
     if (result.type !== 'failed') return withoutNotes(result)
-    const { code, message, position, subject } = result
+    const { code, message, position, subject, indexHash } = result
     // A caller must be able to handle a duplicate, which is an ordinary outcome.
     if (code === 'duplicate')
-      return withSubject(failed(code, `${program} would repeat a value in the unique index ${subject}`), subject)
+      return withSubject(
+        failed(code, `${program} would repeat a value in the unique index ${subject}`),
+        subject,
+        indexHash,
+      )
     const summary = `${program} failed${position === undefined ? '' : ` at line ${position.line}`}`
     const second = Math.floor(nowMs / 1_000)
     if (second !== this.#second) {

@@ -77,10 +77,11 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
     case 'aborted':
       return { type: 'aborted', value: decodeRequiredValue(kind.value.value), reads: decodeReads(kind.value.reads) }
     case 'failed': {
-      const { code, message, unknown, position, subject } = kind.value
+      const { code, message, unknown, position, subject, indexHash } = kind.value
       const failure = withSubject(
         failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'),
         subject,
+        indexHash,
       )
       return position === undefined
         ? failure
@@ -98,7 +99,7 @@ function withoutValues(result: Result, bytesMax: number): Result {
     case 'aborted':
       return { type: 'aborted', value: null, reads: NO_READS }
     case 'failed': {
-      const { subject: _, ...failure } = result
+      const { subject, indexHash, ...failure } = result
       return {
         ...failure,
         message: result.message.slice(0, Math.max(0, Math.floor((bytesMax - FAILURE_BYTES) / UNIT_BYTES))),

@@ -26,6 +26,7 @@ export interface Execution {
   readonly bytes: number
   /** Deleted keys that owned more keys than one transaction can delete. Later transactions finish the cleanup. */
   readonly deferred?: ReadonlySet<string> | undefined
+  readonly gaps?: RunResult['gaps']
 }
 
 /** Wraps a result as an execution that wrote nothing. */
@@ -56,7 +57,7 @@ export function run(
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
     const revision = writes.size > 0 ? view.revision + 1 : view.revision
     const result = withRunNotes({ type: 'committed', revision, reads, value, complete: true }, ran)
-    return { result, writes, bytes, deferred: ran.deferred }
+    return { result, writes, bytes, deferred: ran.deferred, gaps: ran.gaps }
   } catch (error) {
     if (error instanceof DamagedRowError && error.isLost)
       return runWithoutWrites(lostRowFailure(error, options.guard === undefined))
@@ -131,8 +132,8 @@ export function failureOf(error: unknown): Failure {
   if (!(error instanceof LanguageError)) {
     return failed('internal', `the program could not be executed: ${reasonOf(error)}`)
   }
-  const { code, message, position, subject } = error
-  const failure = withSubject(failed(code, message), subject)
+  const { code, message, position, subject, indexHash } = error
+  const failure = withSubject(failed(code, message), subject, indexHash)
   return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
 }
 

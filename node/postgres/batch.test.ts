@@ -28,7 +28,12 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
   const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
   const ordering = new TransactionIdOrdering(connection, new Horizons())
 
-  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed, ran: succeed }
+  const calls = {
+    stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0),
+    logRedacted: succeed,
+    ran: succeed,
+    foundGap: succeed,
+  }
   const { responses } = await transact({ ...connection, ordering }, works, tasks, {
     ...calls,
     mayWrite: true,

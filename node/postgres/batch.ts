@@ -73,7 +73,7 @@ export interface Task {
 
 export interface BatchOptions
   extends Plan,
-    Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran'>,
+    Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran' | 'foundGap'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly nowMs: number
   /** The indexes that the previous batch found. They serve only to predict reads. */
@@ -346,6 +346,7 @@ class Batch {
       isBackedBy: () => false,
       isLocalAdmin: () => false,
       ran: this.#options.ran,
+      foundGap: this.#options.foundGap,
     }
   }
 

@@ -38,6 +38,7 @@ import {
   overloadedFailure,
   PARSER_EXITED,
   Preparation,
+  RecentIndexGaps,
   type RedactedFailure,
   type Request,
   type Respond,
@@ -97,6 +98,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #sweeper: Sweeper
   readonly #calls = new CallTimes()
   readonly #heavyPrograms = new HeavyPrograms()
+  readonly #indexGaps = new RecentIndexGaps()
   readonly #timer: NodeJS.Timeout
   /** The access tokens as last read from the database. */
   #tokens: Tokens | null
@@ -139,6 +141,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       connector,
       stored: new StoredPrograms(compiler, programCacheBytes),
       audit: options.audit,
+      foundGap: (gap) => this.#indexGaps.add(gap, this.nowMs()),
       ran: (program, _cost, near) => near && this.#heavyPrograms.add(program, near, this.nowMs()),
       logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
@@ -183,7 +186,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   /** Omits the costs per program, because one call can run several times while its keys are fetched. */
   load(): LoadStatus {
-    return { ...this.#calls.summary, programs: [], heavy: this.#heavyPrograms.list(this.nowMs()) }
+    return {
+      ...this.#calls.summary,
+      programs: [],
+      heavy: this.#heavyPrograms.list(this.nowMs()),
+      indexGaps: this.#indexGaps.list(this.nowMs()),
+    }
   }
 
   async transfer(): Promise<HandOffResponse> {

@@ -17,7 +17,7 @@ import { describeDatabaseError, failureKindOf, PostgresRejection } from './failu
 import { lazyConnection } from './lazy-connection.ts'
 import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionCounterBehind } from './ordering.ts'
 
-export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'ran' | 'audit'> {
+export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'ran' | 'foundGap' | 'audit'> {
   readonly connector: Connector
   readonly room: WaitingRoom
   respond(response: HeldResponse): void
@@ -115,6 +115,7 @@ export function openLane(
           stored: host.stored,
           logRedacted: host.logRedacted,
           ran: host.ran,
+          foundGap: host.foundGap,
           audit: host.audit,
           indexes,
           ...plan,

@@ -201,8 +201,13 @@ export class Node implements ApiHandler {
   }
 
   load(): LoadStatus {
-    const { loads, heavyPrograms } = this.engine.executor
-    return { ...this.#calls.summary, programs: [...loads], heavy: heavyPrograms.list(this.nowMs()) }
+    const { loads, heavyPrograms, indexGaps } = this.engine.executor
+    return {
+      ...this.#calls.summary,
+      programs: [...loads],
+      heavy: heavyPrograms.list(this.nowMs()),
+      indexGaps: indexGaps.list(this.nowMs()),
+    }
   }
 
   recentEvents(): Pick<RecentEvents, 'events'> {

@@ -211,6 +211,23 @@ export function describeServers(addressesOf: () => readonly string[]): void {
     return { db, other, modules: admin.modules, rows: () => rowsOf(servers, token), close }
   })
 
+  it('reports in doctor the indexes that did not apply to a write', async () => {
+    const found = async () =>
+      (await admin.doctor(PATIENT)).findings.flatMap(({ code, observed }) =>
+        code.startsWith('index-') ? observed : [],
+      )
+    await using db = await connectTo(0)
+    await db.load(users(150))
+    const text = `${HEAD} unique index i of user(email); export program p() { put user("o", "new") {email: "n", team: "a", age: 1}; }`
+    expect((await db.run(text, {}, { noteWarnings: false })).notes).toHaveLength(1)
+    expect(await found()).toEqual([expect.stringContaining('is not deployed')])
+    await interruptDeployment(admin.modules, SHOP)
+    await db.run('put "user/o/a%20b" {email: "m1"};', {}, { noteWarnings: false })
+    expect(await found()).toEqual(
+      expect.arrayContaining(['whose key does not fit', 'partly built'].map((part) => expect.stringContaining(part))),
+    )
+  })
+
   it("lets a tenant's token use only its own part of an index, and exports no hidden key", async () => {
     await admin.modules.deploy(SHOP, PATIENT)
     await using db = await connectTo(0)

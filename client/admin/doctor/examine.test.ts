@@ -18,8 +18,8 @@ const texts = ({ observed, effect, remedy }: Finding) => [observed, effect, reme
 
 it.each(Object.entries(CASES).flatMap(([code, cases]) => cases.map((each, index) => [code, index + 1, each] as const)))(
   '%s, case %i',
-  (code, _index, { servers, before = servers, backups, fragments, nodes, commands = [], also = [] }) => {
-    const findings = findingsOf({ servers, before, backups })
+  (code, _index, { servers, before = servers, backups, indexes, fragments, nodes, commands = [], also = [] }) => {
+    const findings = findingsOf({ servers, before, backups, indexes })
     expect(findings.map((finding) => finding.code)).toEqual(worstFirstCodes([code as FindingCode, ...also]))
     const finding = findings.find((each) => each.code === code)
     expect(finding?.nodes).toEqual(nodes)

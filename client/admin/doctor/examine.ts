@@ -1,10 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { DecreeError } from '../../errors.ts'
 import { readSeries } from '../backup/freshness.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
 import { assessHealth } from '../health.ts'
-import { fetchStatusAwaitingLeader } from '../leader-client.ts'
+import { fetchStatusAwaitingLeader, routeToLeader } from '../leader-client.ts'
+import { listIndexesIfSupported } from '../modules/indexes.ts'
+import { sendToLeader } from '../modules/transports.ts'
 import * as data from './data.ts'
 import { FINDINGS, type Finding, type Severity } from './finding.ts'
+import * as indexRules from './indexes.ts'
 import * as machines from './machines.ts'
 import * as membership from './membership.ts'
 import * as nodes from './nodes.ts'
@@ -14,12 +18,13 @@ import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
 /** All diagnostic rules. The modules listed below must export only rules, because every export is called as one. */
-const RULES: readonly Rule[] = [data, machines, membership, nodes, programs, settings].flatMap((rules) =>
+const RULES: readonly Rule[] = [data, indexRules, machines, membership, nodes, programs, settings].flatMap((rules) =>
   Object.values(rules),
 )
 
 /** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */
 const SAMPLE_INTERVAL_MS = 1_000
+const INDEXES_TIMEOUT_MS = 2_000
 
 /** The result of checking a cluster for problems. */
 export interface Examination {
@@ -48,10 +53,26 @@ export async function examine(
   const backups = directory === undefined ? undefined : await readSeries(directory)
   const lag = backups?.changes && { backupLagMs: backups.changes.lagMs }
   const before = await fetchStatusAwaitingLeader(access, options)
-  if (findingsOf({ servers: before, before, backups }).length === 0) return { ...examinationOf(before, []), ...lag }
+  const viewOf = async (servers: View['servers']): Promise<View> => {
+    const route = routeToLeader(servers)
+    const indexes = 'why' in route ? undefined : await readIndexes({ ...access, servers: [route.address] })
+    return { servers, before, backups, indexes }
+  }
+  if (findingsOf(await viewOf(before)).length === 0) return { ...examinationOf(before, []), ...lag }
   await pause(SAMPLE_INTERVAL_MS)
   const servers = await fetchStatusAwaitingLeader(access, options)
-  return { ...examinationOf(servers, findingsOf({ servers, before, backups })), ...lag }
+  return { ...examinationOf(servers, findingsOf(await viewOf(servers))), ...lag }
+}
+
+/** Returns undefined without an administrator's token or a working leader. The other checks must still run then. */
+async function readIndexes(access: ClusterAccess): Promise<View['indexes']> {
+  const signal = AbortSignal.timeout(INDEXES_TIMEOUT_MS)
+  try {
+    return await listIndexesIfSupported((request) => sendToLeader({ ...access, signal }, request), {})
+  } catch (error) {
+    if (error instanceof DecreeError) return undefined
+    throw error
+  }
 }
 
 /** Builds an `Examination` from the findings and the server statuses. */

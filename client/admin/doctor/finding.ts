@@ -32,6 +32,8 @@ export const FINDINGS = {
   'change-stuck': 'attention',
   'no-spare': 'attention',
   'backup-old': 'attention',
+  'index-bypassed': 'attention',
+  'index-incomplete': 'attention',
   'program-near-limit': 'attention',
   'even-members': 'attention',
   'in-memory': 'attention',

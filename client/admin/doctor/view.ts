@@ -2,6 +2,7 @@ import type { MemberStatus, StatusResponse } from '../../../proto/gen/decree/v1/
 import type { Series } from '../backup/freshness.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
+import type { StoredIndex } from '../modules/indexes.ts'
 import { isReached } from '../presence.ts'
 import type { Finding } from './finding.ts'
 
@@ -13,6 +14,8 @@ export interface View {
   readonly before: readonly ServerStatus[]
   /** A summary of the scheduled backups, if their directory is known. */
   readonly backups?: Series | undefined
+  /** The store's indexes, if the leader has listed them. */
+  readonly indexes?: readonly (StoredIndex & { readonly definition: string })[] | undefined
 }
 
 /** A problem that a rule has found. It has the same fields as a `Finding`, but `commands` is optional. */

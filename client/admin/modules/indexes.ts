@@ -48,11 +48,13 @@ export interface IndexVerification {
   /** Only a `ready` index has been compared. A missing index is `absent` if this source is deployed, and `new` otherwise. */
   readonly state: StoredIndex['state'] | 'absent' | 'new'
   readonly entries: number
-  /** The number of differences that remain. */
+  /** The number of differences that remain. For an index that is not ready, the records that would prevent its build. */
   readonly faults: number
   /** The number of differences that a rebuild has removed. */
   readonly repaired: number
-  /** The first 10 faults. */
+  /** Set if the index is not ready, and has too many values to find all duplicates. */
+  readonly isIncomplete?: true
+  /** The first 10 faults, or the first 10,000 if the index is not ready. */
   readonly examples: readonly { readonly key: string; readonly problem: string }[]
 }
 
@@ -221,7 +223,21 @@ export class Indexes {
   }
 }
 
-export function describeUnused({ name, isUnique }: StoredIndex): string {
-  const effect = isUnique ? 'still rejects duplicates' : 'is still maintained'
+/** Lists the indexes in one request. A leader that runs 0.4.0 or older has none. */
+export async function listIndexesIfSupported(send: Send, { timeoutMs, signal }: CallOptions) {
+  try {
+    return await new Indexes((request) => send({ type: 'index', ...request }, { timeoutMs, signal }), {}).list()
+  } catch (error) {
+    if (error instanceof DecreeError && error.code === 'version_mismatch') return []
+    throw error
+  }
+}
+
+export function describeUnused({ name, isUnique, state }: StoredIndex): string {
+  const effect = {
+    ready: isUnique ? 'still rejects duplicates' : 'is still maintained',
+    building: isUnique ? 'is partly built, and rejects some duplicates' : 'is partly built, and still maintained',
+    removing: 'is only partly removed',
+  }[state]
   return `no deployed module declares the index ${name}, but it ${effect}; to remove it, run decree-client indexes remove ${name}`
 }

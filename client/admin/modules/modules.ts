@@ -19,7 +19,16 @@ import { cancellable } from '../cancellable.ts'
 import { AdminRejection } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
-import { describeUnused, type Indexes, type IndexOptions, type Send, type StoredIndex, withIndexes } from './indexes.ts'
+import {
+  describeUnused,
+  type Indexes,
+  type IndexOptions,
+  listIndexesIfSupported,
+  type Send,
+  type StoredIndex,
+  withIndexes,
+} from './indexes.ts'
+import { TrialBuild } from './trial-build.ts'
 import {
   describeUnreadable,
   type KeyVerification,
@@ -83,7 +92,7 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly ifHash?: string | null | undefined
   /** Skips the comparison of signatures and the check of stored records. Default false. */
   readonly force?: boolean | undefined
-  /** Whether to report `Deployment.warnings` and `Deployment.unreadable` as process warnings too. Default true. */
+  /** Whether to report the deployment's `warnings`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
   readonly noteWarnings?: boolean | undefined
 }
 
@@ -105,7 +114,7 @@ export interface Deployment {
   readonly unreadable?: readonly KeyVerification[]
   /** The names of the indexes that this call has built. Absent if there are none. */
   readonly builtIndexes?: readonly string[]
-  /** The indexes that only the previous version declared. They remain in effect until they are removed. Absent if there are none. */
+  /** The indexes that an earlier version or an interrupted deployment has left behind. They remain in effect until they are removed. Absent if there are none. */
   readonly unusedIndexes?: readonly StoredIndex[]
 }
 
@@ -176,7 +185,18 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const { current, revision } = await read(name, options)
       const previousHash = current?.hash ?? null
       const isUnchanged = current?.source === source
-      if (isUnchanged && module.indexes.length === 0) return { name, hash: current.hash, previousHash, ...found }
+      // An earlier version or an interrupted deployment may have left indexes behind.
+      const findUnused = async () =>
+        (await listIndexesIfSupported(send, options))
+          .filter((index) => index.modules.length === 0)
+          .filter((index) => index.name.startsWith(`${name}.`) || current?.indexes.includes(index.id))
+          .map(({ definition, ...index }) => index)
+      const finish = async (hash: string): Promise<Deployment> => {
+        const unusedIndexes = await findUnused()
+        if (options.noteWarnings !== false) for (const index of unusedIndexes) warn(describeUnused(index))
+        return { name, hash, previousHash, ...found, ...(unusedIndexes.length > 0 && { unusedIndexes }) }
+      }
+      if (isUnchanged && module.indexes.length === 0) return finish(current.hash)
       if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
       const unreadable = options.force === true || isUnchanged ? [] : await checkCompatible(current, module, options)
       const built = module.indexes.length === 0 ? [] : await onIndexes(options, (indexes) => indexes.build(module))
@@ -186,23 +206,15 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const request = { type: 'deploy', ...contents, ...conditions } as const
       const explain = async (error: unknown) => {
         if (!(error instanceof AdminRejection) || built.length === 0) return explainOldLeader(error, request)
-        const isLeft = (index: StoredIndex) => index.modules.length === 0 && index.name.startsWith(`${name}.`)
-        throw invalid([error.message, ...(await listIndexes(options)).filter(isLeft).map(describeUnused)].join('\n'))
+        throw invalid([error.message, ...(await findUnused()).map(describeUnused)].join('\n'))
       }
       const [deployed] = (await send(request, options).catch(explain)).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       if (unreadable.length > 0 && options.noteWarnings !== false) warn(describeUnreadable(name, unreadable))
-      const dropped = current?.indexes.filter((id) => !deployed.indexes.includes(id)) ?? []
-      const listed = dropped.length === 0 ? [] : await listIndexes(options)
-      const unusedIndexes = listed.filter(({ id, modules }) => dropped.includes(id) && modules.length === 0)
       return {
-        name,
-        hash: deployed.hash,
-        previousHash,
-        ...found,
+        ...(await finish(deployed.hash)),
         ...(unreadable.length > 0 && { unreadable }),
         ...(built.length > 0 && { builtIndexes: built }),
-        ...(unusedIndexes.length > 0 && { unusedIndexes }),
       }
     },
     verify: (source, options = {}) =>
@@ -221,13 +233,20 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
               ? `${module.name} declares no index ${abbreviate(String(rebuild))}`
               : 'rebuild cannot be combined with previous or prefix',
           )
-        const records = await verifyRecords(withSession, module.keys, previous?.keys, options)
-        if (compared.length === 0) return records
+        if (compared.length === 0) return verifyRecords(withSession, module.keys, previous?.keys, options)
+        const ready = (await listIndexesIfSupported(send, options)).filter(({ state }) => state === 'ready')
+        const trial = new TrialBuild(
+          compared.filter((index) => !ready.some((each) => each.definition === definitionOf(index))),
+        )
+        const records = await verifyRecords(withSession, module.keys, undefined, options, (key, read) =>
+          trial.add(key, read),
+        )
         const isDeployed = (await read(module.name, options)).current?.source === normalizeSource(source)
-        return {
-          ...records,
-          indexes: await onIndexes(options, (indexes) => indexes.verify(compared, rebuild, isDeployed)),
-        }
+        const results = await onIndexes(options, (indexes) => indexes.verify(compared, rebuild, isDeployed))
+        const indexes = results.map((each) =>
+          each.state === 'ready' ? each : { ...each, ...trial.conflictsOf(each.name) },
+        )
+        return { ...records, indexes }
       }),
     listIndexes,
     async removeIndex(given, options = {}) {

@@ -56,6 +56,7 @@ export async function verifyRecords(
   keys: readonly DeclaredKey[],
   previous: readonly DeclaredKey[] | undefined,
   { prefix = '', onProgress, timeoutMs, signal }: Omit<VerifyOptions, 'previous'>,
+  onRecord?: (key: string, readValue: () => Value) => void,
 ): Promise<Verification> {
   const changed = previous === undefined ? keys : [...without(keys, previous), ...without(previous, keys)]
   const selected = changed.flatMap((declared) => rangeOf(declared, prefix) ?? [])
@@ -67,7 +68,10 @@ export async function verifyRecords(
   )
   const total = { records: 0, misfits: 0 }
   const check = (entry: FoundEntry): void => {
-    const { declared, problem } = judge(keys, previous, entry) ?? {}
+    let decoded: Value | undefined
+    const read = () => (decoded ??= toLanguageValue(entry.value))
+    onRecord?.(entry.key, read)
+    const { declared, problem } = judge(keys, previous, entry.key, read) ?? {}
     if (declared === undefined || !(tallies.has(declared.name) || problem !== undefined)) return
     const tally = tallies.get(declared.name) ?? { name: declared.name, records: 0, misfits: 0, examples: [] }
     tallies.set(declared.name, tally)
@@ -101,10 +105,9 @@ export async function verifyRecords(
 function judge(
   keys: readonly DeclaredKey[],
   previous: readonly DeclaredKey[] | undefined,
-  { key, value }: FoundEntry,
+  key: string,
+  read: () => Value,
 ): Match<DeclaredKey> | undefined {
-  let decoded: Value | undefined
-  const read = () => (decoded ??= toLanguageValue(value))
   const [now, before] = [matchRecord(keys, key, read), previous && matchRecord(previous, key, read)]
   if (before === undefined) return now
   if (before.problem !== undefined) return now?.problem === before.problem ? { declared: now.declared } : now

@@ -50,9 +50,15 @@ export function showIndexProgress(progress: Progress): (step: IndexProgress) => 
 /** Formats an index's numbers, followed by its faults. */
 export function describeIndexVerification(index: IndexVerification): readonly string[] {
   const { name, state, entries, faults, repaired, examples } = index
+  const named = examples.map(({ key, problem }) => `  ${quoted(key)}: ${problem}`)
   if (state !== 'ready')
     return [
       `index ${name}: not compared, because it is ${state === 'building' ? 'not completely built' : 'not deployed'}`,
+      ...(faults > 0 ? [`  ${countText(faults, 'conflict')} would prevent its build:`, ...named] : []),
+      ...(faults > named.length ? [`  and ${(faults - named.length).toLocaleString('en-US')} more`] : []),
+      ...(index.isIncomplete
+        ? ['  it has too many values to find all duplicates here; deploy checks all of them']
+        : []),
     ]
   const numbers = [
     entriesText(entries),
@@ -61,7 +67,7 @@ export function describeIndexVerification(index: IndexVerification): readonly st
   ]
   return [
     `index ${name}: ${numbers.join(', ')}`,
-    ...examples.map(({ key, problem }) => `  ${quoted(key)}: ${problem}`),
+    ...named,
     ...(faults > 0
       ? [`  to correct the entries, run this command with --rebuild ${name}; a duplicate needs a change to its record`]
       : []),

@@ -1,3 +1,5 @@
+import type { DeclaredIndex } from '../../../lang/ast.ts'
+import { definitionOf, hashDefinition } from '../../../lang/indexes/definition.ts'
 import { DRY_RUN_NAME } from '../../arguments.ts'
 
 // The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the
@@ -36,17 +38,21 @@ function $value<T>(program: string, result: decree.CallResult<T>, hasValue = tru
 }
 
 /** Identifies a `duplicate` error. The error stays a `DecreeError`, because any write can cause it, not only a call. */
-export function duplicateCode(module: string, prefix: string, uniqueIndexes: readonly string[]): string {
+export function duplicateCode(module: string, prefix: string, uniqueIndexes: readonly DeclaredIndex[]): string {
+  const lineOf = (index: DeclaredIndex) =>
+    `  // index ${index.name}\n  { name: '${index.name}', key: '${index.key.name}', hash: '${hashDefinition(definitionOf(index))}' },`
   return `const $uniqueIndexes = [
-${uniqueIndexes.map((name) => `  // index ${name}\n  '${name}',`).join('\n')}
+${uniqueIndexes.map(lineOf).join('\n')}
 ] as const
 
-export type ${prefix}UniqueIndex = (typeof $uniqueIndexes)[number]
+export type ${prefix}UniqueIndex = (typeof $uniqueIndexes)[number]['name']
 
 /** If a write failed with the code \`duplicate\` because of one of this module's unique indexes, returns that index. */
 export function ${module}Duplicate(error: unknown): ${prefix}UniqueIndex | undefined {
-  const { code, subject } = (error ?? {}) as { readonly code?: unknown; readonly subject?: unknown }
-  return $uniqueIndexes.find((name) => code === 'duplicate' && subject === \`${module}.\${name}\`)
+  const { code, subject, indexHash } = (error ?? {}) as { readonly [field: string]: unknown }
+  if (code !== 'duplicate') return undefined
+  const named = $uniqueIndexes.find(({ name }) => subject === \`${module}.\${name}\`)
+  return ($uniqueIndexes.find(({ hash }) => hash === indexHash) ?? named)?.name
 }`
 }
 
@@ -88,15 +94,20 @@ ${KEY_TYPE}
 
 const $keys = { key: $key, prefix: $keyPrefix }`
 
+const ADD_UNIQUE_INDEXES = `
+  for (const { name, key } of $uniqueIndexes) if (needed.has('key ' + key)) needed.add('index ' + name)`
+
 /** Rebuilds `ExportedProgram.text` from the module's parts, on a program's first call. */
-export const PROGRAM_CODE = String.raw`const $programs: { [id: string]: decree.ModuleProgram } = {}
+export const programCode = (
+  carriesUniqueIndexes: boolean,
+) => String.raw`const $programs: { [id: string]: decree.ModuleProgram } = {}
 
 /** Joins the parts that a program needs. They keep their lines and columns, so that errors point into the source. */
 function $program(entry: string): decree.ModuleProgram {
   const known = $programs[entry]
   if (known !== undefined) return known
   const needed = new globalThis.Set(['module', entry])
-  needed.forEach((id) => $parts[id]?.uses.forEach((used) => needed.add(used)))
+  needed.forEach((id) => $parts[id]?.uses.forEach((used) => needed.add(used)))${carriesUniqueIndexes ? ADD_UNIQUE_INDEXES : ''}
   let text = ''
   let gap = ''
   for (const [id, part] of Object.entries($parts)) {

@@ -4,14 +4,7 @@ import type { ModulePart } from '../../../lang/module/outline.ts'
 import { isWord, shortestPrefix } from '../../../lang/module/signature.ts'
 import { keysUnder } from '../../../lang/module/stored-records.ts'
 import { renaming } from './names.ts'
-import {
-  DRY_RUN_CHECK,
-  duplicateCode,
-  errorsCode,
-  KEYS_CODE,
-  PROGRAM_CODE,
-  safeIntsCode,
-} from './typescript-support.ts'
+import { DRY_RUN_CHECK, duplicateCode, errorsCode, KEYS_CODE, programCode, safeIntsCode } from './typescript-support.ts'
 
 /**
  * Names that an exported function cannot have. The list includes `then`, because `import()` would treat a module with
@@ -71,12 +64,12 @@ export function typeScriptOrigin(
  * different declarations therefore merge without a conflict. The exception is a prefix that covers several keys.
  */
 export function typeScriptOf(
-  { name, doc, types, keys, indexes, programs, parts }: Module,
+  { name, doc, types, keys, indexes, programs, parts, carriesUniqueIndexes }: Module,
   { int }: TypeScriptOptions = {},
 ): string {
   const functionName = RESERVED_EXPORTS.includes(name) ? `${name}_` : name
   const prefix = name.charAt(0).toUpperCase() + name.slice(1)
-  const unique = indexes.filter(({ isUnique }) => isUnique).map((index) => index.name)
+  const unique = indexes.filter(({ isUnique }) => isUnique)
   const ownTypes = ['Abort', 'AbortCode', 'ResultError', ...(unique.length > 0 ? ['UniqueIndex'] : [])].map(
     (suffix) => prefix + suffix,
   )
@@ -106,7 +99,7 @@ ${object(methods.map(({ forResult }) => forResult))}
     errorsCode(prefix),
     ...(unique.length > 0 ? [duplicateCode(name, prefix, unique)] : []),
     ...(int ? [safeIntsCode(prefix)] : []),
-    PROGRAM_CODE,
+    programCode(carriesUniqueIndexes),
     `const $parts: { readonly [id: string]: { readonly uses: readonly string[]; readonly text: string } } = {
 ${parts.map(partProperty).join('\n')}
 }`,

@@ -30,7 +30,7 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
       })
       const { misfits, keys, indexes = [] } = found
       hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
-      isIncomplete = indexes.some(({ state }) => state !== 'ready' && state !== 'new')
+      isIncomplete = indexes.some((index) => index.isIncomplete || (index.state !== 'ready' && index.state !== 'new'))
       const lines = [...keys.flatMap(describeKeyVerification), ...indexes.flatMap(describeIndexVerification)]
       const text =
         escapeInvisible(lines.join('\n')) || `no declaration has changed${prefix === '' ? '' : ' under this prefix'}`

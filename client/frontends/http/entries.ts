@@ -4,6 +4,7 @@ import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { readEntryAt } from '../../history/entries.ts'
 import { formatValue, type Parsed } from '../../json/value.ts'
+import { indexGapsIn } from '../../program/notes.ts'
 import { listOf, unexpectedResponse } from '../../program/requests.ts'
 import { ttlFor } from '../../program/ttl.ts'
 import { requireTtlSupport } from '../../released/probes.ts'
@@ -194,11 +195,12 @@ async function writeEntry(
     ? runWrite(sessions, request, reply, 'put', { key, value })
     : requireTtlSupport(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
   const { revision, existed } = decodeWriteResult(response)
+  const [warning] = indexGapsIn(response.value)
   return reply
     .code(existed ? 200 : 201)
     .header('etag', etagOf(revision))
     .type('application/json')
-    .send(`{"revision":${revision}}`)
+    .send(`{"revision":${revision}${warning === undefined ? '' : `,"warning":${JSON.stringify(warning)}`}}`)
 }
 
 /** Adds the routes that read, write and delete single keys. */

@@ -30,6 +30,7 @@ export interface Problem {
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
+  readonly indexHash?: string | undefined
   /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
   readonly revision?: number
 }
@@ -89,7 +90,7 @@ export function problemOf(thrown: unknown): Problem {
   const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable, subject } = error
   const httpStatus = code === 'not_allowed' && isInvalidTokenError(error) ? 401 : STATUSES[code]
   const title = titleOf(httpStatus)
-  const optional = { retryAfterMs, position, notes, readable, subject }
+  const optional = { retryAfterMs, position, notes, readable, subject, indexHash: error.indexHash }
   return { status: httpStatus, title, code, detail, outcome, retryable, ...optional }
 }
 

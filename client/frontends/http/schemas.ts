@@ -56,7 +56,10 @@ export const LIST = {
   }),
 } as const
 
-export const WRITTEN = object({ revision: REVISION })
+export const WRITTEN = {
+  ...object({ revision: REVISION, warning: text('Present if an index does not apply to the entry.') }),
+  required: ['revision'],
+}
 
 export const DELETED = object({
   revision: REVISION,
@@ -140,6 +143,7 @@ export const PROBLEM = {
     {
       retryAfterMs: INTEGER,
       subject: text('The name of the rejected parameter or exceeded limit, or `token`.'),
+      indexHash: text('For `duplicate`, identifies the unique index by its definition.'),
       position: POSITION,
       notes: NOTES,
       readable: {

@@ -73,6 +73,7 @@ export const STATUS: NodeStatus = {
 
 export const LOAD: LoadStatus = {
   heavy: [],
+  indexGaps: [],
   upMs: 1_500.5,
   committed: 5,
   aborted: 4,

@@ -2,6 +2,7 @@ import type { HeldStatus } from '../../../../proto/gen/decree/v1/store.ts'
 import type { Series } from '../../backup/freshness.ts'
 import type { ServerStatus } from '../../fetch-status.ts'
 import type { FindingCode } from '../finding.ts'
+import type { View } from '../view.ts'
 import { DEFAULT_STORAGE_STATUS, idOf } from './statuses.ts'
 
 /** An address outside the cluster. */
@@ -26,6 +27,7 @@ export interface Case {
   /** The servers' statuses about a second earlier. Defaults to `servers`. */
   readonly before?: readonly ServerStatus[]
   readonly backups?: Series
+  readonly indexes?: View['indexes']
   /** Fragments that the finding's text must contain. */
   readonly fragments: readonly (string | RegExp)[]
   readonly nodes: readonly string[]

@@ -1,3 +1,4 @@
+import { hashDefinition } from '../../../../lang/indexes/definition.ts'
 import { type Case, D, WITH_TOMBSTONES } from './case.ts'
 import { A, B, C, healthy, settings } from './statuses.ts'
 
@@ -209,6 +210,29 @@ export const MACHINE_CASES = {
       nodes: [A],
     },
   ],
+  'index-bypassed': [
+    {
+      servers: healthy({ [A]: withGap('unready', 5_000), [B]: withGap('unready', 600_000), [C]: withGap('key', 1) }),
+      indexes: [],
+      fragments: [/app.byEmail 5 s\w* ago, but that index is not deployed/],
+      nodes: [],
+    },
+    {
+      servers: healthy({ [A]: withGap('unready', 5_000), [B]: withGap('key', 5_000) }),
+      indexes: [uniqueIndex('ready')],
+      fragments: ['whose key does not fit the index app.byEmail'],
+      nodes: [],
+    },
+  ],
+  'index-incomplete': [
+    {
+      servers: healthy({ [A]: withGap('unready', 5_000) }),
+      indexes: [uniqueIndex('building')],
+      fragments: ['only partly built', 'rejects only some duplicates'],
+      nodes: [],
+      commands: [/indexes remove app.byEmail$/],
+    },
+  ],
   'program-near-limit': [
     {
       servers: healthy({ [A]: withHeavyRun(0.6, 5_000), [B]: withHeavyRun(1.5, 600_000) }),
@@ -240,9 +264,30 @@ export const MACHINE_CASES = {
   ],
 } satisfies Readonly<Record<string, readonly Case[]>>
 
+function uniqueIndex(state: 'ready' | 'building') {
+  return { id: 1, name: 'app.byEmail', state, isUnique: true, description: '', modules: [], definition: 'd' }
+}
+
+function withGap(cause: string, agoMs: number) {
+  const indexGaps = [{ name: 'app.byEmail', indexHash: hashDefinition('d'), cause, agoMs }]
+  return { load: { ...withHeavyRun(0, 0).load, heavy: [], indexGaps } }
+}
+
 function withHeavyRun(ratio: number, agoMs: number) {
   const heavy = [
     { label: 'seats.map', text: 'seats.map', ratio, use: `used ${ratio * 100_000} of 100000 cost units`, agoMs },
   ]
-  return { load: { upMs: 1, committed: 1, aborted: 0, failed: 0, waiting: 0, durations: [], programs: [], heavy } }
+  return {
+    load: {
+      upMs: 1,
+      committed: 1,
+      aborted: 0,
+      failed: 0,
+      waiting: 0,
+      durations: [],
+      programs: [],
+      heavy,
+      indexGaps: [],
+    },
+  }
 }
