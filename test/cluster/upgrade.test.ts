@@ -177,7 +177,11 @@ async function waitForEqualData(admin: Admin, servers: readonly string[]): Promi
   })
 }
 
-it.each(IS_SHORT ? (['0.2.0', '0.3.0', '0.4.0'] as const) : (['78228cdf', '0.2.0', '0.3.0', '0.4.0'] as const))(
+it.each(
+  IS_SHORT
+    ? (['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const)
+    : (['78228cdf', '0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const),
+)(
   'the features of release %s keep working during a rolling upgrade',
   async (version) => {
     const servers = await freeAddresses(3)

@@ -7,7 +7,7 @@ import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { commonState, leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
-import { checkEntries, checkQueries, LARGEST, READY, rowsOf, SHOP, user, users } from './shop.ts'
+import { call, checkEntries, checkQueries, LARGEST, READY, rowsOf, SHOP, user, users } from './shop.ts'
 import { PATIENT } from './suite.ts'
 
 it('indexes wait until no node runs 0.4.0, and then keep that release out', async () => {
@@ -64,6 +64,31 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
 
   await expect(administer(outsider).restore(file)).rejects.toThrow(/format|newer/)
   expect((await rowsOf([outsider])).size).toBe(0)
+}, 180_000)
+
+it('indexes that 0.5.0 has built keep working during a rolling upgrade', async () => {
+  const members = await freeAddresses(3)
+  await using cluster = new ProcessCluster(members, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  const server = unpackServer('0.5.0', cluster.directory)
+  for (const node of members) cluster.start(node, { server })
+  await using db = await connect({ servers: members, callTimeoutMs: PATIENT.timeoutMs, ...PATIENT })
+  const admin = administer(members)
+  await db.load(users(100))
+  await waitFor('the deployment', () => admin.modules.deploy(SHOP, PATIENT))
+  const useWithLeader = async (to: string) => {
+    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    await call(db, 'save', { org: 'o', id: to, value: user(to, { tags: [to] }) })
+    await expect(db.put('user/o/twin', user(to))).rejects.toMatchObject({ subject: 'shop.byEmail' })
+    const { indexes = [] } = await admin.modules.verify(SHOP, PATIENT)
+    expect(indexes.map(({ faults }) => faults)).toEqual([0, 0, 0, 0])
+  }
+  for (const node of members) {
+    await useWithLeader(node)
+    await cluster.kill(node, 'SIGTERM')
+    cluster.start(node)
+    await useWithLeader(node)
+  }
+  expect(checkEntries(await rowsOf(members))).toEqual(READY)
 }, 180_000)
 
 it('the largest entry reaches a new node in a snapshot of the data file', async () => {

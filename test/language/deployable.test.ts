@@ -12,13 +12,15 @@ test.each([
   ['0.3.0', false],
   ['0.4.0', false],
   ['0.4.0', true],
+  ['0.5.0', true],
 ] as const)(
   'a module that %s could deploy remains deployable (declared keys: %s)',
   async (release, hasKeys) => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-checker-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const released: { compileModule: typeof compileModule } = await import(unpackChecker(release, directory))
-    const head = `${TYPES} ${hasKeys ? KEYS : ''} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
+    const index = release === '0.5.0' ? 'unique index byId of row(id);' : ''
+    const head = `${TYPES} ${hasKeys ? KEYS : ''} ${index} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
     const textOf = (lines: readonly string[]) => {
       const text = [head, ...lines, '}'].join('\n')
       return hasKeys ? text : text.replace(/\b(row|tally)\(/g, 'key("$1", ').replaceAll('scan key(', 'scan keyPrefix(')
@@ -37,7 +39,7 @@ test.each([
       }
       const { notes, findings, errors } = compileModule(textOf(lines))
       expect([...notes, ...errors], textOf(lines)).toEqual([])
-      newer += findings.filter(({ since }) => since === '0.5.0').length
+      newer += findings.filter(({ since }) => since > release).length
     }
     expect(newer).toBeGreaterThan(0)
   },
