@@ -43,10 +43,11 @@ export class IndexReader {
   /** Returns up to `most` records from the start of a range of entries. */
   scan(range: ScanRange, most: number, at: number): readonly Row[] {
     const rows: Row[] = []
+    let skippable = this.#state.readAhead ?? Number.POSITIVE_INFINITY
     this.#state.forEachEntry(range, most, at, (position, stored) => {
       const record = recordOf(this.#state, this.index, position, stored)
       if (record !== undefined) rows.push({ position, key: record[0], value: record[1] })
-      return record !== undefined || this.#state.isPredicting
+      return record !== undefined || skippable-- <= 0
     })
     return rows
   }

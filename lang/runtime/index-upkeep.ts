@@ -11,8 +11,8 @@ import type { ScanRange } from './run.ts'
 /** A transaction's view of records and index entries, without access checks. */
 export interface IndexedState {
   readonly spend: Spend
-  /** See `ProgramView.isPrediction`. */
-  readonly isPredicting: boolean
+  /** See `ProgramView.readAhead`. */
+  readonly readAhead: number | undefined
   mayRead(key: string): boolean
   /** Returns a key's current value. */
   peek(key: string): Value

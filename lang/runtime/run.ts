@@ -46,8 +46,11 @@ export interface ProgramView {
    * omit this function if no key has an owner.
    */
   readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
-  /** Set if the run only finds out which keys to fetch. The keys that have not been fetched appear to be absent. */
-  readonly isPrediction?: true
+  /**
+   * Set if the run only finds out which keys to fetch. The keys that have not been fetched appear to be absent. A scan of
+   * an index asks for this many more of them than it needs, in case they have expired.
+   */
+  readonly readAhead?: number
 }
 
 /**

@@ -352,7 +352,7 @@ export class Transaction {
   #unchecked(): IndexedState {
     this.#indexedState ??= {
       spend: this.#meter.spend,
-      isPredicting: this.#view.isPrediction === true,
+      readAhead: this.#view.readAhead,
       mayRead: (key) => this.#mayRead(key),
       peek: (key) => this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)?.value ?? null,
       forEachEntry: (range, most, at, take) => this.#forEachInRange(range, most, at, take, undefined),

@@ -1,6 +1,7 @@
 // The steps that build, compare and remove an index. Each step sees one state and changes it atomically, and every
 // write between two steps maintains the index, so a step never has to consider concurrent transactions.
 import { type Value, valueBytes } from '../../lang/index.ts'
+import { isInGroups } from '../../lang/indexes/checksums.ts'
 import { recordPrefix } from '../../lang/indexes/definition.ts'
 import { entriesIn, entryValue, type Index, recordKeyOf } from '../../lang/indexes/entries.ts'
 import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../lang/keys.ts'
@@ -29,6 +30,8 @@ export interface Step {
   /** Where the next step continues, or null if this was the last one. */
   readonly after: string | null
   readonly differences: readonly Difference[]
+  /** The entries that the records need, or the stored entries that were examined. */
+  readonly entries: readonly (readonly [entry: string, key: string])[]
 }
 
 /** Finds the entries that are missing for up to `limit` records. `after` is the last key of the previous step. */
@@ -58,6 +61,12 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     expected.map(([entry]) => entry),
     (entry) => layers.replacedEntry(entry)?.value ?? null,
   )
+  // Otherwise an SQL store would need a round trip for each duplicate.
+  const holders = expected.flatMap(([entry, key]) => {
+    const holder = recordKeyOf(index, entry, stored.get(entry) ?? null) ?? key
+    return holder === key ? [] : holder
+  })
+  readAll(holders, (holder) => void layers.get(holder))
   for (const [entry, key] of expected) {
     const [found = null, value] = [stored.get(entry), entryValue(index, key)]
     if (found === value) continue
@@ -69,15 +78,19 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
       stored.set(entry, value)
     }
   }
-  return { count, after: last, differences }
+  return { count, after: last, differences, entries: expected }
 }
 
-/** Finds those among up to `limit` entries that their records do not have. `after` is relative to the index's prefix. */
-export function compareEntries(layers: Layers, index: Index, after: string, limit: number): Step {
+/**
+ * Finds those among up to `limit` entries that their records do not have. `after` is relative to the index's prefix.
+ * With `groups`, the entries of all other records count as correct.
+ */
+export function compareEntries(layers: Layers, index: Index, after: string, limit: number, groups?: Uint8Array): Step {
   const { entries, isLast } = scanEntries(layers, index, after, limit)
   const keys = entries.map(([entry, value]) => recordKeyOf(index, entry, value) ?? '')
   let bytes = 0
   const records = readAll(keys, (key) => {
+    if (groups !== undefined && !isInGroups(groups, key)) return null
     if (bytes >= STEP_BYTES) return undefined
     const value = key === '' ? null : (layers.get(key)?.value ?? null)
     const derived = entriesIn(index, key, value)
@@ -91,10 +104,17 @@ export function compareEntries(layers: Layers, index: Index, after: string, limi
     const derived = records.get(key)
     if (derived === undefined) break
     count += 1
-    if (!derived.has(entry)) differences.push({ key, problem: 'the index has an outdated entry', write: [entry, null] })
+    if (derived?.has(entry) === false)
+      differences.push({ key, problem: 'the index has an outdated entry', write: [entry, null] })
   }
+  const examined = entries.slice(0, count).map(([entry], position) => [entry, keys[position] ?? ''] as const)
   const isDone = isLast && count === entries.length
-  return { count, after: isDone ? null : (entries[count - 1]?.[0].slice(index.prefix.length) ?? null), differences }
+  return {
+    count,
+    after: isDone ? null : (entries[count - 1]?.[0].slice(index.prefix.length) ?? null),
+    differences,
+    entries: examined,
+  }
 }
 
 /** Lists up to `limit` entries. A lost entry has the value null, and ends the list. */

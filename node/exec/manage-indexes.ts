@@ -1,5 +1,6 @@
 import { limits, orLost, type Value, type Written } from '../../lang/index.ts'
 import { CATALOG_KEY, Catalog, type StoredIndex } from '../../lang/indexes/catalog.ts'
+import { encodeChecksums } from '../../lang/indexes/checksums.ts'
 import { parseDefinition } from '../../lang/indexes/definition.ts'
 import { ENTRY_KEY_BYTES_MAX, type Index } from '../../lang/indexes/entries.ts'
 import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
@@ -31,7 +32,7 @@ export interface Change {
 
 /** Decides the effect of a request. See `IndexRequest` in store.proto. */
 export function manageIndexes(layers: Layers, request: IndexRequest, context: ChangeContext): Change | Failure {
-  const { action, definition, after, repairs } = request
+  const { action, definition, after, repairs, groups } = request
   const limit = Math.min(Math.max(1, request.limit), STEP_ROWS_MAX)
   const index = layers.indexes.find(definition)
   if (action === 'list') return report({ indexes: listIndexes(layers) })
@@ -41,9 +42,15 @@ export function manageIndexes(layers: Layers, request: IndexRequest, context: Ch
   if (action === 'build') return index.state === 'ready' ? report({}) : build(layers, index, limit)
   if (action !== 'compareRecords' && action !== 'compareEntries') return invalid('the action is unknown.')
   if (Buffer.byteLength(index.prefix + after) > ENTRY_KEY_BYTES_MAX) return invalid('the position is too long.')
-  const step = (action === 'compareRecords' ? compareRecords : compareEntries)(layers, index, after, limit)
+  const step = (action === 'compareRecords' ? compareRecords : compareEntries)(layers, index, after, limit, groups)
+  const checksums = groups && encodeChecksums(step.entries)
   const unrepaired = repairs ? step.differences.filter(({ write }) => write === undefined) : step.differences
-  const fields = { ...progressOf(step), faults: unrepaired.length, examples: unrepaired.slice(0, EXAMPLES_MAX) }
+  const fields = {
+    ...progressOf(step),
+    checksums,
+    faults: unrepaired.length,
+    examples: unrepaired.slice(0, EXAMPLES_MAX),
+  }
   return report({ ...fields, repaired: step.differences.length - unrepaired.length }, repairs ? repairsOf(step) : [])
 }
 

@@ -46,6 +46,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   const addsIndex = request.type === 'index' && request.action === 'add'
   return {
     keys: [],
+    // A scan looks one row ahead.
+    pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
     syntax: request.type === 'deploy' ? syntaxOf(request) : addsIndex ? 'indexes' : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),

@@ -1,6 +1,4 @@
-import type { ScanRange } from '../../lang/index.ts'
 import type { Catalog } from '../../lang/indexes/catalog.ts'
-import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { isModuleKey, markedSyntax } from '../../proto/wire/entries-format.ts'
 import type { SyntaxFeature } from '../../proto/wire/features.ts'
@@ -22,16 +20,14 @@ import {
   type Response,
   type Work,
 } from '../exec/index.ts'
-import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import type { PatchEntry } from '../store/index.ts'
-import type { Row } from './connection.ts'
 import { isAmbiguous } from './failures.ts'
 import { FetchedView, type FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
+import { Fetcher } from './fetcher.ts'
 import type { OrderedConnection, Plan } from './ordering.ts'
 import { addIndexReads, expectedProgram, initialFetchSet, predictReads, RepeatableIds } from './predict-reads.ts'
-import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
+import { encodeValue, runInChunks, toBytes } from './rows.ts'
 import { decodeSessionRow, isNewInRetiredSession, nextSessionRow, SESSION_RETIRED } from './session-rows.ts'
-import type { Statement } from './statements.ts'
 
 /** The outcome of a committed batch. */
 export interface BatchResult {
@@ -57,6 +53,8 @@ export interface Task {
    * any saved restore progress before the task runs.
    */
   readonly restores?: boolean
+  /** The number of rows that the task scans at most, if that is known. */
+  readonly pageRows?: number | undefined
   /** The feature that the task needs. `change` receives the name of a process that lacks it, if any. */
   readonly syntax?: SyntaxFeature | undefined
   /**
@@ -93,9 +91,6 @@ const TOMBSTONE_RETENTION_MS = 600_000
 const EXPIRED_MS_MAX = 5_000
 /** The prefix of the hidden tombstones that `Batch.#orderBy` writes. */
 const ORDER_PREFIX = '\0order '
-/** Rows in the first page of a scan. Each subsequent page is four times as large. */
-const PAGE_ROWS = 64
-const PAGE_GROWTH = 4
 /** A batch that has deleted this many expired keys fetches no further pages. A sweep alone deletes fewer. */
 const SCANNED_EXPIRED_MAX = 1_200
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
@@ -155,6 +150,7 @@ class Batch {
   readonly #options: BatchOptions
   readonly #commitsEarly: boolean
   readonly #view = new FetchedView()
+  readonly #fetcher: Fetcher
   /**
    * The executor answers some requests immediately, e.g. those that have timed out. We hold these responses and return
    * them with the others after the commit.
@@ -163,6 +159,8 @@ class Batch {
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #orderKeys = new Set<string>()
   readonly #ids = new RepeatableIds()
+  /** The number of expired keys and their entries that were deleted. Reading this far ahead at least doubles each fetch. */
+  #expiredRows = 0
   /** The id of the session that records the progress of the current restore, or null if no restore is under way. */
   #restoring: unknown = null
   /** If defined, the batch's snapshot includes every transaction up to this revision, and possibly some later ones. */
@@ -174,6 +172,7 @@ class Batch {
    */
   constructor(connection: OrderedConnection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
+    this.#fetcher = new Fetcher(connection, this.#view)
     this.#options = options
     this.#commitsEarly = commitsEarly
   }
@@ -277,7 +276,7 @@ class Batch {
         break
       }
       waiting = unready
-      await this.#fetch(wanted)
+      await this.#fetcher.fetchMore(wanted)
     }
     for (const task of tasks) await this.#runTask(leaderState, task, deleted)
     return left
@@ -291,18 +290,18 @@ class Batch {
     // of an index must not work through a whole backlog, so it indexes the remaining expired records like any others.
     const prepare = () =>
       task.restores || deleted.size >= SCANNED_EXPIRED_MAX ? undefined : this.#deleteExpired(leaderState, deleted)
-    await this.#fetching(() => task.change(leaderState, outdatedName), prepare)
+    await this.#fetching(() => task.change(leaderState, outdatedName), prepare, task.pageRows)
   }
 
   /** Calls `act` until it finds all the data that it needs. `afterFetch` runs between the attempts. */
-  async #fetching<T>(act: () => T, afterFetch?: () => unknown): Promise<T> {
+  async #fetching<T>(act: () => T, afterFetch?: () => unknown, pageRows?: number): Promise<T> {
     for (;;) {
       try {
         return act()
       } catch (error) {
         if (!(error instanceof NotFetched)) throw error
       }
-      await this.#fetch(this.#view.takeWanted())
+      await this.#fetcher.fetchMore(this.#view.takeWanted(), pageRows)
       this.#checkRevisions()
       await afterFetch?.()
     }
@@ -316,7 +315,7 @@ class Batch {
     const caller = request.caller && tokens?.of(request.caller)?.name
     const onDiscarded = (key: string) => this.#view.want(ORDER_PREFIX + key)
     const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next(), caller, onDiscarded }
-    predictReads(program, layers, request.kind.parameters, options)
+    predictReads(program, layers, request.kind.parameters, options, this.#expiredRows)
   }
 
   /**
@@ -353,7 +352,7 @@ class Batch {
   async #begin(wanted: FetchSet, tasks: readonly Task[]): Promise<void> {
     const [{ head, revision, seenAtLeast }] = await Promise.all([
       this.#connection.ordering.begin(this.#options),
-      this.#fetch(wanted),
+      this.#fetcher.fetch(wanted),
       this.#commitsEarly ? this.#connection.commit() : undefined,
     ])
     this.#connection.check(head)
@@ -365,47 +364,6 @@ class Batch {
     this.#view.timeMs = Number(head?.ms)
     this.#view.revision = revision
     this.#seenAtLeast = seenAtLeast
-  }
-
-  async #fetch({ keys, sessions, scans }: FetchSet): Promise<void> {
-    const { statements } = this.#connection
-    const fetching: Promise<void>[] = []
-    if (keys.size > 0) {
-      const rows = this.#runInChunks(statements.entries, [[...keys].map(toBytes)])
-      fetching.push(rows.then((found) => this.#view.addEntries(keys, found.map(decodeEntryRow))))
-    }
-    if (sessions.size > 0) {
-      const rows = this.#runInChunks(statements.sessions, [[...sessions].map(toBytes)])
-      fetching.push(rows.then((found) => this.#view.addSessions(sessions, found.map(decodeSessionRow))))
-    }
-    for (const { range, rows } of scans.values()) fetching.push(this.#fetchPage(range, rows))
-    await Promise.all(fetching)
-  }
-
-  /**
-   * Runs a statement whose leading parameters are parallel arrays. Large arrays are split into chunks, and the
-   * statement runs once per chunk. All chunks are sent without waiting for results.
-   */
-  async #runInChunks(
-    statement: Statement,
-    arrays: readonly (readonly unknown[])[],
-    ...others: readonly unknown[]
-  ): Promise<readonly Row[]> {
-    const results = splitArrays(arrays).map((part) => this.#connection.run(statement, [...part, ...others]))
-    return (await Promise.all(results)).flat()
-  }
-
-  /** Fetches the first page of the range, or the last page for a reverse scan. */
-  async #fetchPage([prefix, from, to = '', isReverse = false]: ScanRange, rowsNeeded?: number): Promise<void> {
-    const { range, rangeBack } = this.#connection.statements
-    const rows = rowsNeeded ?? PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.countPages(prefix))
-    const end = to === endOfScan(prefix, '') ? prefixUpperBound(toBytes(prefix)) : toBytes(to)
-    const found = await this.#connection.run(isReverse ? rangeBack : range, [toBytes(from), end, rows])
-    const entries = found.map(decodeEntryRow)
-    const last = entries.at(-1)?.[0]
-    const page = { from, to, entries: isReverse ? entries.reverse() : entries }
-    if (last === undefined || endsRange(found, rows)) this.#view.addPage(prefix, page)
-    else this.#view.addPage(prefix, isReverse ? { ...page, from: last } : { ...page, to: successorKey(last) })
   }
 
   /**
@@ -427,6 +385,7 @@ class Batch {
     for (const key of [...expired, ...[...entries.values()].flat()]) {
       layers.put(key, { revision: building.revision, version: 0, value: null })
       building.bytes += entryBytes(key, null)
+      this.#expiredRows += 1
     }
   }
 
@@ -451,7 +410,8 @@ class Batch {
       const syntax = markedSyntax(building.entries)
       if (syntax) sent.push(this.#connection.run(statements.useFormatOf(syntax)))
       sent.push(
-        this.#runInChunks(
+        runInChunks(
+          this.#connection,
           statements.writeEntries,
           [
             entries.map(([key]) => toBytes(key)),
@@ -467,7 +427,8 @@ class Batch {
     if (building.sessions.size > 0) {
       const sessions = sortedByKey(building.sessions)
       sent.push(
-        this.#runInChunks(
+        runInChunks(
+          this.#connection,
           statements.writeSessions,
           [
             sessions.map(([id]) => toBytes(id)),
@@ -498,8 +459,4 @@ function dueMsOf({ value, expiresMs }: PatchEntry, timeMs: number): number | nul
 /** Sorts rows so that all transactions lock them in the same order, which prevents deadlocks. */
 function sortedByKey<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
-}
-
-function decodeEntryRow(row: Readonly<Record<string, unknown>>) {
-  return [toName(row.key), entryOf(row)] as const
 }

@@ -96,10 +96,11 @@ export function predictReads(
   layers: Pick<ProgramView, 'revision' | 'get' | 'scan'> & Pick<Layers, 'indexes'>,
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
+  readAhead = 0,
 ): void {
   const view: ProgramView = {
     revision: layers.revision,
-    isPrediction: true,
+    readAhead,
     get: (key) => {
       try {
         return layers.get(key)

@@ -5,8 +5,8 @@ import { encodedBy } from '../../proto/wire/encode.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { writeValue } from '../codec/value-writer.ts'
 import type { Entry } from '../store/index.ts'
-import type { Row } from './connection.ts'
-import { RANGE_BYTES } from './statements.ts'
+import type { Connection, Row } from './connection.ts'
+import { RANGE_BYTES, type Statement } from './statements.ts'
 
 /**
  * The maximum total size of a statement's array parameters. Arrays are sent as text, which doubles their size, and by
@@ -66,7 +66,7 @@ export function writeState(writer: BinaryWriter, { value, version, revision, exp
  * Splits parallel arrays into chunks, one per statement, preserving row order. A chunk exceeds `ARRAYS_BYTES_MAX` only
  * if it consists of a single row.
  */
-export function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (readonly unknown[])[][] {
+function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (readonly unknown[])[][] {
   const starts = [0]
   let bytes = 0
   for (const row of arrays[0]?.keys() ?? []) {
@@ -80,4 +80,18 @@ export function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (
     bytes += rowBytes
   }
   return starts.map((start, part) => arrays.map((array) => array.slice(start, starts[part + 1])))
+}
+
+/**
+ * Runs a statement whose leading parameters are parallel arrays. Large arrays are split into chunks, and the
+ * statement runs once per chunk. All chunks are sent without waiting for results.
+ */
+export async function runInChunks(
+  connection: Connection,
+  statement: Statement,
+  arrays: readonly (readonly unknown[])[],
+  ...others: readonly unknown[]
+): Promise<readonly Row[]> {
+  const results = splitArrays(arrays).map((part) => connection.run(statement, [...part, ...others]))
+  return (await Promise.all(results)).flat()
 }

@@ -227,6 +227,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** Returns the entries for the array of keys in `$1`. */
     entries: prepared(`SELECT key, value, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
+    /** Like `entries`, but omits each value that is larger than `$2` bytes, and adds the column `bytes`. */
+    smallEntries: prepared(`SELECT key, CASE WHEN octet_length(value) <= $2::int8 THEN value END AS value,
+        octet_length(value) AS bytes, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
     /**
      * Returns up to `$3` entries, from the key `$1` (inclusive) to the key `$2` (exclusive). The result is also limited
      * by `RANGE_BYTES`.

@@ -57,7 +57,7 @@ describe('a record that does not fit', () => {
   it('causes no warning if its longer key is declared, the program aborts, or warnings are off', async () => {
     await db.modules.deploy(indexed)
     await db.call(`${name}.saveCard`, {})
-    await db.run('put "user/7" {email: "a"}; abort;')
+    await db.run('put "user/7" {email: "a"}; abort 0;')
     await using quiet = await openLocal({ noteWarnings: false })
     await quiet.modules.deploy(indexed)
     await quiet.put('user/7', { email: 'a' })

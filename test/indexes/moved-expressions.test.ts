@@ -50,7 +50,7 @@ it.each([
   ['return scan byTime("d") to #;', 'key(12)', 'type_error'],
   ['delete #;', 'scan byTime("none")', 'invalid_key'],
   ['put "k" 1 ttl #;', 'keep', 'unknown_name'],
-  ['_k = visit("x"); put # 1; abort;', 'key("visit", "x")', 'type_error'],
+  ['_k = visit("x"); put # 1; abort 0;', 'key("visit", "x")', 'type_error'],
 ])('in "%s", %s works only in place, and otherwise fails', async (body, expression, code) => {
   await db.run(moduleOf(body.replace('#', expression)))
   await expect(db.run(moduleOf(`x = ${expression}; ${body.replace('#', 'x')}`))).rejects.toMatchObject({ code })

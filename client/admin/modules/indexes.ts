@@ -1,4 +1,5 @@
 import type { DeclaredIndex } from '../../../lang/ast.ts'
+import { GroupChecksums } from '../../../lang/indexes/checksums.ts'
 import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
@@ -187,24 +188,37 @@ export class Indexes {
   }
 
   async #compare(name: string, definition: string, repairs: boolean) {
-    const records = await this.#repeat('comparing', { action: 'compareRecords', name, definition, repairs })
-    const entries = await this.#repeat('comparing', { action: 'compareEntries', name, definition, repairs })
+    const checksums = new GroupChecksums()
+    const pass = (action: string, groups: Buffer | undefined) =>
+      this.#repeat('comparing', { action, name, definition, repairs, groups }, checksums)
+    const noGroups = parseDefinition(definition).columns.some(Array.isArray) ? Buffer.alloc(0) : undefined
+    const passes = [await pass('compareRecords', noGroups), await pass('compareEntries', noGroups)]
+    const { differing } = checksums
+    if (differing.some(Boolean)) passes.push(await pass('compareEntries', differing))
     return {
-      entries: entries.count,
-      faults: records.faults + entries.faults,
-      repaired: records.repaired + entries.repaired,
-      examples: [...records.examples, ...entries.examples].slice(0, EXAMPLES_MAX),
+      entries: passes[1]?.count ?? 0,
+      faults: passes.reduce((sum, { faults }) => sum + faults, 0),
+      repaired: passes.reduce((sum, { repaired }) => sum + repaired, 0),
+      examples: passes.flatMap(({ examples }) => examples).slice(0, EXAMPLES_MAX),
     }
   }
 
   /** Sends steps until the last one, and adds up their reports. */
-  async #repeat(action: IndexProgress['action'], request: Partial<IndexRequest> & { readonly name: string }) {
+  async #repeat(
+    action: IndexProgress['action'],
+    request: Partial<IndexRequest> & { readonly name: string },
+    checksums?: GroupChecksums,
+  ) {
     const total = { count: 0, faults: 0, repaired: 0, examples: [] as IndexReport['examples'] }
     const size = new BatchSize()
+    // Large records end a step early. An SQL store would fetch the remaining ones again in every step.
+    let fitting = Number.POSITIVE_INFINITY
     for (let after: string | undefined = ''; after !== undefined; ) {
-      const step = { ...request, after, limit: size.keys }
+      const step = { ...request, after, limit: Math.min(size.keys, fitting) }
       const report: IndexReport = await this.#pace.run(() => this.#request(step).finally(() => (this.#steps += 1)))
       size.succeeded(this.#pace.tookMs, this.#pace.isBusy)
+      fitting = Math.ceil(1.25 * report.count)
+      if (report.checksums !== undefined) checksums?.add(report.checksums)
       for (const field of ['count', 'faults', 'repaired'] as const) total[field] += report[field]
       total.examples = [...total.examples, ...report.examples].slice(0, EXAMPLES_MAX)
       this.#options.onIndexProgress?.({ name: request.name, action, count: total.count })

@@ -13,6 +13,7 @@ const BEFORE: LoadStatus = {
     { ms: 4, count: 11 },
   ],
   heavy: [],
+  indexGaps: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 50, cost: 100 },
     { id: 2, text: 'put ? ?;', runs: 5, cost: 500 },
@@ -33,6 +34,7 @@ const NOW: LoadStatus = {
     { ms: 4, count: 12 },
   ],
   heavy: [],
+  indexGaps: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 90, cost: 180 },
     { id: 3, text: 'return ?;', runs: 7, cost: 7 },

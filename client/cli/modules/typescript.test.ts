@@ -160,6 +160,28 @@ test('generated code reads deployed indexes, and names the index of a duplicate'
   expect(duplicateIn(await failure(users.add!({ id: 2, email: 'a' })))).toBe('byEmail')
 })
 
+test('generated code warns of an undeployed unique index, and recognizes it under any name', async () => {
+  await using db = await openLocal({ noteWarnings: false })
+  const generated = load(USERS)
+  const users = generated.users!(db)
+  expect((await users.add!({ id: 1, email: 'a' })).notes?.[0]?.message).toContain('users.byEmail is not deployed')
+  await db.modules.deploy(USERS.replace('users', 'others').replaceAll('byEmail', 'byAddress'))
+  const twin = [library.key('user', 2), { email: 'a' }] as const
+  for (const write of [
+    () => users.add!({ id: 2, email: 'a' }),
+    () => db.put(...twin),
+    () => db.load([twin]),
+    () => db.change(twin[0], () => twin[1]),
+    () => db.transact((tx) => tx.put(...twin)),
+  ]) {
+    const error = await failure(write())
+    expect([error.subject, Reflect.apply(generated.usersDuplicate!, undefined, [error])]).toEqual([
+      'others.byAddress',
+      'byEmail',
+    ])
+  }
+})
+
 const APPLICATION = `import { connect } from 'decree'
 import { bank } from './bank.mts'
 import { type Plan, PlansAbort, plansClient } from './plans.mts'

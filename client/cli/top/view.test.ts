@@ -21,7 +21,17 @@ const BUSY: Interval = {
     { text: 'get $key;', runs: 1_000, cost: 2_500 },
   ],
 }
-const LOAD = { upMs: 1, committed: 0, aborted: 0, failed: 0, waiting: 3, durations: [], programs: [], heavy: [] }
+const LOAD = {
+  upMs: 1,
+  committed: 0,
+  aborted: 0,
+  failed: 0,
+  waiting: 3,
+  durations: [],
+  programs: [],
+  heavy: [],
+  indexGaps: [],
+}
 
 const NODES: readonly NodeSample[] = healthy({
   [A]: { load: LOAD, peers: silent(C) },
