@@ -1,16 +1,18 @@
 // Compiles `get`, `exists` and the range of a `scan` or `page` whose operand is an index.
-import type { CallExpression, DeclaredIndex, Expression, Scan } from '../ast.ts'
+import type { CallExpression, Declaration, DeclaredIndex, Expression, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { AMBIGUOUS_BOUND, boundValues } from '../indexes/definition.ts'
 import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { costs } from '../limits.ts'
+import { memoize } from '../lru.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import { typeProblem } from '../module/stored-records.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import { spendBytes } from '../values.ts'
+import { assignedNames } from '../walk.ts'
 import { checkedValue, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
 import type { Select } from './page.ts'
@@ -33,19 +35,20 @@ export function compileIndexRange(
   { prefix, from, to, isReverse, at }: Scan,
   declared: DeclaredIndex,
   compile: Compile,
-  { routines }: Scope,
+  scope: Scope,
   needsBounds = false,
 ): Select {
   const call = prefix as CallExpression
   const open = compileOpening(call, declared, compile)
   const compileBound = (bound: Expression | null) => {
-    const nodes = bound === null ? [] : boundValues(bound, (name) => routines?.has(name) === true)
+    const nodes = bound === null ? [] : boundValues(bound, (name) => scope.routines?.has(name) === true)
     const evaluate = compileColumns(nodes, declared, call.args.length, compile, !needsBounds && nodes[0] === bound)
+    const mayBeBuilt = nodes[0] === bound && !isInput(bound, scope)
     return (frame: Frame, index: Index, leading: string) => {
       const values = evaluate(frame)
       const [first = null] = values
-      if (nodes[0] === bound && isAmbiguous(first, declared.columns.slice(call.args.length), frame))
-        throw new TokenError('invalid_argument', AMBIGUOUS_BOUND, bound.at)
+      if (mayBeBuilt && isAmbiguous(first, declared.columns.slice(call.args.length), frame))
+        throw new TokenError('invalid_argument', AMBIGUOUS_BOUND, bound?.at)
       return first === null ? '' : index.prefix + encodeAll(leading, values, declared, frame, at)
     }
   }
@@ -60,6 +63,22 @@ export function compileIndexRange(
     }
   }
 }
+
+/** Whether the value is a literal or the client's argument, which can equal a result of `key(…)` only by coincidence. */
+function isInput(node: Expression, { declaration: program, locals }: Scope): boolean {
+  return (
+    node.type === 'literal' ||
+    (node.type === 'variable' &&
+      !locals.has(node.at) &&
+      program?.isExported === true &&
+      inputsOf(program).has(node.name))
+  )
+}
+
+const inputsOf = memoize(({ parameters, body }: Declaration) => {
+  const assigned = assignedNames(body)
+  return new Set(parameters.map(({ name }) => name).filter((name) => !assigned.has(name)))
+})
 
 /** Whether a bound is a string from `key(…)`, and that call would select other records if it were written in place. */
 function isAmbiguous(bound: Value, columns: DeclaredIndex['columns'], frame: Frame): boolean {

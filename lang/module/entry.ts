@@ -7,8 +7,9 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { tokenOffsets } from '../diagnostics/blame.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
-import { definitionOf } from '../indexes/definition.ts'
+import { definitionOf, hasLayout, parseDefinition } from '../indexes/definition.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
+import { parseKey } from '../key-parts.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { positionAt } from '../source.ts'
 import type { Value } from '../value.ts'
@@ -95,12 +96,19 @@ export class EntryPoint {
       const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
       const result = this.#result === null ? value : conform(value, this.#result, frame.spend)
       frame.end(result, false, this.#program.declaration.at)
-      const { transaction } = frame
-      if (transaction.writes.size === 0) return
-      for (const gap of this.#uniqueIndexes)
-        if (transaction.indexes.find(gap.index.text)?.state !== 'ready') transaction.reportGap(gap)
+      if (this.#uniqueIndexes.length > 0) this.#reportUnenforced(frame)
     } catch (error) {
       if (error !== ABORTED) throw error
+    }
+  }
+
+  #reportUnenforced({ transaction }: Frame): void {
+    const unready = this.#uniqueIndexes.filter(({ index }) => transaction.indexes.find(index.text)?.state !== 'ready')
+    if (unready.length === 0) return
+    const written = [...transaction.writes].filter(([, { value }]) => value !== null).map(([key]) => parseKey(key))
+    for (const gap of unready) {
+      const definition = parseDefinition(gap.index.text)
+      if (written.some((parts) => hasLayout(parts, definition))) transaction.reportGap(gap)
     }
   }
 

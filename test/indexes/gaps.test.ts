@@ -10,7 +10,7 @@ key member("member", name: string): {email: string};
 key card("member", name: string, "card"): {email: string};
 export program save(id: int, email: string) { put user(id) {email: email}; }
 export program saveCard() { put card("ann") {email: "a"}; }
-export program load(id: int) { return get user(id); }`
+export program drop(id: int) { put "seen" exists user(id); delete user(id); }`
 const INDEXES = `unique index byEmail of user(email);
 unique index byAlias of user(aliases);
 unique index byMember of member(email);`
@@ -67,12 +67,12 @@ describe('a record that does not fit', () => {
 })
 
 it('a sent program warns when it writes, until the unique indexes of its keys are deployed', async () => {
-  const [save, , load] = compileModule(indexed).programs
+  const [save, , drop] = compileModule(indexed).programs
   const notesOfSave = async () => (await db.run(save!.text, { id: 1, email: 'a' })).notes?.map(({ message }) => message)
   expect(await notesOfSave()).toEqual(
     ['byEmail', 'byAlias'].map((index) => expect.stringContaining(`${index} is not deployed`)),
   )
-  expect(await db.run(load!.text, { id: 1 })).not.toHaveProperty('notes')
+  expect(await db.run(drop!.text, { id: 1 })).not.toHaveProperty('notes')
   await db.modules.deploy(indexed)
   expect(await notesOfSave()).toBeUndefined()
 })

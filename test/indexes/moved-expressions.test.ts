@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { key } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { compileModule } from '../../lang/index.ts'
 
@@ -54,4 +55,9 @@ it.each([
 ])('in "%s", %s works only in place, and otherwise fails', async (body, expression, code) => {
   await db.run(moduleOf(body.replace('#', expression)))
   await expect(db.run(moduleOf(`x = ${expression}; ${body.replace('#', 'x')}`))).rejects.toMatchObject({ code })
+})
+
+it('an argument remains a valid bound if the program happens to build the same key', async () => {
+  const text = `${HEAD} export program run(b: string) { return [exists key("d", 12), len(scan byTime() to b)]; }`
+  expect((await db.run(text, { b: key('d', 12) })).value).toEqual([false, 3])
 })

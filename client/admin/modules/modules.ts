@@ -192,7 +192,11 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
           .filter((index) => index.name.startsWith(`${name}.`) || current?.indexes.includes(index.id))
           .map(({ definition, ...index }) => index)
       const finish = async (hash: string): Promise<Deployment> => {
-        const unusedIndexes = await findUnused()
+        const unusedIndexes = await findUnused().catch((error: unknown) => {
+          // The deployment has committed, so it must not be reported as failed.
+          warn(`${name} is deployed, but its unused indexes could not be listed: ${DecreeError.from(error).message}`)
+          return []
+        })
         if (options.noteWarnings !== false) for (const index of unusedIndexes) warn(describeUnused(index))
         return { name, hash, previousHash, ...found, ...(unusedIndexes.length > 0 && { unusedIndexes }) }
       }
