@@ -494,7 +494,7 @@ export class Engine {
     this.#replica?.stop()
     this.#life = life
     this.#access.freeze()
-    this.#keepAlive.stop()
+    this.#keepAlive.clear()
     this.#executor.deposed(null)
     this.watches.reject(why)
     this.history?.end()

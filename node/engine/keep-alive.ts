@@ -19,7 +19,6 @@ export class KeepAlive {
   readonly #send: (message: Message) => void
   /** The heartbeats of the latest round, by receiver. */
   readonly #heartbeats = new Map<NodeId, Message>()
-  #round = 0
   #sentAtMs = 0
 
   constructor(options: Partial<CoreOptions> | undefined, nowMs: () => number, send: (message: Message) => void) {
@@ -31,8 +30,6 @@ export class KeepAlive {
   /** Called for each message that the core sends. Remembers the heartbeats. */
   sent(message: Message): void {
     if (message.body.type !== 'heartbeat') return
-    if (message.body.round !== this.#round) this.#heartbeats.clear()
-    this.#round = message.body.round
     this.#heartbeats.set(message.to, message)
     this.#sentAtMs = this.#nowMs()
   }
@@ -47,8 +44,11 @@ export class KeepAlive {
     for (const message of this.#heartbeats.values()) this.#send(message)
   }
 
-  /** Called when this node is no longer the leader. */
-  stop(): void {
+  /**
+   * Called before each round, even if it has no receivers, and when this node is no longer the leader. A removed node
+   * learns of its removal only after the heartbeats have stopped.
+   */
+  clear(): void {
     this.#heartbeats.clear()
   }
 }

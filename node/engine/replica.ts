@@ -180,6 +180,7 @@ export class Replica {
       for (const write of writes) if (write.type === 'merge') this.#parts.continuity.add(write)
     }
     this.#flushIfDue()
+    if (notices.some(({ type }) => type === 'round')) this.#parts.keepAlive.clear()
     for (const message of send) {
       this.#parts.durable.assertCovers(message.body)
       if (message.body.type === 'syncRequest') this.#withheld = this.fileReceiver.isActive ? message : null
@@ -238,7 +239,7 @@ export class Replica {
       case 'confirmed':
         return this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined
       case 'deposed':
-        this.#parts.keepAlive.stop()
+        this.#parts.keepAlive.clear()
         return executor.deposed(this.#leader(notice.leader))
       case 'removed':
         return this.#parts.leave(notice.config)

@@ -315,6 +315,19 @@ describe('client member', () => {
       })
     }))
 
+  it('makes a removed node exit even if the leader has no other follower', () =>
+    withCluster(
+      ['--rotate', 'off'],
+      async (cluster) => {
+        const [added = ''] = await freeAddresses(1)
+        await startNew(cluster, added)
+        expect(await member(cluster, 'add', added)).toMatchObject({ status: 0 })
+        expect(await member(cluster, 'remove', added, '--yes')).toMatchObject({ status: 0 })
+        await waitFor('the node to exit', () => cluster.strays.includes(`${added} exited unexpectedly: exit status 2`))
+      },
+      1,
+    ))
+
   it('asks for confirmation if a removal would leave no fault tolerance', () =>
     withCluster([], async (cluster) => {
       const [first = '', second = '', third = ''] = cluster.addresses
