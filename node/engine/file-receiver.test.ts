@@ -47,7 +47,8 @@ it.each([
       source.tick(tick)
     }
     expect(requests.filter((request) => request.tick > 0)).toMatchObject([
-      { tick: patienceTicks / 2, to: 'first', body: { offset: 0 } },
+      { tick: patienceTicks / 2 - 1, to: 'first', body: { offset: 1, length: 0 } },
+      { tick: patienceTicks - 1, to: 'first', body: { offset: 2, length: 0 } },
       { tick: patienceTicks, to: 'first', body: { offset: 10 } },
       { tick: patienceTicks, to: 'second' },
     ])
@@ -72,4 +73,57 @@ it.each([
   for (const { to, id } of requests) receiver.receive(to, { type: 'fileDeclined', id })
   expect(requests.map(({ to }) => to)).toEqual(asked)
   expect(receiver.isActive).toBe(false)
+})
+
+it.each<[string, { ticksOf: (part: number) => number; lost?: readonly number[] }]>([
+  ['600 kbit/s', { ticksOf: () => 175 }],
+  ['600 kbit/s with stalls', { ticksOf: (part) => (part % 10 === 9 ? 500 : 175) }],
+  ['600 kbit/s with losses', { ticksOf: () => 175, lost: [3, 4, 39] }],
+  ['1 Mbit/s with a stall long after the last request', { ticksOf: (part) => (part === 38 ? 200 : 100) }],
+  ['100 Mbit/s with losses', { ticksOf: () => 1, lost: [0, 39] }],
+])('each part crosses a link of %s once', async (_, { ticksOf, lost = [] }) => {
+  const [parts, partBytes] = [40, 1_000]
+  const log = { info: vi.fn(), warn: vi.fn() }
+  const options = { id: 'new', log, seed: 1, receivesFile: true } as unknown as EngineOptions
+  const config = { members: [{ id: 'old' }], change: { add: { id: 'new' } } }
+  const common = { id: 'new', config, leader: 'old', sync: null, syncMark: null, marks: { complete: 1 } }
+  let tick = 0
+  const state = () => ({ ...common, tick }) as unknown as Core['state']
+  const read = async (_: number, length: number) => new Uint8Array(length)
+  const files = {
+    partBytes,
+    mayReceive: () => true,
+    offer: async () => ({ bytes: parts * partBytes, keys: 1, read, release: async () => undefined }),
+    paced: (send: () => Promise<void>) => send(),
+    receive: async () => ({ write: async () => undefined }),
+    discard: async () => undefined,
+    install: vi.fn(),
+  }
+  const link: { readonly arrivesAt: number; readonly body: FileBody }[] = []
+  const carried: number[] = []
+  const toLose = new Set(lost)
+  const send = (_: string, body: FileBody): void => {
+    const part = body.type === 'filePart' && body.chunk.length > 0 ? body.offset / partBytes : null
+    if (part !== null && toLose.delete(part)) return
+    if (part !== null) carried.push(part)
+    link.push({ arrivesAt: (link.at(-1)?.arrivesAt ?? tick) + (part === null ? 0 : ticksOf(part)), body })
+  }
+  const host = { files: files as unknown as FileHost, send, uuid: () => 'tag', freeBytes: () => 1 }
+  const source = new FileSource(options, host)
+  const receiver = new FileReceiver(options, state(), host.files, (_, body) => {
+    if (body.type === 'fileRequest') source.receive('new', body, state())
+  })
+
+  for (; tick < 10_000 && files.install.mock.calls.length === 0; tick += 1) {
+    receiver.tick(state())
+    source.tick(tick)
+    while (link[0] !== undefined && link[0].arrivesAt <= tick) {
+      const { body } = link.shift()!
+      if (body.type !== 'fileRequest') receiver.receive('old', body)
+    }
+    await settle()
+  }
+  expect(carried).toHaveLength(parts)
+  expect(log.warn).not.toHaveBeenCalled()
+  expect(files.install).toHaveBeenCalledOnce()
 })

@@ -17,7 +17,7 @@ const PATIENCE_TICKS_MIN = 300
 /** A source may take this many election timeouts to write its checkpoint, which is 45 s by default. */
 const PREPARING_TIMEOUTS_MAX = 150
 
-/** How long a receiver waits for the next part. It repeats its requests halfway through. */
+/** How long a receiver waits for the next part on a fast link. It sends two probes in that time. */
 export function patienceTicksOf({ core }: Pick<Options, 'core'>): number {
   return Math.max(PATIENCE_TICKS_MIN, SILENT_TIMEOUTS_MAX * (core?.suspectTicksMax ?? DEFAULT_OPTIONS.suspectTicksMax))
 }
@@ -28,6 +28,8 @@ interface Attempt {
   readonly id: number
   hasResponded: boolean
   silentTicks: number
+  /** The longest wait for a part so far. */
+  slowestTicks: number
   ticks: number
   /** Null until the source has offered its file. */
   download: Download | null
@@ -35,8 +37,9 @@ interface Attempt {
 
 interface Download extends Pick<FilePart, 'tag' | 'fileBytes' | 'keys'> {
   readonly creating: Promise<ReceivedFile>
-  /** The offsets of the parts that were requested, and have not arrived. */
-  readonly awaited: Set<number>
+  /** The offsets of the parts that have not arrived, each with the number of probes that preceded its request. */
+  readonly awaited: Map<number, number>
+  probes: number
   nextOffset: number
   writtenBytes: number
   /** Set once all parts are written. */
@@ -46,6 +49,9 @@ interface Download extends Pick<FilePart, 'tag' | 'fileBytes' | 'keys'> {
 /**
  * Fetches another member's data file for a joining node that has no data yet. It asks the members in turn, and becomes
  * inactive if none of them supplies a sound file. The node then catches up by rows.
+ *
+ * Silence does not distinguish a lost part from a slow link, so the receiver sends probes: requests for zero bytes, whose
+ * offset is a serial number. The source responds in order, so a part is lost if a later probe overtakes it.
  *
  * The file replaces all of the node's rows. While this object is active, the node must therefore neither vote nor merge.
  */
@@ -85,15 +91,14 @@ export class FileReceiver {
     }
     const attempt = this.#attempt
     if (attempt === null || attempt.download?.awaited.size === 0) return
-    const [{ download, hasResponded }, timeout] = [attempt, this.#timeoutTicks]
+    const [{ download, hasResponded, slowestTicks }, timeout] = [attempt, this.#timeoutTicks]
     const [ticks, silentTicks] = [++attempt.ticks, ++attempt.silentTicks]
     const patienceTicks = patienceTicksOf(this.#options)
-    if (silentTicks >= (hasResponded ? patienceTicks : SILENT_TIMEOUTS_MAX * timeout))
+    if (silentTicks >= (hasResponded ? patienceTicks + 2 * slowestTicks : SILENT_TIMEOUTS_MAX * timeout))
       return this.#giveUp(attempt, 'it does not respond')
     if (download === null && ticks >= timeout * PREPARING_TIMEOUTS_MAX) return this.#askNext()
     if (download === null && ticks % Math.ceil(timeout / 3) === 0) this.#request(attempt, 0)
-    if (silentTicks === Math.ceil(patienceTicks / 2))
-      for (const offset of download?.awaited ?? []) this.#request(attempt, offset)
+    if (download !== null && ticks % Math.ceil(patienceTicks / 2) === 0) this.#request(attempt, ++download.probes, 0)
   }
 
   receive(from: NodeId, body: Exclude<FileBody, { type: 'fileRequest' }>): void {
@@ -101,19 +106,27 @@ export class FileReceiver {
     if (attempt?.source !== from || attempt.id !== body.id || attempt.download?.complete != null) return
     if (body.type === 'fileDeclined') return this.#giveUp(attempt, 'it has stopped sending')
     attempt.hasResponded = true
-    attempt.silentTicks = 0
     const { download } = attempt
+    if (download === null) attempt.silentTicks = 0
     // The size is 0 while the source writes a checkpoint.
     if (download === null && body.fileBytes > 0) this.#begin(attempt, body)
-    if (download?.tag !== body.tag || body.chunk.length === 0 || !download.awaited.delete(body.offset)) return
+    if (download?.tag !== body.tag) return
+    if (body.chunk.length === 0) {
+      for (const [offset, probes] of download.awaited)
+        if (probes < body.offset) this.#requestPart(attempt, download, offset)
+      return
+    }
+    if (!download.awaited.delete(body.offset)) return
+    attempt.slowestTicks = Math.max(attempt.slowestTicks, attempt.silentTicks)
+    attempt.silentTicks = 0
     this.#write(attempt, download, body).catch((error: unknown) => this.#giveUp(attempt, reasonOf(error)))
   }
 
   #begin(attempt: Attempt, { tag, fileBytes, keys }: FilePart): void {
     this.#options.log.info({ from: attempt.source, bytes: fileBytes }, 'copying the data file of another member')
     const creating = this.#files.receive(fileBytes)
-    const awaited = new Set<number>()
-    const download = { tag, fileBytes, keys, creating, awaited, nextOffset: 0, writtenBytes: 0, complete: null }
+    const progress = { awaited: new Map<number, number>(), probes: 0, nextOffset: 0, writtenBytes: 0, complete: null }
+    const download = { tag, fileBytes, keys, creating, ...progress }
     attempt.download = download
     creating.catch((error: unknown) => this.#giveUp(attempt, reasonOf(error)))
     for (let count = 0; count < WINDOW_PARTS; count += 1) this.#requestNext(attempt, download)
@@ -135,13 +148,17 @@ export class FileReceiver {
 
   #requestNext(attempt: Attempt, download: Download): void {
     if (download.nextOffset >= download.fileBytes) return
-    download.awaited.add(download.nextOffset)
-    this.#request(attempt, download.nextOffset)
+    this.#requestPart(attempt, download, download.nextOffset)
     download.nextOffset += this.#files.partBytes
   }
 
-  #request({ source, id, download }: Attempt, offset: number): void {
-    this.#send(source, { type: 'fileRequest', id, tag: download?.tag ?? '', offset, length: this.#files.partBytes })
+  #requestPart(attempt: Attempt, { awaited, probes }: Download, offset: number): void {
+    awaited.set(offset, probes)
+    this.#request(attempt, offset)
+  }
+
+  #request({ source, id, download }: Attempt, offset: number, length = this.#files.partBytes): void {
+    this.#send(source, { type: 'fileRequest', id, tag: download?.tag ?? '', offset, length })
   }
 
   #giveUp(attempt: Attempt, why: string): void {
@@ -156,7 +173,7 @@ export class FileReceiver {
     const source = this.#sources?.shift()
     if (source === undefined) return
     const id = (this.#options.seed % 2 ** 31) * 2 ** 8 + (this.#sources?.length ?? 0)
-    this.#attempt = { source, id, hasResponded: false, silentTicks: 0, ticks: 0, download: null }
+    this.#attempt = { source, id, hasResponded: false, silentTicks: 0, slowestTicks: 0, ticks: 0, download: null }
     this.#request(this.#attempt, 0)
   }
 

@@ -21,7 +21,7 @@ interface Transfer {
   readonly tag: string
   /** Null until a checkpoint has finished. */
   file: Awaited<ReturnType<FileHost['offer']>>
-  /** The offsets of the parts that wait to be sent. Parts are read one at a time. */
+  /** The offsets of the parts that wait to be sent. They are sent in order, which the receiver's probes rely on. */
   readonly queued: Set<number>
   sending: Promise<void>
   requestedAt: number
