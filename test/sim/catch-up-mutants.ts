@@ -36,6 +36,16 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
       'marks.complete === 0 && sync === null',
     ],
   ),
+  mutant('parts are repeated on a slow link', [
+    'node/engine/file-receiver.ts',
+    'probes < body.offset',
+    'body.offset > 0',
+  ]),
+  mutant('the only member repeats its heartbeat to a removed node', [
+    'node/engine/replica.ts',
+    "notices.some(({ type }) => type === 'round')",
+    "send.some(({ body }) => body.type === 'heartbeat')",
+  ]),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(counts, sum) !== manifest.summary',

@@ -1,11 +1,14 @@
-// The simulated transfer of a data file to a new node, and a fault that disturbs it.
+// The simulated transfer of a data file to a new node, and the faults that disturb it.
+import type { MemberRequest } from '../../node/engine/members.ts'
 import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
 import type { OfferedFile, ReceivedFile } from '../../node/store/file-transfer.ts'
 import type { Tables } from '../../node/store/tables.ts'
+import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
 import type { Machine } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
 import type { ScheduleWrite } from './row-file.ts'
+import { SlowLink } from './slow-link.ts'
 
 /** A data file's rows. Keys and values have one character per byte. */
 export type FileRows = readonly (readonly [table: FileTable, key: string, value: string])[]
@@ -97,6 +100,59 @@ export const COPY_DISTURBED: Fault = {
       else if (choice === 3) added.disk.onReceived = () => restart(added, 12)
     }
     schedule.pollUntil(() => added.disk.isReceiving, 3_000, disturb)
+    return true
+  },
+}
+
+/** On a sound network, a node exits within this time after the leader has dropped it. */
+const EXIT_MS_MAX = 3_000
+
+/**
+ * Shrinks the cluster to one member, adds a node over a slow link, and cancels the addition during the copy. The node
+ * then joins over such a link again, followed by the former members. This fault is injected only once.
+ */
+export const SLOW_COPY_CANCELLED: Fault = {
+  name: 'slow copy of a data file cancelled',
+  strike: (world, random) => {
+    const { machines, schedule, network, truth, addresses } = world
+    if (leaderOf(world) === undefined || !world.isSetUp || machines.length > addresses.length) return false
+    const leaving = machines.filter((machine) => machine !== leaderOf(world))
+    const added = world.addMachine()
+    for (const { name } of machines) network.setLinkDelay(name, added.name, 1)
+    const change = (request: MemberRequest) => leaderOf(world)?.engine?.changeMembers(request)
+    const isListed = (machine: Machine) =>
+      isMember(world, machine) || truth.config?.change?.add?.id === machine.identity
+    const rejoin = (machine: Machine): void => {
+      machine.wipe()
+      machine.start()
+    }
+    // Each `yield` lets some time pass.
+    function* remove(machine: Machine) {
+      while (isListed(machine)) yield change({ type: 'remove', address: machine.address })
+      const endMs = schedule.now + EXIT_MS_MAX
+      while (!machine.isRemoved && schedule.now < endMs) yield
+      if (!machine.isRemoved) throw new Failure('liveness', `${machine.name} was removed, but has not exited`)
+    }
+    function* steps() {
+      for (const machine of leaving) yield* remove(machine)
+      Object.assign(added, { joins: false, mayStart: true, slowLink: new SlowLink(world, random) }).start()
+      while (added.identity === null) yield
+      const member = { id: added.identity, address: added.address }
+      while (!added.disk.isReceiving) yield change({ type: 'add', member, replaces: null })
+      yield* remove(added)
+      world.witness.record('node exited after the only member cancelled its addition')
+      added.slowLink = new SlowLink(world, random)
+      rejoin(added)
+      while (!isMember(world, added)) yield
+      for (const machine of leaving.slice(1)) rejoin(machine)
+    }
+    added.mayStart = false
+    const running = steps()
+    const advance = (): void => {
+      if (!world.isStorm) added.mayStart = true
+      else if (running.next().done !== true) schedule.after(random.between(10, 100), advance)
+    }
+    advance()
     return true
   },
 }

@@ -35,6 +35,7 @@ import { checkPendingSessions } from './pending-sessions.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
+import type { SlowLink } from './slow-link.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
 import type { World } from './world.ts'
 
@@ -92,6 +93,8 @@ export class Machine {
   isRemoved = false
   /** Whether the node automatically asks to join the cluster when it starts without data. */
   joins = false
+  /** If set, delays the parts of a data file on their way to this machine. */
+  slowLink: SlowLink | null = null
   /** If false, `start` does nothing. */
   mayStart = true
   /** How long this machine takes to read a snapshot chunk that another member has requested. */
@@ -720,7 +723,9 @@ export class Machine {
             return
           if (message.type === 'core') this.#sent(message.message)
           receiver.damage.onSent(message, merged.damage.count)
-          network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
+          const send = () => network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
+          if (receiver.slowLink === null) send()
+          else receiver.slowLink.carry(message, send)
         },
         soon: (run) => {
           if ((this.#engine?.executor.unsentResponses ?? 0) > 0)

@@ -9,7 +9,7 @@ import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
 import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
-import { COPY_DISTURBED } from './file-copy.ts'
+import { COPY_DISTURBED, SLOW_COPY_CANCELLED } from './file-copy.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkBehavior } from './network.ts'
@@ -80,6 +80,7 @@ export function drawSwarm(random: Random, tinyBatchBytes: number): Swarm {
   if (drawn >= 0.53 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
   if (drawn >= 0.49 && drawn < 0.52) return withDisturbedCopies(swarm, damage)
+  if (drawn >= 0.85 && drawn < 0.88) return withSlowCopies(swarm)
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
@@ -122,6 +123,21 @@ function withDisturbedCopies(swarm: Swarm, random: Random): Swarm {
       const { store, ...options } = swarm.machine(drawn)
       const checkpointRecords = Math.min(store.checkpointRecords, 100)
       return { ...options, isChecked, chunkBytes: 150, store: { ...store, checkpointRecords, offeredBytesMin: 0 } }
+    },
+  }
+}
+
+/** A scenario in which the only member sends its data file over a slow link. */
+function withSlowCopies(swarm: Swarm): Swarm {
+  return {
+    ...withNewMembers(swarm, SLOW_COPY_CANCELLED),
+    stormMs: 12_000,
+    clients: 2,
+    commitMs: 1,
+    leavesMinorityDown: false,
+    machine: (drawn) => {
+      const { store, ...options } = swarm.machine(drawn)
+      return { ...options, chunkBytes: 150, store: { ...store, offeredBytesMin: 0 } }
     },
   }
 }

@@ -26,6 +26,8 @@ export const WITNESSES = [
   'snapshot read from the changed keys',
   'snapshot searched all rows',
   'data file installed',
+  'lost part repeated on a slow link',
+  'node exited after the only member cancelled its addition',
   'data file abandoned by its source',
   'process ended while it received a data file',
   'write while a checkpoint rested',
