@@ -13,7 +13,6 @@ import type { Schema } from './collection/schema.ts'
 import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import { type ReadOptions, rejectAt } from './history/options.ts'
-import { InProgress } from './in-progress.ts'
 import type {
   DeclaredChange,
   Explicit,
@@ -28,7 +27,6 @@ import { load } from './load/load.ts'
 import type { LiteralEntry, LoadEntries, LoadOptions, LoadProgress, TypedEntries } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
 import { type Lock, lock, tryLock } from './lock/lock.ts'
-import { OpenLocks } from './lock/open-locks.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
 import { type DryRunOption, type DryRunResult, decodeDryRun, requestText } from './program/dry-run.ts'
@@ -84,8 +82,6 @@ export class Database implements AsyncDisposable {
   readonly #entries: Entries
   readonly #changes: Changes
   readonly #conflicts = new ConflictQueues()
-  readonly #inProgress = new InProgress()
-  readonly #locks = new OpenLocks()
   readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
   readonly #noteWarnings: boolean
@@ -94,13 +90,7 @@ export class Database implements AsyncDisposable {
    * The database operations that locks use. They bypass tracing, because a lock keeps renewing itself long after the
    * call that acquired it has returned.
    */
-  readonly #lockStore: LockStore = {
-    run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
-    outcome: (requestId, options) => this.#outcome(requestId, options),
-    watch: (prefix, options) => this.watch(prefix, options),
-    writesEnded: () => this.#writesEnded,
-  }
-  #writesEnded: Promise<void> | undefined
+  readonly #lockStore: LockStore
 
   /** A cleanup callback that runs at the end of `close`, for example to shut down an embedded store. */
   readonly #onClosed: () => Promise<void>
@@ -117,6 +107,13 @@ export class Database implements AsyncDisposable {
     this.#callTimeoutMs = callTimeoutMs
     this.#session = session
     this.#onClosed = afterwards
+    this.#lockStore = {
+      run: (text, parameters, options) =>
+        this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
+      outcome: (requestId, options) => this.#outcome(requestId, options),
+      watch: (prefix, options) => this.watch(prefix, options),
+      life: session.life,
+    }
     this.#watches = new Watches(session)
     this.#entries = new Entries(createRequester(session, noteWarnings))
     this.#changes = new Changes(createRequester(session, noteWarnings))
@@ -514,19 +511,7 @@ export class Database implements AsyncDisposable {
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     validateCallOptions(options, OPTIONS)
-    this.#locks.isClosing = true
-    if (options.timeoutMs !== undefined) await this.#inProgress.end(options.timeoutMs)
-    this.#watches.close()
-    if (!this.#locks.isEmpty) {
-      // Stop the other calls first, so that none runs after the lock that protects it has been released. If that is
-      // uncertain, the releases fail and the locks expire.
-      this.#writesEnded ??= this.#session.beginClosing().then((isCertain) => {
-        if (!isCertain) this.#session.close()
-      })
-      await this.#writesEnded
-      await this.#locks.releaseAll()
-    }
-    this.#session.close()
+    await this.#session.life.close({ watches: this.#watches, session: this.#session }, options.timeoutMs)
     await this.#onClosed()
   }
 
@@ -539,12 +524,12 @@ export class Database implements AsyncDisposable {
    * program, pass its source as `text` for use in tracing.
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
-    return this.#inProgress.track(() => traced(this.#session, operation, act, text))
+    return this.#session.life.track(() => traced(this.#session, operation, act, text))
   }
 
   /** Like `#call`, but a graceful `close` does not wait for the call, because it would release the lock anyway. */
   #acquire<T extends Lock | null>(operation: string, act: () => Promise<T>): Promise<T> {
-    return withCallerStack(this.#locks.acquire(() => traced(this.#session, operation, act)))
+    return withCallerStack(this.#session.life.acquire(() => traced(this.#session, operation, act)))
   }
 
   #write<T>(operation: string, options: object | undefined, act: () => Promise<T>): Promise<T> {

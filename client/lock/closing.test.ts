@@ -109,7 +109,7 @@ describe('closing a connection', () => {
         .put('later', true)
         .then(() => other.put('later', true))
         .then(() => false)
-    const confirm = vi.spyOn(Session.prototype, 'beginClosing').mockImplementation(unconfirmed)
+    const confirm = vi.spyOn(Session.prototype, 'cancelWrites').mockImplementation(unconfirmed)
     onTestFinished(() => confirm.mockRestore())
     const [, error] = await Promise.all([db.close(), failure(lock.release())])
     expect(error).toMatchObject({ code: 'closed' })

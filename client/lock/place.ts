@@ -6,6 +6,7 @@ import type { Ended, Result } from '../program/result.ts'
 import { requireTtlSupport } from '../released/probes.ts'
 import type { CallOptions } from '../session/call.ts'
 import { Deadline, repeatedlyWithin, TIMER_MS_MAX } from '../session/deadline.ts'
+import type { Life } from '../session/life.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchBatch, WatchOptions } from '../watch/options.ts'
 import type { ResolvedLockOptions } from './options.ts'
@@ -17,8 +18,7 @@ export interface LockStore {
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result>
   outcome(requestId: string, options: CallOptions): Promise<Ended>
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>
-  /** While the connection is closing, resolves once its writes can no longer run, or once it has closed. */
-  writesEnded?(): Promise<void> | undefined
+  readonly life?: Pick<Life, 'stage'>
 }
 
 /** What an election candidate publishes once it becomes the leader. */
@@ -250,8 +250,7 @@ async function enqueue(
     /** Like `leave`, but does not resolve until the entry has been deleted or its TTL has run out. */
     async release(): Promise<void> {
       // A write that has failed with `closed` may still be waiting on the leader, and must not follow the release.
-      const writesEnded = store.writesEnded?.()
-      if (writesEnded !== undefined) await writesEnded
+      if (store.life?.stage.type === 'cancelling') await store.life.stage.ended
       try {
         await store.run(...departure, { timeoutMs: Math.max(place.leftMs, LEAVE_TIMEOUT_MS) })
       } catch (error) {

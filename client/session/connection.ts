@@ -4,7 +4,8 @@ import type { Routes } from './routes.ts'
 import type { Session } from './session.ts'
 
 /** The subset of `Session` that `Database` uses. */
-export interface Connection extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'beginClosing' | 'close'> {
+export interface Connection
+  extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'life' | 'cancelWrites' | 'close'> {
   /**
    * Reconnects with a new access token after the servers have rejected the old one. If no new token is available,
    * throws `rejection` or a more detailed error. This method is absent if the token cannot change.
@@ -34,7 +35,8 @@ export function withDefaultTimeout(connection: Connection, timeoutMs: number): C
       return connection.routes
     },
     renewed: connection.renewed?.bind(connection),
-    beginClosing: () => connection.beginClosing(),
+    life: connection.life,
+    cancelWrites: () => connection.cancelWrites(),
     close: () => connection.close(),
   }
 }

@@ -25,6 +25,7 @@ export const RENEWALS_MAX = 3
  * session where they started.
  */
 export class RenewableSession implements Connection {
+  readonly life: Session['life']
   readonly #renew: Renew
   #session: Session
   /**
@@ -35,12 +36,13 @@ export class RenewableSession implements Connection {
   #renewal: Promise<boolean> | undefined
   /** When the token was last requested, on the `performance.now()` clock. */
   #tokenRequestedAtMs = performance.now()
-  #isClosing = false
-  readonly #closing = new AbortController()
+  /** Cancels a renewal that is in progress when the connection closes. */
+  readonly #renewing = new AbortController()
 
   constructor(session: Session, renew: Renew) {
     this.#session = session
     this.#renew = renew
+    this.life = session.life
   }
 
   get routes(): Routes {
@@ -49,7 +51,7 @@ export class RenewableSession implements Connection {
 
   outcome(request: RequestName, options?: CallOptions): Promise<Conclusion> {
     for (const session of this.#retired) {
-      const known = this.#closing.signal.aborted ? undefined : session.trackedOutcome(request, options)
+      const known = this.life.stage.type === 'closed' ? undefined : session.trackedOutcome(request, options)
       if (known !== undefined) return known
     }
     return this.#session.outcome(request, options)
@@ -66,14 +68,13 @@ export class RenewableSession implements Connection {
     if (!isNew) throw rejection
   }
 
-  async beginClosing(): Promise<boolean> {
-    this.#isClosing = true
+  async cancelWrites(): Promise<boolean> {
     const sessions = [this.#session, ...this.#retired]
-    return (await Promise.all(sessions.map((session) => session.beginClosing()))).every(Boolean)
+    return (await Promise.all(sessions.map((session) => session.cancelWrites()))).every(Boolean)
   }
 
   close(): void {
-    this.#closing.abort()
+    this.#renewing.abort()
     for (const session of [this.#session, ...this.#retired]) session.close()
   }
 
@@ -119,11 +120,11 @@ export class RenewableSession implements Connection {
     const former = this.#session
     const next = await this.#renew(
       this.routes.all.map(({ address }) => address),
-      this.#closing.signal,
+      this.#renewing.signal,
     )
     if (next === undefined) return false
-    if (this.#closing.signal.aborted) next.close()
-    else if (this.#isClosing) void next.beginClosing()
+    next.life = this.life
+    if (this.life.stage.type === 'closed') next.close()
     this.#session = next
     this.#retired = [former, ...this.#retired.filter(({ isClosed }) => !isClosed)]
     former.retire()

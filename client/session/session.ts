@@ -1,6 +1,5 @@
 import { calledName } from '../../lang/module/names.ts'
 import type { Failed, Membership, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
-import { whenStalled } from '../../proto/util/timers.ts'
 import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkTimeout } from '../arguments.ts'
 import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
@@ -31,6 +30,7 @@ import { onAbort } from './cancellation.ts'
 import type { Dial, Ending } from './channel.ts'
 import { ClusterSession, isOpening } from './cluster-session.ts'
 import { isTooLate, queueTimeoutError } from './flow.ts'
+import { Life } from './life.ts'
 import { Routes } from './routes.ts'
 import type { ServerListener } from './server-listener.ts'
 import { StoredCalls } from './stored-calls.ts'
@@ -74,10 +74,9 @@ export class Session implements StreamOwner {
   readonly #timeMs: () => number
   /** If true, the session closes as soon as its last pending call finishes. */
   #isRetired = false
-  /** The result of `beginClosing`, once that has been called. */
-  #closing: Promise<boolean> | undefined
-  /** Counts the responses since `beginClosing`. Renewals do not count, because they overtake other requests. */
-  #answered = 0
+  /** The life of the connection. After a token change, several sessions share it. */
+  life = new Life()
+  /** Whether this session's streams are closed. A retired session closes before its connection does. */
   isClosed = false
 
   constructor(
@@ -151,12 +150,10 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Fails pending and future calls with `closed`, except those that are needed to release locks. Resolves with whether
-   * the cluster has confirmed that none of the failed writes can still run.
+   * Fails the pending calls with `closed`, except those that are needed to release locks. Resolves with whether the
+   * cluster has confirmed that none of the failed writes can still run. Only `Life` calls this method.
    */
-  beginClosing(): Promise<boolean> {
-    if (this.#closing !== undefined) return this.#closing
-    this.#closing = Promise.resolve(false)
+  async cancelWrites(): Promise<boolean> {
     const inDoubt: RequestName[] = []
     // Fail the queued calls first, because they would take the places of the calls in flight.
     for (const call of [...this.#calls].reverse()) {
@@ -169,17 +166,7 @@ export class Session implements StreamOwner {
     }
     // A write can wait on the leader while a release passes it. An outcome query cancels such a write.
     const queries = inDoubt.reverse().map((request) => this.outcome(request, { timeoutMs: LIMITS.closeBacklogMsMax }))
-    const confirmed = Promise.allSettled(queries).then((all) => all.every(({ status }) => status === 'fulfilled'))
-    // The queries usually wait behind the writes, so keep waiting while the cluster works through those.
-    this.#closing = new Promise((resolve) => {
-      const cancel = whenStalled(
-        () => this.#answered,
-        LIMITS.closeLocksMs,
-        () => resolve(false),
-      )
-      void confirmed.then(resolve).then(cancel)
-    })
-    return this.#closing
+    return (await Promise.allSettled(queries)).every(({ status }) => status === 'fulfilled')
   }
 
   /** Fails every pending call with `closed` and closes every stream. Idempotent. */
@@ -193,8 +180,8 @@ export class Session implements StreamOwner {
   }
 
   acked(session: number): number {
-    // Keep the results of the calls that `beginClosing` has failed, so that their outcomes can be looked up.
-    if (this.#closing !== undefined) return 0
+    // Keep the results of the calls that `cancelWrites` has failed, so that their outcomes can be looked up.
+    if (!this.life.isServing) return 0
     // An outcome query can name another client's session. Never acknowledge results in such a session, because that
     // client may still need them.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
@@ -210,8 +197,9 @@ export class Session implements StreamOwner {
   responded(stream: Stream, response: Response): void {
     const call = this.#calls.get(response.number)
     const { kind } = response
-    if (this.#closing !== undefined && kind?.$case !== 'redirect' && (call === undefined || !isUpkeep(call)))
-      this.#answered += 1
+    // Renewals do not count as progress, because they overtake other requests.
+    if (!this.life.isServing && kind?.$case !== 'redirect' && (call === undefined || !isUpkeep(call)))
+      this.life.recordProgress()
     if (call === undefined) {
       // No call is waiting for this response, but it may be the reply to a probe of the preferred server. If that
       // server has recovered, switch back to it.
@@ -270,7 +258,7 @@ export class Session implements StreamOwner {
   /** Starts a call, or throws if that is not possible. Callers turn the exception into a rejected promise. */
   #begin(start: CallStart, { timeoutMs = LIMITS.timeoutMs, signal }: CallOptions): void {
     checkTimeout(timeoutMs)
-    if (this.isClosed || (this.#closing !== undefined && !isNeededForLocks(start)))
+    if (this.isClosed || (!this.life.isServing && !isNeededForLocks(start)))
       throw new DecreeError('closed', 'the connection is closed')
     checkStart(start.bytes, signal)
     if (start.mayWrite) this.#cluster.abandonIfOld(this.#timeMs(), this.#calls)
@@ -527,7 +515,7 @@ export class Session implements StreamOwner {
     this.#detach(call)
     this.#pump()
     // A closing session must stay open for its outcome queries.
-    if (this.#isRetired && this.#closing === undefined && this.#calls.size === 0) this.close()
+    if (this.#isRetired && this.life.isServing && this.#calls.size === 0) this.close()
   }
 
   /** Frees the call's in-flight slot, removes the call from all queues and detaches its abort listener. */

@@ -83,14 +83,3 @@ export class Alarm {
     this.#timer = undefined
   }
 }
-
-/** Calls `run` once `count` has not changed during a whole period of `ms`. Returns a function that cancels the timer. */
-export function whenStalled(count: () => number, ms: number, run: () => void): () => void {
-  const watch = (before: number): (() => void) =>
-    later(() => {
-      if (count() === before) run()
-      else cancel = watch(count())
-    }, ms)
-  let cancel = watch(count())
-  return () => cancel()
-}
