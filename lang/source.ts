@@ -4,6 +4,19 @@ export interface Position {
   readonly column: number
 }
 
+/** Matches the position at the end of the first line of an error or a warning. */
+const POSITION = / \(line (\d+), column (\d+)\)(?=\n|$)/
+
+/** Removes the position from a message, for a reader who cannot see the program or sees the position elsewhere. */
+export function withoutPosition(message: string): string {
+  return message.replace(POSITION, '')
+}
+
+/** Moves a message's position up by one line, for a reader who cannot see the program's first line. */
+export function withPreviousLine(message: string): string {
+  return message.replace(POSITION, (_, line, column) => ` (line ${Math.max(1, Number(line) - 1)}, column ${column})`)
+}
+
 /** Matches the line breaks that text editors recognize: CRLF, CR and LF. */
 const LINE_END = /\r\n|\r|\n/g
 

@@ -1,3 +1,4 @@
+import { withoutPosition } from '../../lang/source.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
@@ -30,9 +31,8 @@ export function createRequester(session: Pick<Session, 'execute'>, noteWarnings 
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       if (error.position === undefined) throw error
-      const { code, position, outcome, requestId, readable } = error
-      const message = error.message.replace(` (line ${position.line}, column ${position.column})`, '')
-      throw new DecreeError(code, message, { outcome, requestId, readable, cause: error })
+      const { code, message, outcome, requestId, readable } = error
+      throw new DecreeError(code, withoutPosition(message), { outcome, requestId, readable, cause: error })
     }
   }
 }
@@ -119,7 +119,7 @@ export function violatesIndex(error: unknown): error is DecreeError {
 
 /** Returns an error's message without its position, which is meaningless in one of the library's own programs. */
 export function reasonWithoutPosition({ message }: DecreeError): string {
-  return message.replace(/ \(line \d+, column \d+\)$/, '')
+  return withoutPosition(message)
 }
 
 /** Builds the error for a malformed response to one of the library's own programs. */

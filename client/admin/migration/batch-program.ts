@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { splitDeclarations } from '../../../lang/parse/declarations.ts'
 import { scan } from '../../../lang/parse/scan.ts'
+import { withoutPosition } from '../../../lang/source.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { compileChecked, normalizeSource } from '../modules/modules.ts'
@@ -150,9 +151,8 @@ export async function compileBatch(source: string, isDryRun: boolean) {
     /** Names the key in a batch's error, and removes the references to the appended program. */
     failureAt(key: string, error: DecreeError): DecreeError {
       const position = (error.position?.line ?? 0) <= lines ? error.position : undefined
-      const why = error.message
-        .replace(new RegExp(`${BATCH}(, in ${name} \\(called at line \\d+\\))?`), name)
-        .replace(/ \(line \d+, column \d+\)/, position === undefined ? '' : '$&')
+      const located = position === undefined ? withoutPosition(error.message) : error.message
+      const why = located.replace(new RegExp(`${BATCH}(, in ${name} \\(called at line \\d+\\))?`), name)
       const message = `the migration stopped at the key ${JSON.stringify(key)}: ${why}`
       return new DecreeError(error.code, message, { subject: key, position, cause: error })
     },

@@ -3,7 +3,7 @@ import { LanguageError } from '../../../lang/errors.ts'
 import type { ModuleFinding } from '../../../lang/module/findings.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
-import { excerptAt, offsetAt, type Position } from '../../../lang/source.ts'
+import { excerptAt, offsetAt, type Position, withoutPosition } from '../../../lang/source.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
@@ -115,7 +115,7 @@ export function locate(
   return found.map(({ message, position, rule, since }) => {
     if (position === undefined) return fileError(file, message)
     // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
-    const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
+    const [sentence = message] = withoutPosition(message).split('\n')
     const line = lines[position.line - 1] ?? ''
     const excerpt = excerptAt(line, offsetAt(line, { ...position, line: 1 }) ?? 0)
     return { file, ...position, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), excerpt }

@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream'
 import type { ChannelCredentials } from '@grpc/grpc-js'
+import { withPreviousLine } from '../../../lang/source.ts'
 import { findLiteralKeys } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
@@ -192,7 +193,8 @@ class Repl {
   async #send(text: string, isExpression: boolean): Promise<void> {
     if (!isExpression) this.#print('sending request...')
     this.#rememberKeys(findLiteralKeys(text))
-    const located = (message: string) => (isExpression ? decrementLineNumbers(message) : message)
+    // An expression is sent after a line that contains `return`.
+    const located = (message: string) => (isExpression ? withPreviousLine(message) : message)
     await this.#request(
       async (options) => {
         const response = await this.#execute(text, parametersOf(this.#parameters, text), options)
@@ -248,11 +250,6 @@ class Repl {
   #print(line: string): void {
     this.#options.output.write(`${line}\n`)
   }
-}
-
-/** Subtracts one from the line numbers in a message, to account for the `return` line added before an expression. */
-function decrementLineNumbers(message: string): string {
-  return message.replace(/(?<=\(line )\d+(?=, column \d+\))/g, (line) => String(Math.max(1, Number(line) - 1)))
 }
 
 /** Parses quoted text, such as `"a\tb"`, as JSON. Returns other text unchanged. */

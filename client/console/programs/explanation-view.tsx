@@ -1,7 +1,7 @@
 import { explanationRows } from '../../cli/explain-text.ts'
 import { examined } from './draft.ts'
 import { ERROR_ELEMENT_ID } from './editor/editor.tsx'
-import { withoutPosition } from './editor/mistakes.ts'
+import { sentenceOf } from './editor/mistakes.ts'
 
 const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans', 'writes', 'cost'])
 
@@ -14,12 +14,12 @@ export function ExplanationView() {
         {mistake !== undefined && (
           <p class="bad">
             {mistake.position !== undefined && `Line ${mistake.position.line}: `}
-            {withoutPosition(mistake.message)}
+            {sentenceOf(mistake.message)}
           </p>
         )}
         {explanation?.notes.map(({ message, position, isError }) => (
           <p key={message} class={isError ? 'bad' : 'warn'}>
-            Line {position.line}: {withoutPosition(message)}
+            Line {position.line}: {sentenceOf(message)}
           </p>
         ))}
       </div>

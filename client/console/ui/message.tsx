@@ -1,10 +1,8 @@
 import type { ComponentChildren } from 'preact'
+import { withoutPosition } from '../../../lang/source.ts'
 import { Problem } from '../api/ask.ts'
 import { askForToken } from '../api/token.ts'
 import { Button } from './button.tsx'
-
-/** A position in one of the console's own programs would mislead. The Programs page passes its errors as text. */
-const POSITION = / \(line \d+, column \d+\)$/
 
 interface ProblemMessageProps {
   readonly error: unknown
@@ -15,9 +13,10 @@ interface ProblemMessageProps {
 /** Shows an error, with actions that may resolve it. */
 export function ProblemMessage({ error, onRetry }: ProblemMessageProps) {
   const isAccess = error instanceof Problem && (error.status === 401 || error.status === 403)
+  // A position in one of the console's own programs would mislead. The Programs page passes its errors as text.
   return (
     <p class="message bad" role="alert">
-      <span>{error instanceof Error ? error.message.replace(POSITION, '') : String(error)}</span>
+      <span>{error instanceof Error ? withoutPosition(error.message) : String(error)}</span>
       {isAccess && <Button onClick={askForToken}>Enter an access token</Button>}
       {!isAccess && onRetry !== undefined && <Button onClick={onRetry}>Try again</Button>}
     </p>

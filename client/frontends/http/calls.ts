@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply } from 'fastify'
+import { withoutPosition } from '../../../lang/source.ts'
 import { DecreeError } from '../../errors.ts'
 import type { Parsed } from '../../json/value.ts'
 import { encodeProgram, mayWrite } from '../../program/program.ts'
@@ -100,9 +101,10 @@ export function runRead<T>(
 function withoutProgramDetails(error: unknown): unknown {
   if (!(error instanceof DecreeError)) return error
   const { code, outcome, position, retryAfterMs, readable } = error
-  const message = error.message
-    .replace(/ \(line \d+, column \d+\)$/, '')
-    .replace(/^(?:the parameter )?\$(\w+)(?: is an? [^,]*, which| is the [^,]*, which)?/, 'the $1')
+  const message = withoutPosition(error.message).replace(
+    /^(?:the parameter )?\$(\w+)(?: is an? [^,]*, which| is the [^,]*, which)?/,
+    'the $1',
+  )
   if (message === error.message && position === undefined) return error
   return new DecreeError(code, message, { outcome, retryAfterMs, readable, cause: error })
 }

@@ -1,6 +1,6 @@
 import type { Diagnostic } from '@codemirror/lint'
 import { calledName } from '../../../../lang/module/names.ts'
-import { offsetAt } from '../../../../lang/source.ts'
+import { offsetAt, withoutPosition } from '../../../../lang/source.ts'
 import { highlight } from '../../../../lang/tools/highlight.ts'
 import type { SourceError } from '../../language/worker.ts'
 
@@ -22,11 +22,11 @@ export function toDiagnostics(
   const span = spans.find(({ start, end }) => start <= offset && offset < end) ?? spans.at(-1)
   const isAfterToken = span !== undefined && offset >= span.end
   const from = isAfterToken ? span.start : offset
-  return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: withoutPosition(message) }]
+  return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: sentenceOf(message) }]
 }
 
 /** Returns the first line of the message without the trailing position, which the editor already marks. */
-export function withoutPosition(message: string): string {
+export function sentenceOf(message: string): string {
   const [line = ''] = message.split('\n')
-  return line.replace(/ \(line \d+, column \d+\)$/, '')
+  return withoutPosition(line)
 }

@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest'
+import { languageError } from './diagnostics/blame.ts'
+import { TokenError } from './errors.ts'
+import { withoutPosition, withPreviousLine } from './source.ts'
+
+test.each([false, true])('only the position of an error is removed or moved (with an excerpt: %s)', (withExcerpt) => {
+  const sentence = 'the key "a (line 2, column 1)" is invalid'
+  const { message } = languageError(new TokenError('invalid_key', sentence, 1), 'return\nx;', withExcerpt)
+  const [, ...excerpt] = message.split('\n')
+  expect(withoutPosition(message).split('\n')).toEqual([sentence, ...excerpt])
+  expect(withPreviousLine(message).split('\n')).toEqual([`${sentence} (line 1, column 1)`, ...excerpt])
+  expect(withoutPosition(sentence)).toBe(sentence)
+})
