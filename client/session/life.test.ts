@@ -7,6 +7,7 @@ import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import type { Lock } from '../lock/lock.ts'
 import { LOCK, RENEW, UNLOCK } from '../lock/programs.ts'
+import { encodeProgram } from '../program/program.ts'
 import { committed, failed } from '../testing/fake-server.ts'
 import { decodeValue, encodeValue } from '../value.ts'
 import type { Dial } from './channel.ts'
@@ -127,7 +128,9 @@ async function open(ttlMs = LONG.ttlMs) {
   const waiter = observe(db.lock('taken', LONG))
   const [lock] = await Promise.all([db.lock('job', { ttlMs }), leader.serve()])
   const write = (signal?: AbortSignal) => db.run(WRITE, { place: lock.place }, { ...PATIENT, signal })
-  return { leader, db, life, lock, waiter, write, changeToken }
+  /** Sends a later request of a call that has already begun, such as the commit of a transaction. */
+  const continueCall = () => connection.execute(encodeProgram(WRITE, { place: lock.place }), true, PATIENT)
+  return { leader, db, life, lock, waiter, write, continueCall, changeToken }
 }
 
 async function expectDoneAfter(ms: number, closing: { readonly state: string }): Promise<void> {
@@ -167,7 +170,7 @@ test.each(Array.from({ length: rounds(1_000, 100) }, (_, n) => n + 1))(
   'closing leaves nothing behind, and no write follows the release of its lock (seed %i)',
   async (seed) => {
     const random = new Random(seed)
-    const { leader, db, life, lock, waiter, write, changeToken } = await open()
+    const { leader, db, life, lock, waiter, write, continueCall, changeToken } = await open()
     const hasOutages = random.chance(0.3)
     const [calls, closings, locks] = [[waiter], [] as (typeof waiter)[], [lock]]
     const stages = ['open']
@@ -177,11 +180,15 @@ test.each(Array.from({ length: rounds(1_000, 100) }, (_, n) => n + 1))(
       locks.push(each)
     }
     const close = () => closings.push(observe(db.close({ timeoutMs: random.pick([undefined, 20, 500]) })))
-    const step = () => leader.step(random.below(leader.events.length))
+    // In some runs, the writes wait on the leader until their lock is gone.
+    const areWritesStuck = random.chance(0.6)
+    const isStuck = (text?: string) => areWritesStuck && text === WRITE && leader.places.has(lock.place)
+    const ready = () => leader.events.flatMap(({ text }, index) => (isStuck(text) ? [] : [index]))
+    const step = () => ready().length > 0 && leader.step(random.pick(ready()))
     let abandon = new AbortController()
     const actions = [
-      ...Array.from({ length: 6 }, () => step),
       () => start(write()),
+      () => start(continueCall()),
       () => start(write(abandon.signal)),
       () => {
         abandon.abort()
@@ -191,7 +198,7 @@ test.each(Array.from({ length: rounds(1_000, 100) }, (_, n) => n + 1))(
       // Until the pending calls have failed, the application itself must keep its release after its writes.
       () => life.isServing || start(lock.release()),
       () => locks.length > 1 && start(random.pick(locks.slice(1)).release()),
-      () => random.chance(0.3) && observe(changeToken()),
+      () => observe(changeToken()),
       () => random.chance(0.4) && close(),
       () => pass(hasOutages ? random.pick([1_000, 2_999, 3_000]) : 10),
     ]
@@ -201,11 +208,13 @@ test.each(Array.from({ length: rounds(1_000, 100) }, (_, n) => n + 1))(
       if (stages.at(-1) !== life.stage.type) stages.push(life.stage.type)
       if (closings.some(({ state }) => state === 'done')) expect(life.stage.type).toBe('closed')
     }
-    for (let count = 0; count < 40; count += 1) await perform(random.pick(actions))
+    // Each run omits some actions, because one kind of pending call can hide the mishandling of another.
+    const chosen = [step, step, step, step, ...actions.filter(() => random.chance(0.7))]
+    for (let count = 0; count < 40; count += 1) await perform(random.pick(chosen))
     await pass()
     close()
     for (let count = 0; count < 1_000 && life.stage.type !== 'closed'; count += 1)
-      await perform(leader.events.length > 0 ? step : () => pass(20))
+      await perform(ready().length > 0 ? step : () => pass(20))
     if (!hasOutages) expect([...leader.places]).toEqual([])
     await leader.serve()
 
