@@ -514,8 +514,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a deposed leader repeats its heartbeats',
     'node/engine/keep-alive.ts',
-    '  stop(): void {\n    this.#heartbeats.clear()\n',
-    '  stop(): void {\n',
+    '  clear(): void {\n    this.#heartbeats.clear()\n',
+    '  clear(): void {\n',
   ),
   mutant(
     'reads answered without a round',
