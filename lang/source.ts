@@ -4,8 +4,8 @@ export interface Position {
   readonly column: number
 }
 
-/** Matches the position at the end of the first line of an error or a warning. */
-const POSITION = / \(line (\d+), column (\d+)\)(?=\n|$)/
+/** Matches the position at the end of the first line of an error, and of each note that follows it. */
+const POSITION = / \(line (\d+), column (\d+)\)(?=\n|$)/g
 
 /** Removes the position from a message, for a reader who cannot see the program or sees the position elsewhere. */
 export function withoutPosition(message: string): string {

@@ -1,3 +1,4 @@
+import { withoutPosition } from '../../lang/source.ts'
 import { escapeInvisible } from '../../lang/tools/visible.ts'
 import type { Notes } from '../../proto/gen/decree/v1/store.ts'
 import type { Note } from '../errors.ts'
@@ -12,6 +13,6 @@ export function notesIn({ notes }: { readonly notes?: Notes | undefined }): read
 /** Returns the warnings about indexes that did not apply to a write, without their positions in the program. */
 export function indexGapsIn({ notes }: { readonly notes?: Notes | undefined }): readonly string[] {
   return (notes?.notes ?? []).flatMap(({ message, isIndexGap }) =>
-    isIndexGap ? escapeInvisible(message.replace(/ \(line \d+, column \d+\)$/, '')) : [],
+    isIndexGap ? escapeInvisible(withoutPosition(message)) : [],
   )
 }
