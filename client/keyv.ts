@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { keyProblem } from '../lang/keys.ts'
 import { TTL_MS_MAX } from '../lang/runtime/ttl.ts'
 import type { Database } from './database.ts'
-import { DecreeError } from './errors.ts'
+import { inBatches, withinLimits } from './program/batches.ts'
 import type { Value } from './value.ts'
 
 /** Options for `KeyvDecree`. */
@@ -95,7 +95,7 @@ export class KeyvDecree {
 
   /** Returns the values in the order of `keys`, with undefined for each missing key. */
   getMany(keys: readonly string[]): Promise<unknown[]> {
-    return inBatches(keys.map(this.#toStoredKey), async (part) => {
+    return mapBatches(keys.map(this.#toStoredKey), async (part) => {
       const found = await this.#db.getMany(part)
       return part.map((key) => (HASHED.test(key) ? unwrap(found.get(key))?.[1] : found.get(key)))
     })
@@ -116,7 +116,7 @@ export class KeyvDecree {
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
       return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
-    await inBatches(rows, async (part) => {
+    await mapBatches(rows, async (part) => {
       const [key, [value, ttl] = []] = part[0] ?? []
       if (part.length === 1) await this.#db.run(SET_ONE, { key, value, ttl } as never, RUN_OPTIONS)
       else await this.#db.run(SET, { items: part as never }, RUN_OPTIONS)
@@ -147,13 +147,10 @@ export class KeyvDecree {
   /** Deletes all entries in the adapter's namespace. If `namespace` is undefined, clears every namespace. */
   async clear(): Promise<void> {
     const start = this.#namespacePrefix
-    for (let limit = ENTRIES_PER_BATCH, deleted = limit; deleted === limit; ) {
-      try {
-        deleted = Number((await this.#db.run(CLEAR, { start, limit }, RUN_OPTIONS)).value)
-      } catch (error) {
-        if (!isLimitExceeded(error) || limit === 1) throw error
-        limit = deleted = Math.ceil(limit / 2)
-      }
+    for (let most = ENTRIES_PER_BATCH; ; ) {
+      const [deleted, asked] = await withinLimits(most, (limit) => this.#db.run(CLEAR, { start, limit }, RUN_OPTIONS))
+      if (Number(deleted.value) < asked) return
+      most = asked
     }
   }
 
@@ -166,9 +163,9 @@ export class KeyvDecree {
   }
 
   #delete(keys: readonly string[]): Promise<boolean[]> {
-    const deletePart = async (part: string[]) =>
+    const deletePart = async (part: readonly string[]) =>
       (await this.#db.run<boolean[]>(DELETE, { keys: part }, RUN_OPTIONS)).value
-    return inBatches(keys.map(this.#toStoredKey), deletePart)
+    return mapBatches(keys.map(this.#toStoredKey), deletePart)
   }
 
   /**
@@ -192,28 +189,7 @@ function unwrap(stored: Value | undefined): [key: string, value: unknown] | unde
   return Array.isArray(stored) ? [JSON.parse(stored[0]), stored[1]] : undefined
 }
 
-function isLimitExceeded(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'limit_exceeded'
-}
-
-/**
- * Splits the list into batches and calls `act` on each. A batch that exceeds a transaction limit is split in half and
- * retried.
- */
-async function inBatches<T, R>(
-  list: readonly T[],
-  act: (part: T[]) => Promise<R[]>,
-  size: number = ENTRIES_PER_BATCH,
-): Promise<R[]> {
-  const results: R[] = []
-  for (let from = 0; from < list.length; from += size) {
-    const part = list.slice(from, from + size)
-    try {
-      results.push(...(await act(part)))
-    } catch (error) {
-      if (!isLimitExceeded(error) || part.length === 1) throw error
-      results.push(...(await inBatches(part, act, Math.ceil(part.length / 2))))
-    }
-  }
-  return results
+/** Calls `act` on each batch of the list, and concatenates the results. */
+async function mapBatches<T, R>(list: readonly T[], act: (part: readonly T[]) => Promise<R[]>): Promise<R[]> {
+  return (await inBatches(list, act, { size: ENTRIES_PER_BATCH })).flat()
 }

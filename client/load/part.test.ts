@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
-import { excludeRanges, type LoadBatch, splitInHalf } from './part.ts'
+import { excludeRanges, type LoadBatch } from './part.ts'
 
 /** Creates a batch that covers the input positions `[from, to)`, with one entry at each position in `places`. */
 function part(from: number, to: number, ...places: readonly number[]): LoadBatch {
@@ -10,11 +10,6 @@ function part(from: number, to: number, ...places: readonly number[]): LoadBatch
     items: places.map((index) => ({ index, entry: ['k', 1], pair, expiresMs: null, bytes: 1 })),
   }
 }
-
-test('a batch is split at an entry boundary', () => {
-  expect(splitInHalf(part(0, 9, 1, 4, 7))).toEqual([part(0, 7, 1, 4), part(7, 9, 7)])
-  expect(splitInHalf(part(5, 7, 5, 6))).toEqual([part(5, 6, 5), part(6, 7, 6)])
-})
 
 test('ranges that are already stored are removed from a batch', () => {
   const all = part(10, 14, 10, 11, 12, 13)

@@ -28,14 +28,9 @@ export interface LoadBatch {
   readonly items: readonly Item[]
 }
 
-/** Splits a batch in half. The batch must contain at least two items. */
-export function splitInHalf({ range: [from, to], items }: LoadBatch): readonly LoadBatch[] {
-  const half = Math.ceil(items.length / 2)
-  const middle = items[half]?.index ?? to
-  return [
-    { range: [from, middle], items: items.slice(0, half) },
-    { range: [middle, to], items: items.slice(half) },
-  ]
+/** Returns the batch that covers `items`, which must be in order. */
+export function batchOf(items: readonly Item[]): LoadBatch {
+  return { range: [items[0]?.index ?? 0, (items.at(-1)?.index ?? -1) + 1], items }
 }
 
 /** Cuts the given index ranges out of a batch, and returns the remaining pieces in order. */

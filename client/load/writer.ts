@@ -2,11 +2,12 @@ import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { limits } from '../../lang/limits.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { inBatches, isRejected } from '../program/batches.ts'
 import { programOf, type Request, reasonWithoutPosition, violatesIndex } from '../program/requests.ts'
 import { requireTtlSupport } from '../released/probes.ts'
 import { decodeValue } from '../value.ts'
 import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
-import { excludeRanges, type LoadBatch, putsOf, RETURN_EXPIRED, splitInHalf } from './part.ts'
+import { batchOf, excludeRanges, type Item, type LoadBatch, putsOf, RETURN_EXPIRED } from './part.ts'
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
@@ -74,27 +75,20 @@ export function openWriter(
     const rest = entry === null ? [part] : excludeRanges(part, entry.stored)
     const known = part.items.length - rest.reduce((sum, { items }) => sum + items.length, 0)
     if (known > 0) count(known, known)
-    for (const each of rest) if (each.items.length > 0) await writeRest(each)
+    for (const { items } of rest) await inBatches(items, writeRest, { onRejected })
   }
 
-  const writeRest = async (part: LoadBatch): Promise<void> => {
-    let expired: number | null
-    try {
-      expired = await send(part)
-    } catch (error) {
-      return splitAndRetry(part, DecreeError.from(error))
-    }
-    if (expired === null) return write(part)
+  const writeRest = async (items: readonly Item[]): Promise<void> => {
+    const expired = await send(batchOf(items)).catch((error: unknown) => {
+      throw isRejected(error) ? error : failure(DecreeError.from(error))
+    })
+    if (expired === null) return write(batchOf(items))
     if (expired > 0) options.onExpired?.(expired)
-    count(part.items.length - expired, 0)
+    count(items.length - expired, 0)
   }
 
-  /** Splits and retries a batch that exceeded a limit, such as the transaction cost limit, or contained a duplicate. */
-  const splitAndRetry = async (part: LoadBatch, error: DecreeError): Promise<void> => {
-    const [item] = part.items
-    if (!['limit_exceeded', 'duplicate'].includes(error.code) || item === undefined) throw failure(error)
-    if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
-    else if (violatesIndex(error))
+  const onRejected = (item: Item, error: DecreeError): void => {
+    if (violatesIndex(error))
       reject(new DecreeError(error.code, reasonWithoutPosition(error), { cause: error }), item.entry, item.index)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
     // A single entry of valid size still caused `limit_exceeded`, so the cluster must be out of space.

@@ -1,24 +1,10 @@
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { encodeValue } from '../value.ts'
 import { asString } from '../wire/parts.ts'
+import { withinLimits } from './batches.ts'
 import { listOf, unexpectedResponse } from './requests.ts'
-
-/** Calls `run` with `most`, and then with ever smaller counts for as long as it fails with `limit_exceeded`. */
-export async function withinLimits<T>(
-  most: number,
-  run: (count: number) => Promise<T>,
-): Promise<[result: T, count: number]> {
-  for (let count = most; ; count = Math.ceil(count / 4)) {
-    try {
-      return [await run(count), count]
-    } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || count === 1) throw error
-    }
-  }
-}
 
 /**
  * Runs a program for each page of a scan. The program takes `$after` and `$limit`, and returns one list per entry, which

@@ -103,14 +103,6 @@ export async function readKey(request: Request, key: WireValue): Promise<StoredV
   return { value: response.value.reads[0]?.value, revision, ...stateOf(response) }
 }
 
-/**
- * Whether a program exceeded one of the language's limits. A full disk produces the same error code, but only errors
- * about a language limit have a `subject`.
- */
-export function isTooLarge(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
-}
-
 /** Whether an index has rejected one of the written records, whatever else the program wrote. */
 export function violatesIndex(error: unknown): error is DecreeError {
   const { code, subject = '' } = DecreeError.from(error)

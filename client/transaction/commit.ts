@@ -1,5 +1,5 @@
-import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { isTooLarge } from '../program/batches.ts'
 import { type Row, withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { expiryPreservingPuts, writePreservingExpiry } from '../program/ttl.ts'
@@ -33,7 +33,7 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
     return await requireTtlSupport(writePreservingExpiry(PUT_PRESERVING_EXPIRY, '', send))
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
-    if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
+    if (!isOlder || !isTooLarge(error)) throw error
     // This server is too old to support `ttl keep`, so the commit program had to read each key's expiry time. Those
     // extra reads may have caused the `limit_exceeded` error. Retry with plain puts for the keys that never expire.
     const expiring = await findExpiringKeys(request, writes)

@@ -1,4 +1,5 @@
 import { DecreeError, isCompileError } from '../errors.ts'
+import { inBatches } from '../program/batches.ts'
 import { listOf, programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { encodeValue } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
@@ -28,20 +29,17 @@ return found;
  */
 export async function readOwners(request: Request, keys: readonly string[]): Promise<readonly Ownership[]> {
   try {
-    const response = await request(programOf(OWNERS, { keys: encodeValue(keys, 'keys') }))
-    return listOf(response.value.value).map((pair) => {
+    // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
+    const responses = await inBatches(keys, (part) => request(programOf(OWNERS, { keys: encodeValue(part, 'keys') })))
+    const pairs = responses.flatMap((response) => listOf(response.value.value))
+    return pairs.map((pair) => {
       const [first, owner] = listOf(pair)
       const revision = asInt(first)
       if (revision === undefined) throw unexpectedResponse('a read')
       return { revision, owner: asString(owner) }
     })
   } catch (error) {
-    if (!(error instanceof DecreeError)) throw error
-    if (isCompileError(error.code)) return []
-    if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
-    // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
-    // Split the batch in half and retry.
-    const half = Math.ceil(keys.length / 2)
-    return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
+    if (error instanceof DecreeError && isCompileError(error.code)) return []
+    throw error
   }
 }

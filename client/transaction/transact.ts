@@ -1,6 +1,7 @@
 import { compareKeys } from '../../lang/values.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { isTooLarge } from '../program/batches.ts'
 import type { Entries } from '../program/entries.ts'
 import type { Request, SendProgram } from '../program/requests.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -75,7 +76,7 @@ export async function getMany(
   try {
     return await entries.getMany(keys, options)
   } catch (error) {
-    if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || keys.length < 2) throw error
+    if (!isTooLarge(error) || keys.length < 2) throw error
   }
   const sorted = [...new Set(keys)].sort(compareKeys)
   return transact(async (tx) => {

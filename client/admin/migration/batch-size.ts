@@ -35,9 +35,9 @@ export class BatchSize {
     this.#keys = isSlow ? this.#keys / this.#step : Math.min(KEYS_MAX, this.#keys * this.#step)
   }
 
-  /** Halving finds both a size that fits the limits and a key for which the program fails. */
-  failed(): void {
-    this.#keys /= 2
+  /** Records that a batch succeeded only after it was reduced to `keys`. */
+  shrunkTo(keys: number): void {
+    this.#keys = keys
     this.#step = CAREFUL_STEP
   }
 }

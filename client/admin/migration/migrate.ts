@@ -3,6 +3,7 @@ import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../a
 import { DecreeError, isCompileError, isProgramError, type PartialChange } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
+import { withinLimits } from '../../program/batches.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { createRequester } from '../../program/requests.ts'
@@ -140,19 +141,17 @@ async function migrate(
   }
   const text = requestText(program.text, dryRun)
   const runBatch = async (size: number) => {
-    const send = (request: string) =>
-      resultOrFailure(
-        session.execute(
-          encodeProgram(request, { at, state, hash, size, chunkAt: chunkKey(at, state) }),
-          mayWrite(request),
-          waiting,
-        ),
-      )
+    const send = async (request: string) => {
+      const encoded = encodeProgram(request, { at, state, hash, size, chunkAt: chunkKey(at, state) })
+      const result = await session.execute(encoded, mayWrite(request), waiting)
+      if (result.$case === 'committed') return result
+      throw invalid(`the program aborted with ${formatValue(result.value.value, 'spaced')}`)
+    }
     if (!program.isStored || state.pass !== 'visit' || state.unwritten !== state.keys) return send(text)
     // Only a dry run reveals whether the program writes. If it does not, the dry run counts as the visit.
     const tried = await send(requestText(program.text, true)).catch((error: unknown) => {
       // A token may write keys that it cannot read, but not in a dry run.
-      if (error instanceof DecreeError && error.code === 'not_allowed') return error
+      if (isCausedByKeys(error)) return error
       throw error
     })
     if (tried instanceof DecreeError || writesIn(tried)?.length !== 1) return send(text)
@@ -166,36 +165,28 @@ async function migrate(
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
     if (finished) return progress
-    const response = await runBatch(size.keys)
-    if (response instanceof DecreeError) {
-      if (size.keys === 1)
-        throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), response)
-      size.failed()
-    } else {
-      state = checkState(await resultOf(response), prefix, at)
-      size.succeeded(session.tookMs, session.isBusy)
-      if (state.pass !== pass) size = new BatchSize(state.pass)
-      const changes = writesIn(response) ?? []
-      writes.count += changes.length
-      for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
-        writes.first.push(decodeWrite(change))
-        options.onWrite?.(change)
-      }
+    // Shrinking finds both a size that fits the limits and a key for which the program fails.
+    const [response, count] = await withinLimits(size.keys, runBatch, isCausedByKeys).catch(async (error: unknown) => {
+      if (!isCausedByKeys(error)) throw error
+      throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), error)
+    })
+    if (count < size.keys) size.shrunkTo(count)
+    state = checkState(await resultOf(response), prefix, at)
+    size.succeeded(session.tookMs, session.isBusy)
+    if (state.pass !== pass) size = new BatchSize(state.pass)
+    const changes = writesIn(response) ?? []
+    writes.count += changes.length
+    for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
+      writes.first.push(decodeWrite(change))
+      options.onWrite?.(change)
     }
   }
 }
 
-/** Returns the error of a batch that aborted or failed because of its keys. Throws any other error. */
-async function resultOrFailure(response: Promise<ProgramResult>): Promise<ProgramResult | DecreeError> {
-  try {
-    const result = await response
-    if (result.$case === 'committed') return result
-    return invalid(`the program aborted with ${formatValue(result.value.value, 'spaced')}`)
-  } catch (error) {
-    const isFinal = error instanceof DecreeError && error.outcome === 'none'
-    if (isFinal && isProgramError(error.code) && !isCompileError(error.code)) return error
-    throw error
-  }
+/** Whether a batch aborted or failed because of its keys. */
+function isCausedByKeys(error: unknown): error is DecreeError {
+  const { code, outcome } = DecreeError.from(error)
+  return outcome === 'none' && isProgramError(code) && !isCompileError(code)
 }
 
 function isState(value: unknown): value is MigrationState {

@@ -1,5 +1,6 @@
+import { isTooLarge } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
-import { isTooLarge, listOf, programOf, stateOf } from '../../program/requests.ts'
+import { listOf, programOf, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'

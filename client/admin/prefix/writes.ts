@@ -1,13 +1,7 @@
 import { DecreeError } from '../../errors.ts'
+import { inBatches, isRejected } from '../../program/batches.ts'
 import { type RowsText, withRows } from '../../program/deep-rows.ts'
-import {
-  isTooLarge,
-  listOf,
-  programOf,
-  type Request,
-  reasonWithoutPosition,
-  violatesIndex,
-} from '../../program/requests.ts'
+import { listOf, programOf, type Request, reasonWithoutPosition, violatesIndex } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { requireTtlSupport } from '../../released/probes.ts'
 import { encodeValue } from '../../value.ts'
@@ -93,21 +87,20 @@ const ownedWriteProgram = (statements: string) =>
 /** Writes entries that have no owner, skipping any that have expired. */
 export function writeUnowned(request: Request, writes: readonly Write[]): Promise<Outcome> {
   const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
-  return expires ? requireTtlSupport(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
+  const outcome = writeAll(writes, (batch) => run(request, expires ? EXPIRING : PLAIN, batch))
+  return expires ? requireTtlSupport(outcome) : outcome
 }
 
 /**
  * Deletes entries. An entry that owns other keys is skipped and reported as blocked, because deleting it would also
  * delete those keys.
  */
-export async function deleteUnlessOwner(request: Request, writes: readonly Write[]): Promise<Outcome> {
-  try {
-    return await run(request, DELETING, writes)
-  } catch (error) {
-    if (!isTooLarge(error)) throw error
-    return bisectBatch(writes, (half) => deleteUnlessOwner(request, half))
-  }
+export function deleteUnlessOwner(request: Request, writes: readonly Write[]): Promise<Outcome> {
+  return writeAll(writes, (batch) => run(request, DELETING, batch), ownsTooMany)
 }
+
+/** Whether a single write exceeded a limit of the language. The error for a full disk has no `subject`. */
+const ownsTooMany = ({ code, subject }: DecreeError) => code === 'limit_exceeded' && subject !== undefined
 
 /**
  * Writes entries and attaches them to their owners. An entry is skipped and reported as blocked in any of these cases:
@@ -119,47 +112,42 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
  *
  * Set `check` for a dry run, which reports the blocked entries without writing anything.
  */
-export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
-  try {
-    return await run(request, ownedWriteProgram(check ? '' : put('ttl owner')), writes)
-  } catch (error) {
-    if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-    const isForbidden = error.code === 'not_allowed'
-    const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // A server that does not support owners rejects the program as a whole, so its error has no source position.
-    const { position } = error.cause instanceof DecreeError ? error.cause : error
-    const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
-    if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }
-    if (!isForbidden && !isTooLarge(error)) throw error
-    return bisectBatch(writes, (half) => writeOwned(request, half, check))
-  }
+export function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
+  const send = (batch: readonly Write[]) =>
+    run(request, ownedWriteProgram(check ? '' : put('ttl owner')), batch).catch((error: unknown) => {
+      if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
+      const isForbidden = error.code === 'not_allowed' && batch.every(({ owner }) => owner === batch[0]?.owner)
+      // A server that does not support owners rejects the program as a whole, so its error has no source position.
+      const { position } = error.cause instanceof DecreeError ? error.cause : error
+      const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
+      if (isForbidden || isUnsupported) return { written: 0, blocked: batch }
+      throw error
+    })
+  return writeAll(writes, send, (error) => error.code === 'not_allowed' || ownsTooMany(error))
 }
 
-/** Bisects a rejected batch to find the writes that caused the rejection, and reports those writes as blocked. */
-async function bisectBatch(
+/** Sends the writes, and singles out those that an index rejects, or that fail with an error that `blocks` accepts. */
+async function writeAll(
   writes: readonly Write[],
-  send: (half: readonly Write[]) => Promise<Outcome>,
+  send: (batch: readonly Write[]) => Promise<Outcome>,
+  blocks = (_error: DecreeError) => false,
 ): Promise<Outcome> {
-  if (writes.length === 1) return { written: 0, blocked: writes }
-  const middle = Math.ceil(writes.length / 2)
-  const [first, second] = [await send(writes.slice(0, middle)), await send(writes.slice(middle))]
-  const rejected = [...(first.rejected ?? []), ...(second.rejected ?? [])]
-  return { written: first.written + second.written, blocked: [...first.blocked, ...second.blocked], rejected }
-}
-
-/** Runs a batch. Splits it if it exceeds a limit, which the upkeep of indexes can cause, or if an index rejects it. */
-async function run(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
-  try {
-    return await runWhole(request, text, writes)
-  } catch (error) {
-    if (writes.length > 1 && (isTooLarge(error) || violatesIndex(error)))
-      return bisectBatch(writes, (half) => run(request, text, half))
-    if (!violatesIndex(error)) throw error
-    return { written: 0, blocked: [], rejected: writes.map((write) => [write, reasonWithoutPosition(error)]) }
+  const outcomes = await inBatches(writes, send, {
+    splits: (error) => isRejected(error) || (error instanceof DecreeError && error.outcome === 'none' && blocks(error)),
+    onRejected: (write, error): Outcome => {
+      if (violatesIndex(error)) return { written: 0, blocked: [], rejected: [[write, reasonWithoutPosition(error)]] }
+      if (!blocks(error)) throw error
+      return { written: 0, blocked: [write] }
+    },
+  })
+  return {
+    written: outcomes.reduce((sum, { written }) => sum + written, 0),
+    blocked: outcomes.flatMap(({ blocked }) => blocked),
+    rejected: outcomes.flatMap(({ rejected = [] }) => rejected),
   }
 }
 
-async function runWhole(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
+async function run(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
   const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
   const rows = writes.map(({ key, value }) => [encodeValue(key, 'key'), value] as const)
   const statements = withRows(text, 'entries', rows)

@@ -6,11 +6,12 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '../../../proto/gen/etcd.ts'
+import { isTooLarge } from '../../program/batches.ts'
 import { asBool, isNull } from '../../wire/parts.ts'
 import { type EtcdCall, headerAt, run } from './call.ts'
 import { numericOperand } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
-import { isTooLarge, leaseNotFound } from './errors.ts'
+import { leaseNotFound } from './errors.ts'
 import { fixed } from './fixed-programs.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'

@@ -53,16 +53,6 @@ export const tooManyRequests = (limit: string) =>
 export const serverStopped = () => new EtcdError(status.UNAVAILABLE, 'server stopped')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
-/**
- * Whether a program exceeded a limit and wrote nothing. If so, the caller can safely try another way to serve the
- * request.
- */
-export function isTooLarge(error: unknown): boolean {
-  return (
-    error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none' && !violatesIndex(error)
-  )
-}
-
 /** The error for an unsupported etcd feature. The second argument is a sentence that suggests an alternative. */
 export function unsupportedFeature(what: string, instead: string): EtcdError {
   return new EtcdError(status.UNIMPLEMENTED, `Decree does not support ${what}. ${instead}`)

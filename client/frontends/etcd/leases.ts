@@ -4,7 +4,7 @@ import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { LeaseDefinition } from '../../../proto/gen/etcd.ts'
 import { isLease } from '../../../proto/wire/etcd-leases.ts'
 import { KEEP_ALIVE } from '../../../proto/wire/upkeep.ts'
-import { DecreeError } from '../../errors.ts'
+import { isTooLarge, withinLimits } from '../../program/batches.ts'
 import type { Parameters } from '../../program/program.ts'
 import { listOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
@@ -129,19 +129,11 @@ async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<type
     if (!isTooLarge(error)) throw error
   }
   const all: string[] = []
-  for (let limit = KEYS_PER_PAGE; ; ) {
-    try {
-      const { response, owned } = await readLease(call, lease, READ_LEASE_PAGE, { after: all.at(-1) ?? '', limit })
-      for (const key of owned) all.push(key)
-      if (owned.length < limit) return { response, owned: all }
-    } catch (error) {
-      if (!isTooLarge(error) || limit === 1) throw error
-      // The page was too large for one transaction, so retry with fewer keys.
-      limit = Math.ceil(limit / 8)
-    }
+  const readPage = (limit: number) => readLease(call, lease, READ_LEASE_PAGE, { after: all.at(-1) ?? '', limit })
+  for (let most = KEYS_PER_PAGE; ; ) {
+    const [{ response, owned }, limit] = await withinLimits(most, readPage)
+    for (const key of owned) all.push(key)
+    if (owned.length < limit) return { response, owned: all }
+    most = limit
   }
-}
-
-function isTooLarge(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'limit_exceeded'
 }
