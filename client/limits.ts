@@ -162,6 +162,11 @@ export const LIMITS = {
    */
   changeBytesShared: 16 * KiB,
   /**
+   * How many bytes of overwritten values `change` and `transact` send in one request, for indexes to check. Proxies
+   * often limit a request to 1 MiB.
+   */
+  overwrittenBytesMax: 512 * KiB,
+  /**
    * Transactions that conflict on the same key are retried one at a time. Each retry can block the next one for at most
    * this long.
    */

@@ -1,27 +1,24 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { copyError, DecreeError, isProgramError } from '../errors.ts'
+import { copyError, DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { inBatches, isProgramFailure } from '../program/batches.ts'
+import { withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, readKey, type SendProgram } from '../program/requests.ts'
 import { type ChangeOptions, expiryPreservingPuts, nextTtl, type Ttl, writePreservingExpiry } from '../program/ttl.ts'
 import { requireTtlSupport } from '../released/probes.ts'
-import { type ProgramResult, valueBytes } from '../session/call.ts'
+import { valueBytes } from '../session/call.ts'
 import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
-import { isNull, NULL_VALUE } from '../wire/parts.ts'
+import { isMap, isNull, NULL_VALUE } from '../wire/parts.ts'
 
 /**
  * A program fragment that aborts if the key has changed since it was read. Revisions are never reused, so a matching
  * revision proves that the key is unchanged.
  */
 const CHECK = 'if revision $key != $revision { abort null; } '
-const COMMIT = `${CHECK}put $key $value;`
-const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
-/**
- * A program fragment for a batch that deletes the key and then recreates it. We cannot just `put` the final value,
- * because the deletion must also remove any keys that this key owns.
- */
-const CHECK_AND_DELETE = `${CHECK}delete $key; `
+const PUT = 'put $key value;'
+const PUTS_KEEPING_EXPIRY = expiryPreservingPuts('$key', 'value')
 
 /**
  * Computes a key's new value from its old value. `old` is null if the key does not exist. Returning null deletes the
@@ -34,6 +31,8 @@ export type ChangeOf<T> = (old: T | null) => Storable<T> | null | Promise<Storab
 
 /** One call of `change`. */
 interface PendingChange {
+  /** The call's position in its queue, which it keeps when it is retried. */
+  readonly order: number
   readonly next: Change
   readonly ttlMs: Ttl
   readonly deadline: Deadline
@@ -47,15 +46,17 @@ interface PendingChange {
 interface ComputedValue {
   readonly call: PendingChange
   readonly value: WireValue
+  /**
+   * Set if the callback failed, in which case `value` is its input. The failure counts only once that input is stored.
+   */
+  readonly failure?: { readonly error: unknown }
 }
 
 /** The result of running the callbacks for a batch of `change` calls. */
 interface BatchResult {
   readonly made: readonly ComputedValue[]
-  /**
-   * The eventual result of a callback that was too slow to join the batch. Resolves with null if the callback fails.
-   */
-  readonly late?: Promise<ComputedValue | null>
+  /** The eventual result of a callback that was too slow to join the batch. */
+  readonly late?: Promise<ComputedValue>
   /** The calls whose callbacks have not been invoked yet. */
   readonly left: readonly PendingChange[]
 }
@@ -94,7 +95,7 @@ interface KeyState {
 
 /**
  * Queues the `change` calls for one key and executes them in rounds. Each round reads the key, runs the callbacks of
- * all waiting calls in order, and writes the final value unless the key was modified in the meantime. As a result,
+ * all waiting calls in order, and writes their values unless the key was modified in the meantime. As a result,
  * calls on the same connection do not conflict with each other, and a round of thousands of calls takes about as long
  * as a single call.
  *
@@ -108,6 +109,9 @@ class ChangeQueue {
   /** Maps each waiting call to a function that cancels its deadline timer. */
   readonly #waiting = new Map<PendingChange, () => void>()
   #isBusy = false
+  #added = 0
+  /** Rounds are small after a rejected value, because each rejection repeats the round's later callbacks. */
+  #callsMax = Number.POSITIVE_INFINITY
   /** Consecutive rounds that failed because of a concurrent write. */
   #conflicts = 0
   /** The response time of the last request. */
@@ -123,7 +127,8 @@ class ChangeQueue {
   /** Queues a change. Resolves with the new value once that value has been written. */
   add(next: Change, options?: ChangeOptions): Promise<Value> {
     return new Promise((resolve, reject) => {
-      this.#enqueue({ next, ttlMs: options?.ttlMs, deadline: new Deadline(options), resolve, reject, conflicts: 0 })
+      const deadline = new Deadline(options)
+      this.#enqueue({ order: this.#added++, next, ttlMs: options?.ttlMs, deadline, resolve, reject, conflicts: 0 })
     })
   }
 
@@ -155,9 +160,10 @@ class ChangeQueue {
    * join only if it has the same signal and nearly the same deadline.
    */
   #takeBatch(): readonly PendingChange[] {
-    const [first] = this.#waiting.keys()
-    return [...this.#waiting.keys()]
-      .filter(({ deadline }) => first?.deadline.isNear(deadline))
+    const calls = [...this.#waiting.keys()].sort((a, b) => a.order - b.order)
+    return calls
+      .filter(({ deadline }) => calls[0]?.deadline.isNear(deadline))
+      .slice(0, this.#callsMax)
       .map((call) => this.#dequeue(call))
   }
 
@@ -179,75 +185,65 @@ class ChangeQueue {
     const { made, late, left } = await applyInOrder(calls, state.value)
     for (const call of left) this.#enqueue(call)
     const written = await this.#write(made, state)
-    if (late !== undefined) this.#writeLateResult(late, written)
+    late?.then((each) => this.#write([each], written))
   }
 
   /**
-   * Writes the batch's final value, unless the key has changed since we read it. Returns the key's new state, or null
-   * after a conflict or an unrecoverable error.
+   * Writes the values in order, and settles their calls. After a conflict or a rejected value, the remaining calls run
+   * again, because their input was never stored. Returns the key's new state, or null unless everything was written.
    */
-  async #write(made: readonly ComputedValue[], state: KeyState): Promise<KeyState | null> {
-    const last = made.at(-1)
-    if (last === undefined) return state
-    const { value } = last
-    const isAbsent = isNull(value)
-    // Deleting a key that does not exist requires no write.
-    if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
-    try {
-      const response = await this.#commit(made, state.revision, value)
-      if (response.$case === 'aborted') return this.#requeueAfterConflict(made)
-      return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(response.value.revision) })
-    } catch (thrown) {
-      const error = DecreeError.from(thrown)
-      const others = made.slice(0, -1)
-      // Deleting and recreating a key in one transaction can exceed a limit if the key owns many other keys. The same
-      // changes could succeed separately, so move the last call to a later batch.
-      if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
-      else last.call.reject(error)
-      // The last call's value may have caused the error, e.g. by being too large. Retry the batch without that call.
-      if (isProgramError(error.code) && error.outcome === 'none') return this.#write(others, state)
-      for (const { call } of others) call.reject(copyError(error))
-      return null
+  async #write(made: readonly ComputedValue[], state: KeyState | null): Promise<KeyState | null> {
+    const unsettled = new Set(made)
+    const send = async (batch: readonly ComputedValue[]): Promise<void> => {
+      if (state === null) return
+      const changes = batch.filter(({ failure }) => failure === undefined)
+      try {
+        state = await this.#commit(changes, state)
+      } catch (error) {
+        if (isProgramFailure(error)) throw error
+        for (const change of changes) reject(change, DecreeError.from(error))
+        return
+      }
+      this.#conflicts = state === null ? this.#conflicts + 1 : 0
+      if (state === null) for (const { call } of unsettled) call.conflicts += 1
+      else for (const each of batch) settle(each)
     }
-  }
-
-  #commit(made: readonly ComputedValue[], seen: bigint, value: WireValue): Promise<ProgramResult> {
-    const request = this.#requestOf(made.map(({ call }) => call))
-    const ttl = lastTtl(made, seen > 0n)
-    const start = recreates(made, seen) ? CHECK_AND_DELETE : CHECK
-    const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
-    const write = (text: string) => request(programOf(text, given))
-    if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". We do not need to delete the key first here, because the TTL is
-    // never undefined for a batch that includes a deletion.
-    if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
-    return requireTtlSupport(
-      request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
-    )
-  }
-
-  #succeed(made: readonly ComputedValue[], state: KeyState): KeyState {
-    this.#conflicts = 0
-    for (const { call, value } of made) call.resolve(decodeValue(value))
+    const settle = (each: ComputedValue, failure = each.failure): void => {
+      unsettled.delete(each)
+      if (failure === undefined) each.call.resolve(decodeValue(each.value))
+      else each.call.reject(failure.error)
+    }
+    const reject = (each: ComputedValue, error: DecreeError): void => {
+      settle(each, { error: copyError(error) })
+      state = null
+      if (isProgramFailure(error)) this.#callsMax = 1
+    }
+    this.#callsMax *= 4
+    const bytes = overwrittenValues(made).reduce((most, value) => Math.max(most, valueBytes(value)), 1)
+    const size = Math.ceil(LIMITS.overwrittenBytesMax / bytes)
+    await inBatches(made, send, { size, splits: isProgramFailure, onRejected: reject })
+    for (const { call } of unsettled) this.#enqueue(call)
     return state
   }
 
-  /** Requeues the calls for the next round after a write conflict. */
-  #requeueAfterConflict(made: readonly ComputedValue[]): null {
-    this.#conflicts += 1
-    for (const { call } of made) {
-      call.conflicts += 1
-      this.#enqueue(call)
+  /** Writes the values in one transaction. Returns the key's new state, or null if another write came first. */
+  async #commit(made: readonly ComputedValue[], seen: KeyState): Promise<KeyState | null> {
+    const value = made.at(-1)?.value
+    // Deleting a key that does not exist requires no write.
+    if (value === undefined || (seen.revision === 0n && made.every((each) => isNull(each.value)))) return seen
+    const request = this.#requestOf(made.map(({ call }) => call))
+    const rows = overwrittenValues(made).map((each) => [NULL_VALUE, each] as const)
+    const given = { key: this.#key, revision: encodeValue(seen.revision, 'revision'), value }
+    const write = (put: string, more = {}) => {
+      const { text, parameters } = withRows((all) => `for unused, value in ${all} { ${put} }`, 'earlier', rows)
+      return request(programOf(`${CHECK}${text} value = $value; ${put}`, { ...given, ...parameters, ...more }))
     }
-    return null
-  }
-
-  /** Waits for a slow callback, and writes its result if the key has not changed since the callback started. */
-  async #writeLateResult(late: Promise<ComputedValue | null>, state: KeyState | null): Promise<void> {
-    const made = await late
-    if (made === null) return
-    if (state === null) this.#requeueAfterConflict([made])
-    else await this.#write([made], state)
+    const ttl = lastTtl(made, seen.revision > 0n)
+    const response = await (typeof ttl === 'number'
+      ? requireTtlSupport(write('put $key value ttl $ttl;', { ttl: encodeValue(ttl, 'ttl') }))
+      : writePreservingExpiry(ttl === null ? [] : PUTS_KEEPING_EXPIRY, PUT, write))
+    if (response.$case === 'aborted') return null
+    return { value, revision: isNull(value) ? 0n : BigInt(response.value.revision) }
   }
 
   #requestOf([first]: readonly PendingChange[]): Request {
@@ -274,30 +270,29 @@ async function applyInOrder(calls: readonly PendingChange[], value: WireValue): 
     const making = computeValue(call, made.at(-1)?.value ?? value)
     const soon = await within(LIMITS.changeWaitMs * 2 ** Math.min(call.conflicts, 5), making)
     if (soon === LATE) return { made, late: making, left: calls.slice(index + 1) }
-    if (soon === null) continue
     made.push(soon)
     if (valueBytes(soon.value) > LIMITS.changeBytesShared) return { made, left: calls.slice(index + 1) }
   }
   return { made, left: [] }
 }
 
-/**
- * Runs a call's callback and encodes the new value. If the callback throws, times out or returns an invalid value,
- * rejects the call and returns null.
- */
-async function computeValue(call: PendingChange, before: WireValue): Promise<ComputedValue | null> {
+/** Runs a call's callback and encodes the new value. The callback may throw, time out or return an invalid value. */
+async function computeValue(call: PendingChange, before: WireValue): Promise<ComputedValue> {
   try {
     const given = await call.deadline.wait(() => call.next(decodeValue(before)))
     return { call, value: encodeInPlaceOf(before, given, 'the new value') }
   } catch (error) {
-    call.reject(error)
-    return null
+    return { call, value: before, failure: { error } }
   }
 }
 
-/** Whether the batch deletes an existing key and then changes it again. */
-function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
-  return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
+/**
+ * Returns the values that must be written although the batch overwrites them. An index can reject a map's fields or a
+ * key's creation, and a deletion also deletes the keys that the key owns.
+ */
+function overwrittenValues(made: readonly ComputedValue[]): readonly WireValue[] {
+  const values = made.slice(0, -1).map(({ value }) => value)
+  return values.filter((value, index) => isMap(value) || isNull(value) || isNull(made[index + 1]?.value))
 }
 
 /**

@@ -1,5 +1,12 @@
-import { DecreeError } from '../errors.ts'
+import { DecreeError, isProgramError } from '../errors.ts'
+import { encodeValue } from '../value.ts'
 import { violatesIndex } from './requests.ts'
+
+/**
+ * A temporary value that frees a record's unique values, because it has no fields. Deleting the record instead would
+ * also delete the keys that it owns.
+ */
+export const PLACEHOLDER = encodeValue('(being replaced)', 'the placeholder')
 
 /**
  * Whether a program exceeded a limit and wrote nothing, so that a smaller one may succeed. A full disk cannot be
@@ -13,6 +20,11 @@ export function isTooLarge(error: unknown): boolean {
 /** Whether a batch wrote nothing, because of its size or because an index rejected one of its records. */
 export function isRejected(error: unknown): boolean {
   return isTooLarge(error) || (violatesIndex(error) && error.outcome === 'none')
+}
+
+/** Whether a program failed for any reason that lies in its text or its data, and wrote nothing. */
+export function isProgramFailure(error: unknown): error is DecreeError {
+  return error instanceof DecreeError && isProgramError(error.code) && error.outcome === 'none'
 }
 
 /** Calls `run` with `most`, and then with ever smaller counts for as long as its error satisfies `shrinks`. */

@@ -44,6 +44,10 @@ export function isNull(wire: WireValue | undefined): boolean {
   return contentsOf(wire, ValueTag.null) !== undefined
 }
 
+export function isMap(wire: WireValue | undefined): boolean {
+  return contentsOf(wire, ValueTag.map) !== undefined
+}
+
 export function asBool(wire: WireValue | undefined): boolean | undefined {
   return contentsOf(wire, ValueTag.bool)?.bool()
 }

@@ -1,9 +1,9 @@
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
-import { DecreeError, isCompileError, isProgramError, type PartialChange } from '../../errors.ts'
+import { DecreeError, isCompileError, type PartialChange } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
-import { withinLimits } from '../../program/batches.ts'
+import { isProgramFailure, withinLimits } from '../../program/batches.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { createRequester } from '../../program/requests.ts'
@@ -185,8 +185,7 @@ async function migrate(
 
 /** Whether a batch aborted or failed because of its keys. */
 function isCausedByKeys(error: unknown): error is DecreeError {
-  const { code, outcome } = DecreeError.from(error)
-  return outcome === 'none' && isProgramError(code) && !isCompileError(code)
+  return isProgramFailure(error) && !isCompileError(error.code)
 }
 
 function isState(value: unknown): value is MigrationState {
