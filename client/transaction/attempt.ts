@@ -54,6 +54,7 @@ export class Attempt implements Transaction {
   readonly #writes = new WriteSet()
   /** The `putComputed` calls that are still in progress. */
   readonly #pendingPuts = new Set<Promise<void>>()
+  #lastPut: Promise<unknown> | undefined
   /** True if this attempt's reads have become stale, so the transaction must be retried. */
   hasConflict = false
   #isOver = false
@@ -88,11 +89,14 @@ export class Attempt implements Transaction {
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
-    const pending = replaced
-      .then(compute)
+    const previous = this.#lastPut
+    // Keep the order of the calls, even if a later value is ready first.
+    const computed = replaced.then(compute).finally(() => previous)
+    const pending = computed
       .then((value) => this.put(key, value, options))
       .finally(() => this.#pendingPuts.delete(pending))
     this.#pendingPuts.add(pending)
+    this.#lastPut = Promise.allSettled([computed])
     return pending
   }
 
@@ -148,7 +152,7 @@ export class Attempt implements Transaction {
     }
     // All reads come from one snapshot, so a read-only transaction is serializable without further validation.
     if (this.#writes.latest.size === 0) return true
-    return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes.ordered))
+    return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes))
   }
 
   async #get(key: string, options?: unknown): Promise<Value> {

@@ -1,6 +1,7 @@
+import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { isTooLarge } from '../program/batches.ts'
-import { type Row, withRows } from '../program/deep-rows.ts'
+import { type Row, type Statements, withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { expiryPreservingPuts, writePreservingExpiry } from '../program/ttl.ts'
 import { requireTtlSupport } from '../released/probes.ts'
@@ -8,7 +9,7 @@ import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
 import { isNull } from '../wire/parts.ts'
 import type { ReadSet } from './read-set.ts'
-import type { Write } from './write-set.ts'
+import type { Write, WriteSet } from './write-set.ts'
 
 type Writes = readonly Write[]
 
@@ -22,12 +23,35 @@ for key in $keys { if expires key != null { expiring = append(expiring, key); } 
 return expiring;
 `
 
-/** Validates a transaction's reads and applies its writes in one request. The request aborts if any read is stale. */
-export async function commit(request: Request, reads: ReadSet['check'], writes: Writes): Promise<ProgramResult> {
+/**
+ * Validates a transaction's reads and applies its writes atomically. The request aborts if any read is stale.
+ *
+ * A unique index checks each write, so the writes are sent as the application made them. If they do not fit, they are
+ * merged. Merging can cause a false duplicate, which a last attempt with placeholders rules out.
+ */
+export async function commit(request: Request, reads: ReadSet['check'], writes: WriteSet): Promise<ProgramResult> {
+  const { all, merged } = writes
+  const send = (some: Writes, build: typeof putsInOrder) => commitWith(request, reads, some, build)
+  const isUniform = merged.every(({ ttlMs }) => typeof ttlMs === typeof merged[0]?.ttlMs)
+  if (isUniform && merged.length === all?.length) return send(merged, putsByExpiry)
+  try {
+    if (all !== undefined) return await send(all, putsInOrder)
+  } catch (error) {
+    if (!isTooLarge(error)) throw error
+  }
+  return send(merged, putsByExpiry).catch((error: unknown) => {
+    if (DecreeError.from(error).code !== 'duplicate') throw error
+    return send(writes.mergedWithPlaceholders, putsInOrder)
+  })
+}
+
+async function commitWith(request: Request, reads: ReadSet['check'], writes: Writes, build: typeof putsInOrder) {
   let latest = ''
-  const send = (preservingPut: string, isKept?: (key: string) => boolean) => {
+  const send = (preservingPut: string, isKept = (_key: string) => preservingPut !== '') => {
     latest = preservingPut
-    return request(buildCommitProgram(reads, writes, preservingPut, isKept))
+    const parts = [reads, ...build(writes, preservingPut, isKept)]
+    const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))
+    return request(programOf(parts.map(({ text }) => text).join(''), parameters))
   }
   try {
     return await requireTtlSupport(writePreservingExpiry(PUT_PRESERVING_EXPIRY, '', send))
@@ -42,16 +66,23 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 }
 
 /**
- * Builds a program that validates a transaction's reads and then applies its writes.
+ * Builds the statements that apply the writes in order.
  *
  * @param preservingPut the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
  */
-function buildCommitProgram(
-  reads: ReadSet['check'],
-  writes: Writes,
-  preservingPut: string,
-  isKept = (_key: string) => preservingPut !== '',
-) {
+function putsInOrder(writes: Writes, preservingPut: string, isKept: (key: string) => boolean): Statements[] {
+  // A TTL of 0 stands for the key's current expiry.
+  const ttls = writes.map(({ key, ttlMs = isKept(key) ? 0 : null }) => ttlMs)
+  const rows = writes.map(
+    ({ key, value }, at): Row => [encodeValue(key, 'key'), value, encodeValue(ttls[at] ?? null, 'ttlMs')],
+  )
+  const put = ttls.some(Boolean) ? 'put key value ttl write[2];' : 'put key value;'
+  const body = `key = write[0]; value = write[1]; if write[2] == 0 { ${preservingPut} } else { ${put} }`
+  return [withRows((all) => `for write in ${all} { ${body} }\n`, 'writes', rows)]
+}
+
+/** Like `putsInOrder`, but groups the writes by their kind of expiry, which costs less for each write. */
+function putsByExpiry(writes: Writes, preservingPut: string, isKept: (key: string) => boolean): Statements[] {
   const lasting: Row[] = []
   const kept: Row[] = []
   const timed: Row[] = []
@@ -68,14 +99,11 @@ function buildCommitProgram(
     else lasting.push([key, value])
   }
   // Older servers cannot compile `ttl` or `expires`, so include the loops that use these keywords only when needed.
-  const parts = [
-    reads,
+  return [
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),
     ...(kept.length > 0 ? [withRows((rows) => `for key, value in ${rows} { ${preservingPut} }\n`, 'kept', kept)] : []),
     ...(timed.length > 0 ? [withRows(PUT_WITH_TTL, 'timed', timed)] : []),
   ]
-  const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))
-  return programOf(parts.map(({ text }) => text).join(''), parameters)
 }
 
 /**
