@@ -9,8 +9,8 @@ const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
  * Builds the program that writes one batch of a bulk load. The key `$at` lists the input ranges loaded so far, e.g.
- * `[[0, 500], [700, 800]]`. The program adds this batch's range. To keep the list short, it also collapses everything
- * before index `$below` into one range.
+ * `[[0, 500], [700, 800]]`. The program adds everything up to the end of this batch. That includes rejected entries,
+ * which a resumed load must not write after their successors.
  *
  * After a load is resumed, a delayed batch from the interrupted run may still commit. To avoid writing an entry twice,
  * the program aborts and returns the list if its batch overlaps a listed range.
@@ -20,8 +20,8 @@ done = get $at;
 if done == null { abort null; }
 for from, to in done { if from < $to && $from < to { abort done; } }
 ${text}
-kept = [[0, $below], [$from, $to]];
-for from, to in done { if to > $below { kept = append(kept, [from, to]); } }
+kept = [[0, $to]];
+for from, to in done { if to > $to { kept = append(kept, [from, to]); } }
 put $at kept;
 ${usesTtl ? RETURN_EXPIRED : ''}
 `
@@ -42,14 +42,14 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a batch and records the progress in one transaction. Every input entry before index `below` must already
+     * Writes a batch and records the progress in one transaction. Every input entry before the batch must already
      * have been stored or rejected.
      *
      * If any of the batch is already stored, writes nothing and returns null. The `stored` property then shows which
      * ranges to skip.
      */
-    async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
-      const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }
+    async write(request: Request, [from, to]: Range, puts: Puts): Promise<ProgramResult | null> {
+      const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to') }
       const response = await request(programOf(write(puts), { at, ...numbers, ...puts.parameters }))
       if (response.$case === 'committed') return response
       const now = decodeValue(response.value.value)

@@ -8,6 +8,7 @@ import { requireTtlSupport } from '../released/probes.ts'
 import { decodeValue } from '../value.ts'
 import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
 import { batchOf, excludeRanges, type Item, type LoadBatch, putsOf, RETURN_EXPIRED } from './part.ts'
+import { createPipeline } from './pipeline.ts'
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
@@ -15,14 +16,13 @@ import type { ProgressEntry } from './progress-entry.ts'
  * error.
  */
 export function openWriter(
-  request: Request,
+  ask: Request,
   entry: ProgressEntry | null,
   options: LoadOptions & ExpiryOptions,
   stop: AbortController,
 ) {
-  const inFlight = new Set<Promise<void>>()
-  /** The batches that have not been completely written, including those that failed. */
-  const unwritten = new Set<LoadBatch>()
+  const inFlight = new Set<Promise<unknown>>()
+  const pipeline = createPipeline(ask, stop.signal)
   /**
    * The keys that are currently being written. A batch is not sent while any of its keys is in this set. This ensures
    * that the last value wins if the input repeats a key.
@@ -59,30 +59,29 @@ export function openWriter(
    * A resumable load may find that part of the batch is already stored. In that case, this writes nothing and returns
    * null, and the caller retries with the remaining entries.
    */
-  const send = async (part: LoadBatch): Promise<number | null> => {
+  const send = async (request: Request, part: LoadBatch): Promise<number | null> => {
     hasSent = true
     const puts = putsOf(part.items, options.ttlMs)
-    const below = Math.min(...Array.from(unwritten, ({ range }) => range[0]))
     const sent =
       entry === null
         ? request(programOf(puts.text + (puts.usesTtl ? RETURN_EXPIRED : ''), puts.parameters))
-        : entry.write(part.range, puts, below)
+        : entry.write(request, part.range, puts)
     const response = await (puts.usesTtl ? requireTtlSupport(sent) : sent)
     return response === null ? null : Number(decodeValue(response.value.value))
   }
 
-  const write = async (part: LoadBatch): Promise<void> => {
+  const write = async (request: Request, part: LoadBatch): Promise<void> => {
     const rest = entry === null ? [part] : excludeRanges(part, entry.stored)
     const known = part.items.length - rest.reduce((sum, { items }) => sum + items.length, 0)
     if (known > 0) count(known, known)
-    for (const { items } of rest) await inBatches(items, writeRest, { onRejected })
+    for (const { items } of rest) await inBatches(items, (some) => writeRest(request, some), { onRejected })
   }
 
-  const writeRest = async (items: readonly Item[]): Promise<void> => {
-    const expired = await send(batchOf(items)).catch((error: unknown) => {
+  const writeRest = async (request: Request, items: readonly Item[]): Promise<void> => {
+    const expired = await send(request, batchOf(items)).catch((error: unknown) => {
       throw isRejected(error) ? error : failure(DecreeError.from(error))
     })
-    if (expired === null) return write(batchOf(items))
+    if (expired === null) return write(request, batchOf(items))
     if (expired > 0) options.onExpired?.(expired)
     count(items.length - expired, 0)
   }
@@ -106,17 +105,17 @@ export function openWriter(
     /** Waits until the batch can be sent, and starts writing it. Rejects if the load was stopped. */
     async begin(part: LoadBatch): Promise<void> {
       const keys = part.items.map(({ entry: [key] }) => key)
-      while (inFlight.size >= LIMITS.loadsInFlightMax || keys.some((key) => busyKeys.has(key))) {
+      while (
+        inFlight.size >= (pipeline.isStalled ? 1 : LIMITS.loadsInFlightMax) ||
+        keys.some((key) => busyKeys.has(key))
+      ) {
         await Promise.race(inFlight)
       }
       stop.signal.throwIfAborted()
-      unwritten.add(part)
+      pipeline.isStalled = false
       for (const key of keys) busyKeys.add(key)
-      const writing = write(part)
-        .then(
-          () => void unwritten.delete(part),
-          (error: unknown) => stop.abort(error),
-        )
+      const writing = pipeline
+        .add(part.items, (request) => write(request, part).catch((error: unknown) => stop.abort(error)))
         .finally(() => {
           inFlight.delete(writing)
           for (const key of keys) busyKeys.delete(key)
