@@ -107,10 +107,10 @@ it('a prefix restore reports the records whose unique values are taken, and rest
   expect(stdout).toMatch(/^3 entries .*Z; 1 entry rejected by an index\n {2}"user\/o\/u1002" .* "user\/elsewhere\/a"/)
   expect(status).toBe(5)
 
-  // Neither of two swapped values can be restored first.
+  // The rejected record does not keep two others from swapping their values back.
   await db.run('delete "user/o/u1000"; put "user/o/u1001" $a; put "user/o/u1000" $b;', { a: user('m0'), b: user('m1') })
   const { rejected = [], concurrent } = await admin.restorePrefix(file, 'user/o/', { exact: true })
-  expect(rejected.map(({ key }) => key).sort()).toEqual(['user/o/u1000', 'user/o/u1001', 'user/o/u1002'])
+  expect(rejected.map(({ key }) => key)).toEqual(['user/o/u1002'])
   expect(concurrent).toBe(0)
 })
 

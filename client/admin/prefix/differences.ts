@@ -50,6 +50,7 @@ export async function* comparePrefix(
       write: {
         key: then?.key ?? now?.key ?? '',
         value: saved?.value ?? NULL_VALUE,
+        replaced: now?.value,
         expiresMs: saved?.expiresMs ?? 0,
         owner: saved?.owner ?? '',
         revision: now?.revision ?? 0n,

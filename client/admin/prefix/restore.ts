@@ -9,6 +9,7 @@ import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
+import { ATOMIC_RECORDS_MAX, exchangeValues } from './exchange.ts'
 import type { BulkRunner } from './programs.ts'
 import { createWriteBatcher, deleteUnlessOwner, type Outcome, type Write, writeOwned, writeUnowned } from './writes.ts'
 
@@ -183,24 +184,35 @@ export async function restorePrefix(
     return outcome.blocked
   }
   const undeleted: Write[] = []
-  const puts = createWriteBatcher(async (writes) => void record(await writeUnowned(request, writes)))
+  // Singling out a rejected write takes two requests or more, so an exact restore postpones whole batches if many fail.
+  let willExchange = mustMatch
+  const isPrecise = () => !willExchange || rejected.length <= ATOMIC_RECORDS_MAX
+  const puts = createWriteBatcher(async (writes) => void record(await writeUnowned(request, writes, isPrecise())))
   const deletions = createWriteBatcher(async (writes) => {
     undeleted.push(...record(await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)))
   })
   const ownedPuts = createWriteBatcher(async (writes) => {
-    const blocked = hasOwners ? record(await writeOwned(request, writes, check)) : writes
+    const blocked = hasOwners ? record(await writeOwned(request, writes, check, isPrecise())) : writes
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
     for (const { key } of blocked) blockedKeys.add(key)
     for (const { revision, owner } of blocked) if (revision === 0n) missingOwners.push(owner)
   })
-  // A later write may have freed a unique value. Reversing the order resolves a chain of moved values in two rounds.
-  const retryRejected = async (): Promise<void> => {
-    for (let before = -1; rejected.length > 0 && found.written > before; ) {
-      before = found.written
-      for (const [write] of rejected.splice(0).reverse()) await (write.owner === '' ? puts : ownedPuts).add(write)
-      await puts.flush()
-      await ownedPuts.flush()
-    }
+  const putAll = async (writes: readonly Write[]): Promise<void> => {
+    for (const write of writes) if (write.owner === '') await puts.add(write)
+    await puts.flush()
+    for (const write of writes) if (write.owner !== '') await ownedPuts.add(write)
+    await ownedPuts.flush()
+  }
+  // Reversing the order resolves a chain of moved values in two rounds.
+  const takeRejected = () =>
+    rejected
+      .splice(0)
+      .map(([write]) => write)
+      .reverse()
+  // The keys that an undeleted key owned may be gone by now.
+  const retryDeletions = async (): Promise<void> => {
+    for (const write of undeleted.splice(0)) await deletions.add(write)
+    await deletions.flush()
   }
 
   // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
@@ -221,21 +233,33 @@ export async function restorePrefix(
   }
   await puts.flush()
   await deletions.flush()
-  if (needsSecondPass) await retryRejected()
 
+  if (needsSecondPass) await putAll(takeRejected())
+  const rejectedKeys = new Set(rejected.map(([{ key }]) => key))
+  const awaitingOwner: Write[] = []
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
     // A real run would have restored this entry's owner by now, so a dry run assumes that the owner exists.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
-    if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
+    if (mustMatch && rejectedKeys.has(write.owner)) awaitingOwner.push(write)
+    else if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // Retry the deletions that were blocked because the key still owned other keys. The owned keys may be gone by now.
-  for (const write of undeleted.splice(0)) await deletions.add(write)
-  await deletions.flush()
-  await retryRejected()
+  await retryDeletions()
+  // A later write may have freed a unique value.
+  await putAll(takeRejected())
+  if (willExchange) {
+    willExchange = false
+    const onChanged = (count: number) => onWritten(found.written + count)
+    await putAll(await exchangeValues(request, [...takeRejected(), ...awaitingOwner], onChanged))
+    await retryDeletions()
+  }
+  for (let before = -1; rejected.length > 0 && found.written > before; ) {
+    before = found.written
+    await putAll(takeRejected())
+  }
 
   for (const { key } of [...undeleted, ...rejected.map(([write]) => write)]) blockedKeys.add(key)
   for (const key of mustMatch ? await findChangedKeys(request, compare(), blockedKeys) : []) concurrent.add(key)

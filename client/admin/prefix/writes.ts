@@ -1,5 +1,6 @@
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
-import { inBatches, isRejected } from '../../program/batches.ts'
+import { inBatches, isProgramFailure, isRejected } from '../../program/batches.ts'
 import { type RowsText, withRows } from '../../program/deep-rows.ts'
 import { listOf, programOf, type Request, reasonWithoutPosition, violatesIndex } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
@@ -13,6 +14,8 @@ import { countedBytes } from '../../wire/size.ts'
  * exist. A null value deletes the key.
  */
 export interface Write extends FoundEntry {
+  /** The key's value at that revision, if it exists. */
+  readonly replaced?: WireValue | undefined
   /** 0 if the entry never expires. */
   readonly expiresMs: number
   /** Empty if the entry has no owner. */
@@ -85,9 +88,9 @@ const ownedWriteProgram = (statements: string) =>
 `)
 
 /** Writes entries that have no owner, skipping any that have expired. */
-export function writeUnowned(request: Request, writes: readonly Write[]): Promise<Outcome> {
+export function writeUnowned(request: Request, writes: readonly Write[], isPrecise = true): Promise<Outcome> {
   const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
-  const outcome = writeAll(writes, (batch) => run(request, expires ? EXPIRING : PLAIN, batch))
+  const outcome = writeAll(writes, (batch) => run(request, expires ? EXPIRING : PLAIN, batch), isPrecise)
   return expires ? requireTtlSupport(outcome) : outcome
 }
 
@@ -96,7 +99,7 @@ export function writeUnowned(request: Request, writes: readonly Write[]): Promis
  * delete those keys.
  */
 export function deleteUnlessOwner(request: Request, writes: readonly Write[]): Promise<Outcome> {
-  return writeAll(writes, (batch) => run(request, DELETING, batch), ownsTooMany)
+  return writeAll(writes, (batch) => run(request, DELETING, batch), true, ownsTooMany)
 }
 
 /** Whether a single write exceeded a limit of the language. The error for a full disk has no `subject`. */
@@ -112,7 +115,12 @@ const ownsTooMany = ({ code, subject }: DecreeError) => code === 'limit_exceeded
  *
  * Set `check` for a dry run, which reports the blocked entries without writing anything.
  */
-export function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
+export function writeOwned(
+  request: Request,
+  writes: readonly Write[],
+  check: boolean,
+  isPrecise = true,
+): Promise<Outcome> {
   const send = (batch: readonly Write[]) =>
     run(request, ownedWriteProgram(check ? '' : put('ttl owner')), batch).catch((error: unknown) => {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
@@ -123,19 +131,27 @@ export function writeOwned(request: Request, writes: readonly Write[], check: bo
       if (isForbidden || isUnsupported) return { written: 0, blocked: batch }
       throw error
     })
-  return writeAll(writes, send, (error) => error.code === 'not_allowed' || ownsTooMany(error))
+  return writeAll(writes, send, isPrecise, (error) => error.code === 'not_allowed' || ownsTooMany(error))
 }
 
-/** Sends the writes, and singles out those that an index rejects, or that fail with an error that `blocks` accepts. */
+/**
+ * Sends the writes, and singles out those whose error satisfies `blocks`. If an index rejects a write, its whole batch
+ * counts as rejected, unless `isPrecise` is set.
+ */
 async function writeAll(
   writes: readonly Write[],
   send: (batch: readonly Write[]) => Promise<Outcome>,
+  isPrecise: boolean,
   blocks = (_error: DecreeError) => false,
 ): Promise<Outcome> {
-  const outcomes = await inBatches(writes, send, {
-    splits: (error) => isRejected(error) || (error instanceof DecreeError && error.outcome === 'none' && blocks(error)),
+  const sendOrReject = (batch: readonly Write[]) =>
+    send(batch).catch((error: unknown): Outcome => {
+      if (!violatesIndex(error) || (isPrecise && batch.length > 1)) throw error
+      return { written: 0, blocked: [], rejected: batch.map((write) => [write, reasonWithoutPosition(error)]) }
+    })
+  const outcomes = await inBatches(writes, sendOrReject, {
+    splits: (error) => isRejected(error) || (isProgramFailure(error) && blocks(error)),
     onRejected: (write, error): Outcome => {
-      if (violatesIndex(error)) return { written: 0, blocked: [], rejected: [[write, reasonWithoutPosition(error)]] }
       if (!blocks(error)) throw error
       return { written: 0, blocked: [write] }
     },
@@ -148,7 +164,8 @@ async function writeAll(
 }
 
 async function run(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
-  const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
+  const column = (name: keyof Omit<Write, 'value' | 'replaced'>) =>
+    listValue(writes.map((write) => encodeValue(write[name], name)))
   const rows = writes.map(({ key, value }) => [encodeValue(key, 'key'), value] as const)
   const statements = withRows(text, 'entries', rows)
   const parameters = {
