@@ -161,6 +161,21 @@ describe('the commands', () => {
     expect(await client('import', exported, '--module', shop)).toMatchObject({ status: 0, stderr: '' })
   })
 
+  it('import matches headers to fields in any case, and warns of a point that may separate thousands', async () => {
+    const { client, db } = await start()
+    const module = save('m.decree', 'module m; key user("user", id: string): {email: string?, pay: float?};')
+    const run = (text: string) => client('import', save('u.csv', text), '--module', module, '--as', 'user')
+    expect(await run('ID,Email,Pay\na,007,12.000\n')).toMatchObject({ status: 0, stderr: '' })
+    expect(await db.get('user/a')).toEqual({ email: '007', pay: 12 })
+    expect(await run('ID,Email,email,Pay\na,x,y,high\n')).toMatchObject({ status: 0 })
+    expect(await db.get('user/a')).toEqual({ Email: 'x', email: 'y', Pay: 'high' })
+    expect(await run('id;email;pay\na;1.000;0.125\n')).toMatchObject({ status: 0, stderr: '' })
+    expect(await run('id;pay\na;12.000\n')).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('"pay" has 12.000, which is ambiguous and is read as 12'),
+    })
+  })
+
   it('import warns once about rows that a deployed module would miss, and --module rejects them', async () => {
     const { client, shop } = await start()
     const args = ['import', save('c.csv', 'id,zip\n7,a\n8,b\n'), '--key', 'id', '--prefix', 'customer/']

@@ -3,6 +3,7 @@ import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell, parseText } from './cell.ts'
 import { type Entry, EXPIRES, type FieldWarner, indexOfName, VALUE, validateEntry } from './record.ts'
+import type { TableHeader } from './table-head.ts'
 
 export interface CellOptions {
   /** Columns to import as strings, without type detection. */
@@ -19,6 +20,8 @@ interface Column {
   readonly read: typeof parseCell
 }
 
+/** Files with semicolons usually come from regions in which `12.000` means twelve thousand. */
+const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/
 const DECIMAL_COMMA = /^-?\d+,\d+$/
 /**
  * Matches numbers in accounting or regional notation, such as `1,234.5`, `(20)`, `20-` and `12,5`. Also matches numbers
@@ -33,13 +36,11 @@ const NUMBER_LIKE =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
 
 /**
- * Returns a function that converts a row to an entry or an error message. `names` lists the column names, and `key` is
- * the name of the key column. `place` is the header's location, for use in error messages. Throws `UsageError` if two
- * columns have the same name.
+ * Returns a function that converts a row to an entry or an error message. `place` is the header's location, for use in
+ * error messages. Throws `UsageError` if two columns have the same name.
  */
 export function createRowParser(
-  names: readonly string[],
-  key: string,
+  { names, key, delimiter }: TableHeader,
   { strings, decimalComma, textColumns = [] }: CellOptions,
   place: string,
   note: FieldWarner,
@@ -82,6 +83,8 @@ export function createRowParser(
       const remedy = isComma ? 'use --decimal-comma to read such cells as numbers' : 'a number is written like -1234.5'
       warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
     }
+    if (delimiter === ';' && value !== text && MAYBE_THOUSANDS.test(text))
+      warn(`has ${text}, which is ambiguous and is read as ${Number(text)}; remove the point if it separates thousands`)
     return value
   }
 

@@ -79,6 +79,16 @@ function buildEntry(
       if (declaredFields.includes(field) && !fields.has(field))
         fields.set(field, partOf(found, { type: required(partType(type, field)) }) as Input)
   }
+  for (const field of declaredFields.filter((each) => !fields.has(each))) {
+    const others = [...fields.keys()].filter((each) => !declaredFields.includes(each))
+    const column = others[indexOfName(others, field)]
+    if (column === undefined) continue
+    const found = fields.get(column) ?? null
+    // A value that does not fit an optional field stays an undeclared field, so that its line is not rejected.
+    const fieldType = partType(type, field)
+    if (fieldType.kind === 'optional' && typeProblem(languageValueOf(found), fieldType, field) !== undefined) continue
+    fields.set(field, found).delete(column)
+  }
   const isWrapped = columns.length > 1 && fields.size === 1 && fields.has(VALUE) && !declaredFields.includes(VALUE)
   const value = isWrapped ? (fields.get(VALUE) ?? null) : isRow ? Object.fromEntries(fields) : given
   const problem = typeProblem(languageValueOf(value), type, 'the value')

@@ -75,7 +75,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
       switch (layout.type) {
         case 'table': {
           const { head } = layout
-          const entryOf = createRowParser(head.names, head.key, options, `${name}:${head.line}`, note)
+          const entryOf = createRowParser(head, options, `${name}:${head.line}`, note)
           return readTable(all, name, head, entryOf)
         }
         case 'lines':
