@@ -1,6 +1,6 @@
 import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { limits } from '../../lang/limits.ts'
-import { DecreeError } from '../errors.ts'
+import { copyError, DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { inBatches, isRejected } from '../program/batches.ts'
 import { programOf, type Request, reasonWithoutPosition, violatesIndex } from '../program/requests.ts'
@@ -35,10 +35,8 @@ export function openWriter(
    * Builds the error that a failed load throws. Once a batch has been sent, some entries may already be stored, so the
    * outcome is `unknown`.
    */
-  const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
-    const details = { retryAfterMs, readable, subject, cause }
-    return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })
-  }
+  const failure = (error: DecreeError): DecreeError =>
+    copyError(error, { outcome: hasSent ? 'unknown' : error.outcome, requestId: undefined })
 
   /** Reports an entry that cannot be stored. Throws if there is no `onRejected` callback. */
   const reject = (error: DecreeError, entry: LoadEntry, index: number): void => {
@@ -131,7 +129,11 @@ export function openWriter(
 }
 
 /** Returns an error whose message identifies the entry by its key and its one-based position in the input. */
-function withEntryContext({ code, message, subject }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
+function withEntryContext(
+  { code, message, subject, indexHash }: DecreeError,
+  [key]: LoadEntry,
+  index: number,
+): DecreeError {
   const name = typeof key === 'string' ? `, ${JSON.stringify(abbreviate(key))}` : ''
-  return new DecreeError(code, `entry ${index + 1}${name}: ${message}`, { subject })
+  return new DecreeError(code, `entry ${index + 1}${name}: ${message}`, { subject, indexHash })
 }

@@ -53,6 +53,7 @@ it('load names the entry that an index rejects, or skips it', async () => {
   await expect(node.db.load(entries)).rejects.toMatchObject({
     code: 'duplicate',
     subject: 'shop.byEmail',
+    indexHash: expect.any(String),
     message: expect.stringMatching(/^entry 4, "user\/o\/twin": .* "user\/o\/u1001" in the unique index shop.byEmail$/),
   })
   const rejected: unknown[] = []
