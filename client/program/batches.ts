@@ -3,10 +3,10 @@ import { encodeValue } from '../value.ts'
 import { violatesIndex } from './requests.ts'
 
 /**
- * A temporary value that frees a record's unique values, because it has no fields. Deleting the record instead would
- * also delete the keys that it owns.
+ * A temporary value that frees a record's unique values, because it has no indexed fields. Deleting the record instead
+ * would also delete the keys that it owns.
  */
-export const PLACEHOLDER = encodeValue('(being replaced)', 'the placeholder')
+export const PLACEHOLDER = encodeValue({ $replacing: true }, 'the placeholder')
 
 /**
  * Whether a program exceeded a limit and wrote nothing, so that a smaller one may succeed. A full disk cannot be

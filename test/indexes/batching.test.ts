@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { openBackup } from '../../client/admin/backup/reader.ts'
 import { ATOMIC_RECORDS_MAX } from '../../client/admin/prefix/exchange.ts'
@@ -182,7 +182,9 @@ it.each([20_000, 100_000])('a transaction can swap values while it overwrites a 
     tx.put('card/c1000', { place: last })
   }
   expect(await succeeds(node.db.transact(swap(0), PATIENT))).toBe(false)
+  using warnings = vi.spyOn(process, 'emitWarning')
   await node.db.transact(swap(1), PATIENT)
+  expect(warnings).not.toHaveBeenCalled()
   expect(await stored()).toEqual(Object.fromEntries(cards(2, (n) => 1 - n)))
 })
 
@@ -226,7 +228,7 @@ describe.each([200, ATOMIC_RECORDS_MAX + 400])('an exact restore of %i rotated v
       restorePrefix(runner, backup, 'card/', { exact: true }, undefined, interrupt),
     )
     await expect(attempt.finally(backup.close)).rejects.toThrow('interrupted')
-    expect(Object.values(await stored()).includes('(being replaced)')).toBe(count > ATOMIC_RECORDS_MAX)
+    expect(JSON.stringify(await stored()).includes('$replacing')).toBe(count > ATOMIC_RECORDS_MAX)
     expect(await client(['restore', file, 'card/', '--exact'])).toMatchObject({ status: 0 })
     expect(await stored()).toEqual(saved)
     expect(await node.db.get('comment')).toBe(1)
