@@ -38,11 +38,21 @@ const OUTAGES = ['timeout', 'unreachable', 'conflict', 'overloaded', 'session_ex
 /** Whether the operation has written. An operation returns false or throws if it was rejected or interrupted. */
 type Operation = (random: Random) => Promise<unknown>
 
+/** For each writer, how many unique values of its current operation may be taken. Only those justify a `duplicate`. */
+const contested = new Map<Random, number>()
+let freshValues = 0
+const freshValue = () => `fresh${freshValues++}`
+function uniqueValueOf(random: Random, choices: number): string {
+  if (random.chance(0.4)) return freshValue()
+  contested.set(random, (contested.get(random) ?? 0) + 1)
+  return `e${random.below(choices)}`
+}
+
 // Few values, so that the writers often collide.
 const idOf = (random: Random) => [random.pick(['x', 'y']), `k${random.below(15)}`] as const
 const keyOf = (random: Random) => `user/${idOf(random).join('/')}`
 const userOf = (random: Random): User => ({
-  email: `e${random.below(50)}`,
+  email: uniqueValueOf(random, 20),
   team: random.pick(['a', 'ab', 'b']),
   age: random.below(5),
   tags: Array.from({ length: random.below(4) }, () => random.pick(['p', 'q', 'r'])),
@@ -79,7 +89,8 @@ it(`indexes equal their records while every API writes and nodes are killed (see
     // A request to a killed node fails.
     const response = await fetch(`http://${url}`, { method, headers, body: JSON.stringify(body) }).catch(() => null)
     const text = await response?.text().catch(() => '')
-    expect([undefined, 200, 201, 409, 503, 504], text).toContain(response?.status)
+    if (response?.status === 409) throw new DecreeError('duplicate', text ?? '')
+    expect([undefined, 200, 201, 503, 504], text).toContain(response?.status)
     return response?.ok === true
   }
   const ttlOf = (random: Random) => 1 + random.below(TTL_MS_MAX)
@@ -105,20 +116,26 @@ it(`indexes equal their records while every API writes and nodes are killed (see
         tx.put(to, value)
       })
     },
+    reuse: async (random) => {
+      const [from, to, value] = [`user/z/${freshValue()}`, `user/z/k${random.below(5)}`, user(freshValue())]
+      await db.put(from, value)
+      await db.change(from, () => random.pick([null, user(freshValue())]))
+      await db.put(to, value)
+      await db.delete(from)
+    },
     http: (random) => send('PUT', `${httpOf(random.pick(servers))}/v1/kv/${keyOf(random)}`, userOf(random)),
     etcd: (random) => {
-      const [path, key] = random.pick([
-        ['put', `seat/r${random.below(3)}/n${random.below(5)}`],
-        ['deleterange', `seat/r${random.below(3)}/n${random.below(5)}`],
-        ['deleterange', keyOf(random)],
-      ] as const)
+      const path = random.pick(['put', 'deleterange', 'deleterange'])
+      const seat = `seat/r${random.below(3)}/${path === 'put' ? uniqueValueOf(random, 5) : `e${random.below(5)}`}`
+      const key = path === 'put' ? seat : random.pick([seat, keyOf(random)])
       return send('POST', `${etcdOf(random.pick(servers))}/v3/kv/${path}`, { key: base64(key) })
     },
     import: async (random) => {
       const lines = Array.from({ length: 5 }, () => JSON.stringify({ key: keyOf(random), value: userOf(random) }))
       const { stdout } = await runClient(['--server-ip', servers.join(','), 'import', '-', '--json'], lines.join('\n'))
-      const { status, code, stored } = JSON.parse(stdout)
+      const { status, code, stored, rejected = 0 } = JSON.parse(stdout)
       if (status === 'error') expect(OUTAGES).toContain(code)
+      expect(rejected).toBeLessThanOrEqual(contested.get(random) ?? 0)
       return stored > 0
     },
     migrate: () => admin.migrate('user/y/', BIRTHDAY, { progressKey: `migration/${migrations++}` }),
@@ -134,16 +151,20 @@ it(`indexes equal their records while every API writes and nodes are killed (see
   const succeeded = new Set<string>()
   let duplicates = 0
   let isDone = false
-  const tolerate = (error: unknown): false => {
-    if (!(error instanceof DecreeError && [...OUTAGES, 'duplicate'].includes(error.code))) throw error
+  const tolerate = (error: unknown, mayCollide = false): false => {
+    if (!(error instanceof DecreeError && (error.code === 'duplicate' ? mayCollide : OUTAGES.includes(error.code))))
+      throw error
     if (error.code === 'duplicate') duplicates += 1
     return false
   }
   const write = async (names: readonly string[]) => {
     const random = new Random(SEED).stream(names.join())
     while (!isDone) {
-      for (const name of random.shuffled(names))
-        if ((await operations[name]!(random).catch(tolerate)) !== false) succeeded.add(name)
+      for (const name of random.shuffled(names)) {
+        contested.delete(random)
+        const result = await operations[name]!(random).catch((error) => tolerate(error, contested.has(random)))
+        if (result !== false) succeeded.add(name)
+      }
     }
   }
   const check = (rows: Rows) => expect(checkEntries(rows)).toMatchObject(READY)
@@ -169,7 +190,7 @@ it(`indexes equal their records while every API writes and nodes are killed (see
   }
   const writers = [
     ['library', 'expiry', 'owners', 'http'],
-    ['program', 'stored', 'transact', 'etcd'],
+    ['program', 'stored', 'transact', 'etcd', 'reuse'],
     ['import', 'migrate', 'restore'],
     ['build'],
   ]

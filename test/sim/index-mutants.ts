@@ -27,6 +27,13 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant("expiry during a build deletes a duplicate's entry", STEPS, '.filter(isOwn)', ''),
   mutant("a deleted owner's reused value is deleted", STEPS, ' && !index.definition.isUnique) ||', ') ||'),
   mutant('writes accept duplicates', UPKEEP, 'if (index.definition.isUnique) checkUnique(', 'if (false) checkUnique('),
+  mutant(
+    'a free value is rejected as a duplicate',
+    UPKEEP,
+    'if (holder === undefined || holder === key) return',
+    `if (holder === undefined && /\\/(a|k[3-9])$/.test(key)) throw new TokenError('duplicate', 'the value is taken', at)
+  if (holder === undefined || holder === key) return`,
+  ),
   mutant('a build accepts duplicates', STEPS, 'if (holder !== undefined && ', 'if (false && '),
   mutant('a token without read access sees no old value', 'node/exec/layers.ts', ' || isIndexed(key)', ''),
   mutant(

@@ -81,6 +81,16 @@ export class IndexTruth {
     })
   }
 
+  /** The latest chosen revision. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  /** Returns `itemsAt` for each revision from `first` to the latest. */
+  itemsSince(first: number): readonly (readonly Item[] | null)[] {
+    return Array.from({ length: this.#revision - first + 1 }, (_, offset) => this.itemsAt(first + offset))
+  }
+
   #listed(): readonly Listed[] {
     return JSON.parse(String(this.#hidden.get(CATALOG) ?? '[]'))
   }

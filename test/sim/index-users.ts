@@ -205,12 +205,25 @@ export class IndexUsers {
     const text = STOCK.programs.find((program) => program.name === name)?.text ?? ''
     const kind = { type: 'program', text, parameters: new Map(Object.entries(parameters)) } as const
     const request = { session: `xstock ${++this.#requests}`, number: 1, acked: 1, deadlineMs: 0, caller, kind }
+    const sentAt = truth.decrees.indexes.revision
+    // A failure has no revision, so any state between the request and its response can justify it.
+    const checkDuplicate = (message: string): void => {
+      witness.record('duplicate rejected')
+      const states = truth.decrees.indexes.itemsSince(sentAt)
+      // The programs without a `name` only keep or move a unique value.
+      const { name: id, given = null } = parameters
+      const written = id === undefined ? undefined : itemOf(`${ITEM_PREFIX}/${id}`, given)
+      const isRival = ({ key, mail }: Item) => mail !== null && mail === written?.mail && key !== written.key
+      if (states.some((items) => items?.some(isRival))) witness.record('duplicate justified by the records')
+      else if (written === undefined || !states.includes(null))
+        throw new Failure('indexes', `${name} failed although no other record had its value: ${message}`)
+    }
     const checkResponse = (response: Response): void => {
       if (response.type === 'failed') {
         const { code, message } = response
         if (code === 'duplicate' && caller === WRITER && message.split(`"${ITEM_PREFIX}/`).length > 2)
           throw new Failure('indexes', `an error names a key that the token may not read: ${message}`)
-        if (code === 'duplicate') return witness.record('duplicate rejected')
+        if (code === 'duplicate') return checkDuplicate(message)
         // An owner with all its records and their entries can exceed a tiny batch.
         if (code === 'limit_exceeded' && (name === 'succeed' || OWNERS.includes(String(parameters.target)))) return
         if (!EXPECTED_ERRORS.includes(code)) throw new Failure('indexes', `${name} failed with ${code}: ${message}`)

@@ -130,6 +130,7 @@ export const WITNESSES = [
   'index build met a duplicate',
   'index build resumed under another leader',
   'duplicate rejected',
+  'duplicate justified by the records',
   'indexed record expired',
   'indexed owner deleted in several decrees',
   'indexed record deleted with its owner',
