@@ -167,7 +167,7 @@ describe('a store in PostgreSQL', () => {
     const request = createThrottledRequest(session)
     await request(programOf('put "owner" 1;', {}))
     const writes = [{ key: 'k', value: encodeValue(1, ''), revision: 0n, expiresMs: 0, owner: 'owner' }]
-    expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes })
+    expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes, rejected: [] })
   })
 
   test('expires keys', async () => {
