@@ -22,7 +22,7 @@ export function openWriter(
   stop: AbortController,
 ) {
   const inFlight = new Set<Promise<unknown>>()
-  const pipeline = createPipeline(ask, stop.signal)
+  const pipeline = createPipeline(ask, stop.signal, entry !== null)
   /**
    * The keys that are currently being written. A batch is not sent while any of its keys is in this set. This ensures
    * that the last value wins if the input repeats a key.

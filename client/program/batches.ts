@@ -2,11 +2,13 @@ import { DecreeError, isProgramError } from '../errors.ts'
 import { encodeValue } from '../value.ts'
 import { violatesIndex } from './requests.ts'
 
+export const REPLACING = '$replacing'
+
 /**
  * A temporary value that frees a record's unique values, because it has no indexed fields. Deleting the record instead
  * would also delete the keys that it owns.
  */
-export const PLACEHOLDER = encodeValue({ $replacing: true }, 'the placeholder')
+export const PLACEHOLDER = encodeValue({ [REPLACING]: true }, 'the placeholder')
 
 /**
  * Whether a program exceeded a limit and wrote nothing, so that a smaller one may succeed. A full disk cannot be

@@ -14,6 +14,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
+import { waitFor } from '../support/wait.ts'
 import { PATIENT } from './suite.ts'
 
 type Card = { place: number }
@@ -210,6 +211,28 @@ it('a resumed load does not write a rejected entry after its successors', async 
   expect(await stored()).toEqual({ 'card/c1000': { place: 1 } })
 })
 
+it("a resumable load skips nothing if another client writes a rejected batch's last key", async () => {
+  const entries = cards(3_000, (n) => (n === 600 ? 0 : n))
+  async function* source() {
+    yield* entries.slice(0, 990)
+    await waitFor('the first batch', () => node.db.has(entries[0]![0]))
+    await node.db.put(...entries[999]!)
+    yield* entries.slice(990)
+  }
+  const options = { ...PATIENT, progressKey: 'progress', onRejected: () => undefined }
+  expect(await node.db.load(source(), options)).toMatchObject({ stored: 2_999, rejected: 1 })
+  expect(await node.db.count('card/')).toBe(2_999)
+})
+
+async function interruptRestore(prefix: string, afterWrites: number): Promise<void> {
+  const backup = await openBackup(file)
+  const interrupt = (written: number) => written >= afterWrites && expect.fail('interrupted')
+  const attempt = withBulkRunner({ servers: [node.address], credentials: credentialsOf({}) }, undefined, (runner) =>
+    restorePrefix(runner, backup, prefix, { exact: true }, undefined, interrupt),
+  )
+  await expect(attempt.finally(backup.close)).rejects.toThrow('interrupted')
+}
+
 describe.each([200, ATOMIC_RECORDS_MAX + 400])('an exact restore of %i rotated values', (count) => {
   const saved = Object.fromEntries(cards(count))
   async function backUpAndReplace(placeOf: (n: number) => number): Promise<void> {
@@ -222,25 +245,28 @@ describe.each([200, ATOMIC_RECORDS_MAX + 400])('an exact restore of %i rotated v
   it('can be repeated after an interruption, and keeps owned keys', async () => {
     await backUpAndReplace((n) => (n + 1) % count)
     await node.db.put('comment', 1, { owner: 'card/c1001' })
-    const backup = await openBackup(file)
-    const interrupt = (written: number) => written > 0 && expect.fail('interrupted')
-    const attempt = withBulkRunner({ servers: [node.address], credentials: credentialsOf({}) }, undefined, (runner) =>
-      restorePrefix(runner, backup, 'card/', { exact: true }, undefined, interrupt),
-    )
-    await expect(attempt.finally(backup.close)).rejects.toThrow('interrupted')
+    await interruptRestore('card/', 1)
     expect(JSON.stringify(await stored()).includes('$replacing')).toBe(count > ATOMIC_RECORDS_MAX)
     expect(await client(['restore', file, 'card/', '--exact'])).toMatchObject({ status: 0 })
     expect(await stored()).toEqual(saved)
     expect(await node.db.get('comment')).toBe(1)
   })
 
-  it('leaves a record unchanged if a key outside the prefix has its value', async () => {
-    await backUpAndReplace((n) => (n === 0 ? -1 : 1 + (n % (count - 1))))
-    await node.db.put('card/other', { place: 0 })
-    const found = await node.admin.restorePrefix(file, 'card/c', { exact: true })
-    expect(found).toMatchObject({ written: count - 1, concurrent: 0, rejected: [{ key: 'card/c1000' }] })
-    expect(await stored()).toEqual({ ...saved, 'card/c1000': { place: -1 }, 'card/other': { place: 0 } })
-  })
+  it.each([false, true])(
+    'leaves a record unchanged if a key outside the prefix has its value (interrupted: %s)',
+    async (isInterrupted) => {
+      await backUpAndReplace((n) => (n === 0 ? -1 : 1 + (n % (count - 1))))
+      await node.db.put('card/other', { place: 0 })
+      if (isInterrupted) await interruptRestore('card/c', count - 1)
+      const found = await node.admin.restorePrefix(file, 'card/c', { exact: true })
+      expect(found).toMatchObject({
+        ...(!isInterrupted && { written: count - 1 }),
+        concurrent: 0,
+        rejected: [{ key: 'card/c1000' }],
+      })
+      expect(await stored()).toEqual({ ...saved, 'card/c1000': { place: -1 }, 'card/other': { place: 0 } })
+    },
+  )
 })
 
 it.each([0, 900_000])('an exact restore leaves a blocked chain of values unchanged (%i bytes each)', async (bytes) => {
@@ -262,4 +288,23 @@ it('an exact restore recreates an owner whose value has moved to the key that it
   await node.db.run('delete "card/a"; put "card/b" {place: 1};')
   expect(await client(['restore', file, 'card/', '--exact'])).toMatchObject({ status: 0 })
   expect((await node.db.run('return [get "card/a", owned("card/a")];')).value).toEqual([{ place: 1 }, ['card/b']])
+})
+
+it('an exact restore deletes a new owner that has taken the value of the key that it owns', async () => {
+  await node.db.put('card/a', { place: 1 })
+  await node.admin.backup(file)
+  await node.db.run('delete "card/a"; put "card/b" {place: 1}; put "card/a" {place: 2} ttl "card/b";')
+  expect(await client(['restore', file, 'card/', '--exact'])).toMatchObject({ status: 0 })
+  expect(await stored()).toEqual({ 'card/a': { place: 1 } })
+})
+
+it('an exact restore replaces a value that is too deep to be kept in a placeholder', async () => {
+  const count = ATOMIC_RECORDS_MAX + 1
+  await node.db.load(cards(count))
+  await node.admin.backup(file)
+  await clear()
+  await node.db.load(cards(count, (n) => (n + 1) % count))
+  await node.db.run('x = 1; for _ in range(30) { x = [x]; } put "card/c1000" {place: 1, x: x};')
+  expect(await client(['restore', file, 'card/', '--exact'])).toMatchObject({ status: 0 })
+  expect(await stored()).toEqual(Object.fromEntries(cards(count)))
 })

@@ -1,12 +1,15 @@
-import { inBatches, isTooLarge, PLACEHOLDER } from '../../program/batches.ts'
+import { DecreeError } from '../../errors.ts'
+import { inBatches, isTooLarge, PLACEHOLDER, REPLACING } from '../../program/batches.ts'
 import { withRows } from '../../program/deep-rows.ts'
-import { listOf, programOf, type Request, violatesIndex } from '../../program/requests.ts'
+import { listOf, programOf, type Request, stateOf, violatesIndex } from '../../program/requests.ts'
 import { encodeValue } from '../../value.ts'
-import { asInt, NULL_VALUE } from '../../wire/parts.ts'
+import { asInt, asPairs, asString, isMap, mapValue, NULL_VALUE } from '../../wire/parts.ts'
 import { createWriteBatcher, type Write } from './writes.ts'
 
 /** The maximum number of records that exchange their values in one transaction. */
 export const ATOMIC_RECORDS_MAX = 500
+/** In a blocked chain of values, each attempt would rule out only one more record. */
+const ATTEMPTS_MAX = 3
 
 /** Frees the unique values of `$freed`, and then writes the rows. Skips the keys that another client has changed. */
 const EXCHANGE = (rows: string) => `
@@ -46,24 +49,29 @@ export async function exchangeValues(
     onChanged(revisions.size)
   }
 
-  /** Uses one transaction, without the records that trial runs show to be rejected. Returns false if it is too large. */
-  const exchangeAtomically = async (all: readonly Write[]): Promise<boolean> => {
+  /** Uses one transaction, without the records that trial runs show to be rejected. Returns false if it did not commit. */
+  const exchangeAtomically = async (all: readonly Write[], attempts = ATTEMPTS_MAX): Promise<boolean> => {
     const rest = new Set(all)
     const onRejected = (write: Write) => void rest.delete(write)
     try {
-      await inBatches(all, (batch) => send(batch, all), { splits: violatesIndex, onRejected })
+      const outcomes = await inBatches(all, (batch) => send(batch, all), { splits: violatesIndex, onRejected })
+      if (outcomes.length <= 1) return true
     } catch (error) {
       if (isTooLarge(error)) return false
       throw error
     }
-    return rest.size === all.length || exchangeAtomically([...rest])
+    return rest.size < all.length && attempts > 1 && exchangeAtomically([...rest], attempts - 1)
   }
 
   /** Writes in as many transactions as necessary, and returns the rejected writes. */
-  const store = async (all: readonly Write[], select: (write: Write) => Write['replaced']) => {
+  const store = async (
+    all: readonly Write[],
+    select: (write: Write) => Write['replaced'],
+    tolerates: (error: unknown) => boolean = violatesIndex,
+  ) => {
     const rejected: Write[] = []
     const onRejected = (write: Write, error: unknown): void => {
-      if (!violatesIndex(error)) throw error
+      if (!tolerates(error)) throw error
       rejected.push(write)
     }
     const batcher = createWriteBatcher(async (batch) => void (await inBatches(batch, send, { onRejected })))
@@ -72,15 +80,65 @@ export async function exchangeValues(
     return rejected
   }
 
+  /** The placeholder contains the previous value, so that a repeated restore can put it back, unless that exceeds a limit. */
+  const setAside = async (all: readonly Write[]) => {
+    const tooLarge = await store(
+      all,
+      (write) => mapValue([{ key: REPLACING, value: previousOf(write) }]),
+      isBeyondValueLimit,
+    )
+    await store(tooLarge, () => PLACEHOLDER)
+  }
+
   const present = writes.filter(({ revision }) => revision !== 0n)
   if (present.length > ATOMIC_RECORDS_MAX || !(await exchangeAtomically(present))) {
-    await store(present, () => PLACEHOLDER)
+    await setAside(present)
     const rejected = await store(present, ({ value }) => value)
     // A rejected record gets its previous value back. If a restored record has taken that value, all of them do.
-    if ((await store(rejected, ({ replaced }) => replaced)).length > 0) {
-      await store(present, () => PLACEHOLDER)
-      await store(present, ({ replaced }) => replaced)
+    if ((await store(rejected, previousOf)).length > 0) {
+      await setAside(present)
+      await store(present, previousOf)
     }
   }
+  const isLeftAside = (write: Write) => !revisions.has(write.key) && previousOf(write) !== write.replaced
+  await store(present.filter(isLeftAside), previousOf)
   return writes.map((write) => ({ ...write, revision: revisionOf(write) }))
+}
+
+const isBeyondValueLimit = (error: unknown) =>
+  ['valueBytesMax', 'valueNestingMax'].includes(DecreeError.from(error).subject ?? '')
+
+/** The value that a record had before this restore, or before an interrupted one. */
+function previousOf({ replaced }: Write): Write['replaced'] {
+  const [first, second] = asPairs(replaced) ?? []
+  return first?.key === REPLACING && second === undefined && isMap(first.value) ? first.value : replaced
+}
+
+const DETACH = `
+detached = [];
+for row in $rows {
+  found = entry(row[0]);
+  if found != null && found.revision == row[1] && found.owner != null && found.owner != row[2] {
+    put (row[0]) found.value;
+    detached = append(detached, row[0]);
+  }
+}
+return detached;
+`
+
+/**
+ * Detaches records from the owners that they do not have in the backup, so that such an owner can be deleted and its
+ * unique values reused. Returns the writes with their new revisions.
+ */
+export async function detachFromNewOwners(request: Request, writes: readonly Write[]): Promise<readonly Write[]> {
+  const send = async (batch: readonly Write[]) => {
+    const rows = encodeValue(
+      batch.map(({ key, revision, owner }) => [key, revision, owner]),
+      'rows',
+    )
+    const response = await request(programOf(DETACH, { rows }))
+    const detached = new Set(listOf(response.value.value).map(asString))
+    return batch.map((write) => (detached.has(write.key) ? { ...write, revision: stateOf(response).at } : write))
+  }
+  return (await inBatches(writes, send, { size: ATOMIC_RECORDS_MAX })).flat()
 }

@@ -9,7 +9,7 @@ import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
-import { ATOMIC_RECORDS_MAX, exchangeValues } from './exchange.ts'
+import { ATOMIC_RECORDS_MAX, detachFromNewOwners, exchangeValues } from './exchange.ts'
 import type { BulkRunner } from './programs.ts'
 import { createWriteBatcher, deleteUnlessOwner, type Outcome, type Write, writeOwned, writeUnowned } from './writes.ts'
 
@@ -253,7 +253,10 @@ export async function restorePrefix(
   if (willExchange) {
     willExchange = false
     const onChanged = (count: number) => onWritten(found.written + count)
-    await putAll(await exchangeValues(request, [...takeRejected(), ...awaitingOwner], onChanged))
+    const left = [...takeRejected(), ...awaitingOwner]
+    const detached = undeleted.length > 0 ? await detachFromNewOwners(request, left) : left
+    await retryDeletions()
+    await putAll(await exchangeValues(request, detached, onChanged))
     await retryDeletions()
   }
   for (let before = -1; rejected.length > 0 && found.written > before; ) {
