@@ -244,7 +244,12 @@ export class IndexUsers {
           )
         this.#world.checkSoon(() => checkResponse(response))
       }
-      network.send('c stock', machine.name, () => machine.submit(request, 1_000, responded, () => undefined))
+      network.send(
+        'c stock',
+        machine.name,
+        () => machine.submit(request, 1_000, responded, () => undefined),
+        this.#isTimely,
+      )
     }
     send((this.#random.chance(0.7) ? this.#leader : undefined) ?? this.#random.pick(machines), 4)
   }
