@@ -292,6 +292,24 @@ describe('on a disk that is nearly full, the writer', () => {
     expect(await get('k', directory)).toBe('7')
   })
 
+  it('uses none of the reserved space for changes or their compression, even between two periodic checks', async () => {
+    const directory = newDirectory()
+    const disk = onSmallDisk(directory)
+    await using writer = record(directory, { fileMs: 600_000 })
+    await writer.next()
+    await node.db.put('k', 'saved')
+    await waitFor('the recording', async () => (await get('k', directory)) === 'saved')
+    disk.otherBytes = 40 * MiB
+    try {
+      await node.db.run('put "k" "too late"; put "large" $value;', { value: randomBytes(MiB) })
+      await waitFor('a finished file', () => finishedIn(directory)[0])
+      expect(await get('k', directory)).toBe('saved')
+      await waitFor('the report', () => writer.events.join().includes('was not compressed: 32 MiB must stay free'))
+    } finally {
+      disk.otherBytes = 0
+    }
+  })
+
   it('takes no backup that would use the reserved space', async () => {
     const directory = newDirectory()
     onSmallDisk(directory).otherBytes = 10 * MiB

@@ -25,6 +25,9 @@ export interface Neighbours {
   readonly next?: string | undefined
 }
 
+/** Called before each write of about `bytes`. Rejects if the write must not happen. */
+export type CheckSpace = (bytes: number) => Promise<void>
+
 export interface ChangeFile {
   /** The path that the file has once it is finished. */
   readonly path: string
@@ -102,12 +105,13 @@ export class ChangeWriter implements ChangeFile {
  * Replaces an open file that is no longer being written with its finished form, which never changes. If that fails,
  * renames the file as it is, and rethrows the error.
  */
-export async function finishChangeFile(path: string, neighbours: Neighbours): Promise<void> {
+export async function finishChangeFile(path: string, neighbours: Neighbours, checkSpace?: CheckSpace): Promise<void> {
   const frames = async function* (cluster: string): AsyncGenerator<Buffer> {
     const encode = frameEncoder()
     /** Of several frames without changes, only the last one matters. */
     let idle: Frame | undefined
     for await (const frame of framesIn(path)) {
+      if (frame.body.length > 0) await checkSpace?.(frame.body.length)
       if (frame.body.length > 0 && idle !== undefined) yield encode(idle.body, idle)
       idle = frame.body.length === 0 ? frame : undefined
       if (idle === undefined)

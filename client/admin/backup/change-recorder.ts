@@ -13,7 +13,7 @@ import { type Feed, type FeedConsumer, openFeed } from '../../watch/feed.ts'
 import { asInt } from '../../wire/parts.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
 import { systemReason } from '../words.ts'
-import { ChangeWriter, type Coverage, type Origin, timeCoveredBy } from './change-file.ts'
+import { ChangeWriter, type CheckSpace, type Coverage, type Origin, timeCoveredBy } from './change-file.ts'
 
 /** Changes are written at this interval or when they reach `FLUSH_BYTES`, unless a write is still in progress. */
 const FLUSH_MS = 500
@@ -46,6 +46,7 @@ export class ChangeRecorder implements FeedConsumer {
   /** Whether `finish` has succeeded. */
   isFinished = false
   readonly #session: Session
+  readonly #checkSpace: CheckSpace | undefined
   readonly #feed: Feed
   readonly #retainingWatch: number
   #isRetaining = false
@@ -65,11 +66,12 @@ export class ChangeRecorder implements FeedConsumer {
   #flushTimer: NodeJS.Timeout | undefined
   #unservedTimer: NodeJS.Timeout | undefined
 
-  static async open({ servers, credentials }: ClusterAccess): Promise<ChangeRecorder> {
-    return new ChangeRecorder(await connectSession({ servers }, undefined, dialGrpc(credentials)))
+  static async open({ servers, credentials }: ClusterAccess, checkSpace?: CheckSpace): Promise<ChangeRecorder> {
+    return new ChangeRecorder(await connectSession({ servers }, undefined, dialGrpc(credentials)), checkSpace)
   }
 
-  private constructor(session: Session) {
+  private constructor(session: Session, checkSpace: CheckSpace | undefined) {
+    this.#checkSpace = checkSpace
     this.#session = session
     this.#feed = openFeed(session, {
       lost: (error) => {
@@ -222,10 +224,12 @@ export class ChangeRecorder implements FeedConsumer {
   #flush(): void {
     if (!this.#isServed && this.#pending.length === 0) return
     const [batches, coverage] = [this.#pending, { revision: this.after, timeMs: this.#coveredMs }]
+    const bytes = this.#pendingBytes
     this.#pending = []
     this.#pendingBytes = 0
     this.#enqueue(async (file) => {
       if (this.#hasWriteFailed) return
+      await this.#checkSpace?.(bytes)
       await file.append(batches, coverage)
       this.savedMs = coverage.timeMs
     })
@@ -237,6 +241,7 @@ export class ChangeRecorder implements FeedConsumer {
     const writing = Promise.resolve(this.#writing).then(async () => {
       await operation(file).catch((error: unknown) => {
         this.#hasWriteFailed = true
+        if (error instanceof DecreeError) return this.end(error)
         // Each retry uses a new file. Omit its name, so that the failure is recognized as a repetition.
         this.end(invalid(`a change file in ${dirname(file.path)} cannot be written: ${systemReason(error)}`))
       })

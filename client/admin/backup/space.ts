@@ -24,8 +24,6 @@ const LOW_MS = 2 * 3_600_000
  * the recording must stop, and finally full backups must stop too.
  */
 export class SpaceBudget {
-  /** Why no changes may be recorded, if so. */
-  recordingError: DecreeError | undefined
   /** Why no backup may be written, if so. */
   backupError: DecreeError | undefined
   /** Whether a new backup would free space, by replacing one that has many changes. */
@@ -34,6 +32,8 @@ export class SpaceBudget {
   readonly #minFreeBytes: number | undefined
   #backupBytes = 0
   #marginBytes = 0
+  #spareBytes = Number.POSITIVE_INFINITY
+  #reason = ''
   /** How much must be deleted to make room for the next backup. */
   #missingBytes = 0
   #roundDueMs = 0
@@ -67,13 +67,25 @@ export class SpaceBudget {
     const reservedBytes = this.#minFreeBytes ?? Math.min(FREE_BYTES_DEFAULT, diskBytes / 2)
     if (reservedBytes >= diskBytes) throw invalid(`--min-free must be less than the ${sizeText(diskBytes)} of ${disk}`)
     const spareBytes = bavail * bsize - reservedBytes
-    const errorOf = (what: string) =>
-      invalid(`${what}, because ${sizeText(reservedBytes)} must stay free on ${disk} (--min-free)`)
+    this.#spareBytes = spareBytes
+    this.#reason = `${sizeText(reservedBytes)} must stay free on ${disk} (--min-free)`
     this.#marginBytes = Math.min(MARGIN_BYTES, diskBytes / 32)
     this.#missingBytes = Math.max(0, GROWTH * this.#backupBytes + 2 * this.#marginBytes - spareBytes)
-    this.recordingError = spareBytes < this.#marginBytes ? errorOf('changes are not being recorded') : undefined
-    this.backupError = spareBytes < 0 ? errorOf('the backup cannot be written') : undefined
+    this.backupError = spareBytes < 0 ? invalid(`the backup cannot be written, because ${this.#reason}`) : undefined
     this.isReplacementDue &&= this.#missingBytes > 0
+  }
+
+  /** Throws a `DecreeError` unless `bytes` of changes may be recorded now. */
+  async checkRecording(bytes = 0): Promise<void> {
+    await this.measure()
+    if (this.#spareBytes < Math.max(bytes, this.#marginBytes))
+      throw invalid(`changes are not being recorded, because ${this.#reason}`)
+  }
+
+  /** Like `checkRecording`, but may use the margin, because compressing a file frees space in the end. */
+  async checkCompression(bytes: number): Promise<void> {
+    await this.measure()
+    if (this.#spareBytes < bytes) throw invalid(this.#reason)
   }
 
   /** Whether to call `makeRoom`. */

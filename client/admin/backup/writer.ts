@@ -192,7 +192,6 @@ export class BackupWriter {
     if (this.#state.name === 'resuming' && performance.now() >= this.#state.atMs) await this.#resume()
     const [state, recorder] = [this.#state, this.#recorder]
     if (state.name !== 'recording' || recorder === undefined) return
-    if (this.#space.recordingError) throw this.#space.recordingError
     if (isStopping) await recorder.finish()
     let left = isStopping ? state.sizes.size : Math.min(state.sizes.size, CHECKED_FILES_MAX)
     for (const [path, known] of state.sizes) {
@@ -230,7 +229,8 @@ export class BackupWriter {
       for (const [index, { path, isOpen }] of files.entries()) {
         if (!isOpen || path === current?.path) continue
         const neighbours = { previous: nameAt(index - 1), next: nameAt(index + 1) }
-        await finishChangeFile(path, neighbours).finally(() => this.#archive?.fileAdded())
+        const checkSpace = (bytes: number) => this.#space.checkCompression(bytes)
+        await finishChangeFile(path, neighbours, checkSpace).finally(() => this.#archive?.fileAdded())
       }
       this.#hasFilesToFinish = false
     }
@@ -254,7 +254,7 @@ export class BackupWriter {
   }
 
   async #resume(): Promise<void> {
-    if (this.#space.recordingError) throw this.#space.recordingError
+    await this.#space.checkRecording()
     const directory = await readDirectory(this.#directory)
     const end = await findEnd(directory)
     this.#latestMs = latestBackupMs(directory)
@@ -294,7 +294,7 @@ export class BackupWriter {
 
   async #connect(): Promise<void> {
     if (this.#recorder !== undefined && this.#recorder.failure === undefined) return
-    this.#recorder = await ChangeRecorder.open(await this.#access())
+    this.#recorder = await ChangeRecorder.open(await this.#access(), (bytes) => this.#space.checkRecording(bytes))
     if (this.#halt.signal.aborted) await this.#recorder.close()
   }
 
