@@ -8,17 +8,20 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Archive } from '../../client/admin/backup/archive.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { startWriter } from '../support/backup-writer.ts'
+import { runCommand } from '../support/commands.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -205,6 +208,57 @@ describe('the archive command', () => {
     for (const name of names) await node.admin.backup(join(directory, name))
     await startWriter(node.address, directory, { archiveCommand: copyTo(bucket) }).stop()
     expect(logOf(bucket)).toEqual([names[2], names[0], names[1]])
+  })
+
+  it('copies what was recorded if the cluster has stopped first, and may outlast the limit for recording', async () => {
+    const [directory, bucket, other] = [newDirectory(), newDirectory(), await startWithFrontends()]
+    const archiveCommand = ['sh', '-c', 'until [ -e "$0/go" ]; do sleep 0.1; done; cp "$1" "$0"', bucket, '{path}']
+    const writer = startWriter(other.address, directory, { continuous: true, archiveCommand })
+    await writer.next()
+    await other.db.put('k', 'last')
+    await waitFor('the recording', async () => (await get('k', directory)) === 'last')
+    await other.stop()
+    const stopped = writer.stop().catch(String)
+    await waitFor('the limit', () => writer.warnings.join().includes('for the last copies'))
+    writeFileSync(join(bucket, 'go'), '')
+    expect(await stopped).toMatch(/before it could record the latest changes$/)
+    expect(await get('k', bucket)).toBe('last')
+  })
+
+  /** Starts a writer whose command starts a process that hangs, and then runs `rest`. */
+  async function startWithChild(rest: string) {
+    const file = join(newDirectory(), 'pid')
+    const archiveCommand = ['sh', '-c', `sleep 100 & echo $! > "$0"; ${rest}`, file]
+    const writer = startWriter(node.address, newDirectory(), { archiveCommand, lastCopiesMs: 0 })
+    const pid = await waitFor('the child', () => readFileSync(file, 'utf8').trim() || undefined)
+    const hasExited = async () => /^\s*(Z|$)/.test((await runCommand(['ps', '-o', 'stat=', '-p', pid])).stdout)
+    return { writer, hasExited }
+  }
+
+  it('is killed with its children when the writer gives up', async () => {
+    const { writer, hasExited } = await startWithChild('wait')
+    expect(await hasExited()).toBe(false)
+    await expect(writer.stop()).rejects.toThrow('before it could copy all files')
+    await waitFor('the child to exit', hasExited)
+  })
+
+  it('is judged by its exit status, even if a child keeps its output open', async () => {
+    const { writer, hasExited } = await startWithChild('[ -e "$0.2" ] && exit; : > "$0.2"; echo denied >&2; exit 3')
+    await waitFor('the failure', () => writer.events.join().includes('ended with status 3: denied'))
+    await writer.stop()
+    await waitFor('the child to exit', hasExited)
+    expect(writer.warnings).toContainEqual(expect.stringContaining('left processes running'))
+  })
+
+  it.each([300e9, 500e9])('has time for a file of %i bytes', async (bytes) => {
+    const directory = newDirectory()
+    const file = join(directory, backupName(0))
+    writeFileSync(file, '')
+    truncateSync(file, bytes)
+    const [archive, halt] = [new Archive(directory, [process.execPath, '-e', ''], () => {}), new AbortController()]
+    const copying = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
+    await expect(copying).rejects.toMatchObject({ name: 'AbortError' })
+    expect(archive.has(file)).toBe(true)
   })
 
   it('makes --keep wait for the copies', async () => {

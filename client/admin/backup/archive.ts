@@ -1,8 +1,10 @@
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFile, readFile, stat, writeFile } from 'node:fs/promises'
+import { platform } from 'node:os'
 import { basename, join, resolve } from 'node:path'
+import { finished } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { durationText, systemReason } from '../words.ts'
@@ -15,6 +17,10 @@ const RETRY_DELAY_MS_MAX = 30_000
 /** A command is killed after this time, plus the time that its file takes at `BYTES_PER_MS_MIN`. */
 const COMMAND_MS_MAX = 300_000
 const BYTES_PER_MS_MIN = 100
+/** A timer with a longer delay fires immediately. */
+const TIMER_MS_MAX = 2 ** 31 - 1
+/** How long to wait for a failed command's last output. A daemon that it has started can keep the pipe open. */
+const OUTPUT_MS_MAX = 1_000
 const ERROR_CHARACTERS_MAX = 500
 
 /**
@@ -28,6 +34,7 @@ export class Archive {
   copiedMs = 0
   readonly #directory: string
   readonly #command: readonly string[]
+  readonly #warn: (warning: string) => void
   /** Lists the names of the copied files. Each command has its own list, because it may have another destination. */
   readonly #listPath: string
   #copied = new Set<string>()
@@ -37,9 +44,10 @@ export class Archive {
   #backlog: string[] = []
 
   /** `command` is a program and its arguments, in which `{path}` and `{name}` stand for the file. */
-  constructor(directory: string, command: readonly string[]) {
+  constructor(directory: string, command: readonly string[], warn: (warning: string) => void) {
     this.#directory = directory
     this.#command = command
+    this.#warn = warn
     this.#listPath = join(directory, `decree-backup.archived-${hash('sha256', JSON.stringify(command)).slice(0, 12)}`)
   }
 
@@ -62,9 +70,13 @@ export class Archive {
     this.#added += 1
   }
 
-  /** Copies files until `signal` fires. `attempt` must catch and report a failure. */
-  async run(signal: AbortSignal, attempt: (act: () => Promise<void>) => Promise<void>): Promise<never> {
-    for (let delayMs = POLL_MS; ; await pause(delayMs, undefined, { signal })) {
+  /** Copies files until `signal` fires. `stop` ends the wait for a retry. `attempt` must catch and report a failure. */
+  async run(
+    signal: AbortSignal,
+    stop: AbortSignal,
+    attempt: (act: () => Promise<void>) => Promise<void>,
+  ): Promise<never> {
+    for (let delayMs = POLL_MS; ; ) {
       delayMs = Math.min(2 * Math.max(delayMs, POLL_MS), RETRY_DELAY_MS_MAX)
       await attempt(async () => {
         const [added, finishedMs] = [this.#added, this.finishedMs]
@@ -77,6 +89,8 @@ export class Archive {
         this.#backlog.pop()
         delayMs = old === undefined ? POLL_MS : 1
       })
+      for (let leftMs = delayMs; leftMs > 0; leftMs = stop.aborted ? 0 : leftMs - POLL_MS)
+        await pause(Math.min(leftMs, POLL_MS), undefined, { signal })
     }
   }
 
@@ -96,19 +110,22 @@ export class Archive {
     const [program = '', ...args] = this.#command.map((word) =>
       word.replace(/\{(path|name)\}/g, (_, field) => (field === 'path' ? resolve(path) : basename(path))),
     )
-    const timeout = Math.round(COMMAND_MS_MAX + (await stat(path)).size / BYTES_PER_MS_MIN)
-    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], signal, killSignal: 'SIGKILL' })
+    const timeout = Math.min(TIMER_MS_MAX, Math.round(COMMAND_MS_MAX + (await stat(path)).size / BYTES_PER_MS_MIN))
+    signal.throwIfAborted()
+    // In a separate process group, the command can be killed with its children, and does not receive a Ctrl-C.
+    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], detached: platform() !== 'win32' })
     let output = ''
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(-ERROR_CHARACTERS_MAX)
     })
-    // A process that the command has started can keep the pipe open, so the timeout must not wait for `close`.
     const waiting = AbortSignal.timeout(timeout)
-    const why = await once(child, 'close', { signal: waiting }).then(
+    const why = await once(child, 'exit', { signal: AbortSignal.any([signal, waiting]) }).then(
       ([status, name]) => status !== 0 && `ended with ${name ?? `status ${status}`}`,
       (error) => (waiting.aborted ? `took over ${durationText(timeout)}` : `cannot run: ${systemReason(error)}`),
     )
-    child.kill('SIGKILL')
+    if (killGroup(child) && !why)
+      this.#warn(`${program} left processes running, which were killed; it must wait until the copy is complete`)
+    if (why) await Promise.allSettled([finished(child.stderr, { signal: AbortSignal.timeout(OUTPUT_MS_MAX) })])
     child.stderr.destroy()
     const lastLine = output.trim().split('\n').at(-1)
     if (why)
@@ -116,5 +133,16 @@ export class Archive {
     this.#copied.add(basename(path))
     // If a crash loses this line, the file is copied again.
     await appendFile(this.#listPath, `\n${basename(path)}`)
+  }
+}
+
+/** Kills a command and the processes that it has started. Returns whether any of them still existed. */
+function killGroup(child: ChildProcess): boolean {
+  try {
+    // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
+    return child.pid !== undefined && process.kill(-child.pid, 'SIGKILL')
+  } catch {
+    // The group is empty, belongs to another user, or this is Windows, which has no process groups.
+    return child.on('error', () => undefined).kill('SIGKILL')
   }
 }

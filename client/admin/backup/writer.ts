@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
-import { systemReason } from '../words.ts'
+import { durationText, systemReason } from '../words.ts'
 import { Archive } from './archive.ts'
 import { type Backup, backUp } from './backup.ts'
 import { finishChangeFile, type Origin } from './change-file.ts'
@@ -35,6 +35,8 @@ const GAP_AGE_MS_MAX = 600_000
 /** The time for recording the last changes, and then for cleaning up. Docker kills a process after 10 s. */
 const FINISH_MS_MAX = 7_000
 const CLEANUP_MS_MAX = 2_000
+/** The additional time for the last copies. systemd and our Kubernetes manifest kill a process after 90 s. */
+const LAST_COPIES_MS_MAX = 70_000
 
 export interface WriterOptions {
   /** The time between two backups, in ms. */
@@ -47,9 +49,10 @@ export interface WriterOptions {
   readonly archiveCommand?: readonly string[] | undefined
   /** The space that must stay free on the directory's file system. See `SpaceBudget`. */
   readonly minFreeBytes?: number | undefined
-  /** Only tests override `FILE_MS`. */
+  /** Only tests override `FILE_MS` and `LAST_COPIES_MS_MAX`. */
   readonly fileMs?: number
-  /** Receives a message when backups are deleted for lack of space. */
+  readonly lastCopiesMs?: number
+  /** Receives a message when backups are deleted for lack of space, or the archive command needs attention. */
   readonly warn: (warning: string) => void
   /** Receives each backup, and each failure that the writer retries. A recurring failure is reported only once. */
   readonly report: (event: ScheduledBackup | DecreeError) => void
@@ -65,7 +68,7 @@ export interface ScheduledBackup extends Backup {
 
 /** The state of the recording. Full backups run in the background in every state. */
 type State =
-  /** The backups are not continuous, or the writer is stopping and has saved all changes. */
+  /** The backups are not continuous, or the writer is stopping and records nothing more. */
   | { readonly name: 'off' }
   /** At `atMs`, the writer tries to continue where the directory ends. */
   | { readonly name: 'resuming'; readonly atMs: number }
@@ -101,6 +104,9 @@ export class BackupWriter {
   #recordedMs = 0
   /** Whether the directory may have open files besides the one that is being written. */
   #hasFilesToFinish = true
+  /** Set if the writer is stopping, and has given up on the latest changes. */
+  #unrecorded: DecreeError | undefined
+  #hasCopyFailed = false
   #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
@@ -110,7 +116,7 @@ export class BackupWriter {
     this.#options = options
     this.#retention = new Retention(directory, options.keep)
     this.#space = new SpaceBudget(directory, options.minFreeBytes)
-    this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand)
+    this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand, options.warn)
     this.#state = options.continuous ? { name: 'resuming', atMs: 0 } : { name: 'off' }
   }
 
@@ -138,19 +144,12 @@ export class BackupWriter {
         every(RENEWAL_MS, () => this.#attempt('lease', () => lease.hold(signal))),
         every(STEP_MS, () => this.#attempt('space', () => this.#measureSpace())),
         every(STEP_MS, () => this.#makeRoom()),
-        ...(this.#archive ? [this.#archive.run(signal, (copy) => this.#attempt('archive', copy))] : []),
+        ...(this.#archive ? [this.#archive.run(signal, stop, (copy) => this.#attempt('archive', copy))] : []),
       ])
     }
-    const deadline = async () => {
-      if (!stop.aborted) await once(stop, 'abort', { signal })
-      await pause(FINISH_MS_MAX, undefined, { signal })
-      if (this.#state.name !== 'off')
-        throw new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
-      if (this.#archive && (this.#hasFilesToFinish || !this.#archive.isComplete))
-        throw new DecreeError('timeout', 'the backup stopped before it could copy all files; the next run copies them')
-    }
     try {
-      await Promise.race([work(), deadline()])
+      await Promise.race([work(), this.#limitStop(stop)])
+      if (this.#unrecorded) throw this.#unrecorded
     } catch (error) {
       throw this.#explain(error)
     } finally {
@@ -158,6 +157,26 @@ export class BackupWriter {
       const cleanup = Promise.allSettled([this.#job, this.#recorder?.close(), lease.release()])
       await Promise.race([cleanup, pause(CLEANUP_MS_MAX, undefined, { ref: false })])
     }
+  }
+
+  /** Once `stop` is aborted, limits the time for the recording, and then for the copies. */
+  async #limitStop(stop: AbortSignal): Promise<void> {
+    const { signal } = this.#halt
+    if (!stop.aborted) await once(stop, 'abort', { signal })
+    await pause(FINISH_MS_MAX, undefined, { signal })
+    if (this.#state.name !== 'off') {
+      this.#unrecorded = new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
+      this.#recorder?.end(this.#unrecorded)
+    }
+    if (this.#archive === undefined) return
+    const { lastCopiesMs = LAST_COPIES_MS_MAX, warn } = this.#options
+    warn(`waiting up to ${durationText(lastCopiesMs)} for the last copies`)
+    const untilMs = performance.now() + lastCopiesMs
+    // Wait for a slow command, but not for one that fails again.
+    this.#hasCopyFailed = false
+    while (performance.now() < untilMs && !this.#hasCopyFailed) await pause(STEP_MS, undefined, { signal })
+    const undone = `${this.#unrecorded ? 'record the latest changes and ' : ''}copy all files`
+    throw new DecreeError('timeout', `the backup stopped before it could ${undone}; the next run copies them`)
   }
 
   async #loop(stop: AbortSignal): Promise<void> {
@@ -190,6 +209,7 @@ export class BackupWriter {
 
   async #step(isStopping: boolean): Promise<void> {
     if (this.#state.name === 'resuming' && performance.now() >= this.#state.atMs) await this.#resume()
+    if (this.#unrecorded && this.#state.name !== 'off') throw this.#unrecorded
     const [state, recorder] = [this.#state, this.#recorder]
     if (state.name !== 'recording' || recorder === undefined) return
     if (isStopping) await recorder.finish()
@@ -301,6 +321,7 @@ export class BackupWriter {
   /** Runs changes of state one at a time. A failure ends the recording. */
   #transition(change: () => Promise<void>): Promise<unknown> {
     this.#transitions = this.#transitions.then(change).catch(async (error: unknown) => {
+      if (this.#unrecorded) return this.#stopRecording({ name: 'off' })
       this.#report('recording', error)
       if (this.#state.name === 'off') return
       const atMs = performance.now() + RESUME_DELAY_MS
@@ -401,6 +422,7 @@ export class BackupWriter {
 
   #report(topic: string, thrown: unknown): void {
     const error = this.#explain(thrown)
+    this.#hasCopyFailed ||= topic === 'archive'
     if (!this.#halt.signal.aborted && ![...this.#lastErrors.values()].includes(error.message))
       this.#options.report(error)
     this.#lastErrors.set(topic, error.message)
