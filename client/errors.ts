@@ -97,6 +97,7 @@ export class DecreeError extends Error {
    * - `unknown_parameter` and `type_error`: the name of the parameter.
    * - `duplicate`: the name of the unique index, such as `tracker.byEmail`.
    * - `not_allowed`: the string `token`, if the credentials are missing or invalid.
+   * - `invalid_argument`: the string `backup entry`, if a restore has found an invalid entry.
    */
   declare readonly subject?: string
   /** For a `duplicate` error, identifies the index's definition. Unlike `subject`, it does not depend on any name. */

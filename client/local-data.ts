@@ -1,6 +1,5 @@
 import { salvageBackup } from '../node/runtime/local.ts'
 import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.ts'
-import { invalid } from './arguments.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
 import { SINGLE_NODE_ADDRESS } from './in-process/addresses.ts'
@@ -28,7 +27,7 @@ export async function openLocalData(directory: string) {
     async restore(request: RestoreRequest): Promise<number> {
       const response = await node()?.restore(request)
       if (response?.why === '') return response.restored
-      throw invalid(response?.why ?? 'the store was closed')
+      throw new DecreeError('invalid_argument', response?.why ?? 'the store was closed', { subject: response?.subject })
     },
     /**
      * Opens a session that runs programs on the data. The session must be closed before the data directory is closed.

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
-import { AdminClient, type ChangeMembersResponse, type StatusResponse } from '../../proto/gen/decree/v1/store.ts'
+import { AdminClient, type RestoreResponse, type StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { DecreeError, type ErrorCode, type Outcome } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
@@ -76,8 +76,8 @@ const REQUEST_TIMEOUT_MS = 5_000
 
 /** The cluster rejected the request permanently. Retrying will not help. */
 export class AdminRejection extends DecreeError {
-  constructor(why: string) {
-    super('invalid_argument', why)
+  constructor(why: string, subject?: string) {
+    super('invalid_argument', why, { subject })
   }
 }
 
@@ -85,7 +85,7 @@ export class AdminRejection extends DecreeError {
  * Fields common to all admin responses. `leader` is the current leader. If the request was rejected, `why` is the
  * reason and `temporary` indicates whether a retry may help.
  */
-type Response = Pick<ChangeMembersResponse, 'leader' | 'why' | 'temporary'>
+type Response = Pick<RestoreResponse, 'leader' | 'why' | 'temporary' | 'subject'>
 
 /** A failed attempt. `isTemporary` is true if a retry may succeed. */
 export interface Failure {
@@ -204,9 +204,9 @@ export class LeaderClient {
  * @param outcome the outcome to report for a temporary rejection; `unknown` if an earlier attempt may have taken effect
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
-  const { why, temporary } = response
+  const { why, temporary, subject } = response
   if (why === '') return response
-  const error = temporary ? new DecreeError('unreachable', why, { outcome }) : new AdminRejection(why)
+  const error = temporary ? new DecreeError('unreachable', why, { outcome }) : new AdminRejection(why, subject)
   return { error, isTemporary: temporary }
 }
 

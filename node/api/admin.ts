@@ -162,7 +162,7 @@ function checkPrefix(prefix: string): void {
 /** Converts the result of the executor's `restoreChunk` to a gRPC response. */
 export function restoreResponse(response: Response): Omit<RestoreResponse, 'leader'> {
   const restored = response.type === 'committed' ? Number(response.value) : 0
-  return { ...errorFields(response), restored }
+  return { ...errorFields(response), restored, subject: response.type === 'failed' ? response.subject : undefined }
 }
 
 /**

@@ -3,9 +3,11 @@ import { ENTRY_KEY_BYTES_MAX } from '../../lang/indexes/entries.ts'
 import { keyProblem } from '../../lang/keys.ts'
 import type { Value } from '../../lang/value.ts'
 import { isIndexKey, isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
+import { BACKUP_ENTRY_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../codec/modules.ts'
+import { withSubject } from '../codec/result.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePatch, type Patch } from '../store/index.ts'
@@ -307,8 +309,9 @@ function isValidIndexEntry(key: string, value: Value): boolean {
   }
 }
 
+/** Clients up to 0.5.0 recognize this failure by its first words. */
 function invalid(why: string): Failure {
-  return failed('invalid_argument', `these entries cannot be restored: ${why}.`)
+  return withSubject(failed('invalid_argument', `these entries cannot be restored: ${why}.`), BACKUP_ENTRY_SUBJECT)
 }
 
 /**

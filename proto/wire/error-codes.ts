@@ -27,5 +27,8 @@ export const TOKEN_SUBJECT = 'token'
 /** The `subject` of the error for a request whose id has been used for a different request. */
 export const REQUEST_ID_SUBJECT = 'request id'
 
+/** The `subject` of the error for an entry of a backup that cannot be restored, even by a retry. */
+export const BACKUP_ENTRY_SUBJECT = 'backup entry'
+
 /** The name of the gRPC trailer that carries an error's `subject` field. */
 export const SUBJECT_TRAILER = 'decree-subject'

@@ -14,12 +14,16 @@ import {
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Archive } from '../../client/admin/backup/archive.ts'
+import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { encodeValue } from '../../client/value.ts'
+import { BackupState } from '../../proto/gen/decree/v1/store.ts'
 import { startWriter } from '../support/backup-writer.ts'
 import { runCommand } from '../support/commands.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -408,4 +412,12 @@ it('after a disaster, the directory restores the lost data, and later the data o
   await db.run('for key, value in scan "" { delete key; } put "data/1" "restored";')
   await writer.stop()
   expect(await get('data/1', directory)).toBe('restored')
+})
+
+it('the error for an entry that the leader rejects has a subject', async () => {
+  const file = join(newDirectory(), 'backup.gz')
+  const state = { ...BackupState.decode(new Uint8Array()), entries: 1 }
+  const entry = { key: 'k', value: encodeValue(1, 'k'), revision: 9, version: 0, expiresMs: 0, created: 0, owner: '' }
+  await saveBackup(Readable.from([{ state, entries: [entry] }]), file)
+  await expect(node.admin.restore(file)).rejects.toMatchObject({ code: 'invalid_argument', subject: 'backup entry' })
 })

@@ -3,6 +3,7 @@ import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import type { BackupDamage, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { DecreeError } from '../../errors.ts'
 import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { usesPostgres } from '../health.ts'
@@ -169,7 +170,9 @@ export async function restoreFile(
 
 /** Adds the remedy to an error about an entry that the reader or the leader has rejected, so that a retry cannot help. */
 function explainInvalidEntry(error: unknown): unknown {
-  if (!(error instanceof DecreeError) || !/ is damaged: line |^these entries cannot be restored/.test(error.message))
+  if (!(error instanceof DecreeError)) return error
+  // Servers up to 0.5.0 send no subject.
+  if (error.subject !== BACKUP_ENTRY_SUBJECT && !error.message.startsWith('these entries cannot be restored'))
     return error
   const remedy = 'The cluster rejects all programs until you run `decree-client restore --undo`.'
   return new DecreeError(error.code, `${error.message.replace(/\.$/, '')}. ${remedy}`, { cause: error })

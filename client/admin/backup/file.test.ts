@@ -206,11 +206,13 @@ describe('a backup file', () => {
   test('needs an undo if an invalid entry stops its restore after the first chunk', async () => {
     const valid = Array.from({ length: 30_000 }, (_, n) => A.replace('"a"', `"a${100_000 + n}"`))
     const accept = async ({ from, patch }: RestoreRequest) => from + Patch.decode(patch).entries.length
-    const rejection = new DecreeError('invalid_argument', 'these entries cannot be restored: "a" has no value.')
+    let rejection = new DecreeError('invalid_argument', 'these entries cannot be restored: "a" has no value.')
     const rejectLater = (request: RestoreRequest) => (request.from === 0 ? accept(request) : Promise.reject(rejection))
     forge([HEAD, ...valid, A])
     await expect(restoreFile(file, {}, accept)).rejects.toThrow(/line 30002 has a key .*backup\. The .*restore --undo/)
     await expect(restoreFile(file, {}, rejectLater)).rejects.toThrow(/has no value\. The .*restore --undo/)
+    rejection = new DecreeError('invalid_argument', 'other words.', { subject: 'backup entry' })
+    await expect(restoreFile(file, {}, rejectLater)).rejects.toThrow(/other words\. The .*restore --undo/)
     forge([HEAD, A, A])
     await expect(restoreFile(file, {}, accept)).rejects.toThrow(/use another backup$/)
   })

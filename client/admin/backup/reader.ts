@@ -3,7 +3,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import { invalid } from '../../arguments.ts'
+import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 import {
@@ -175,7 +175,7 @@ function parseLines<T>(path: string, { text, firstLine }: Block, parse: (line: s
   } catch (error) {
     if (!(error instanceof LineError || error instanceof DecreeError)) throw error
     const why = error instanceof LineError ? error.message : `is invalid: ${error.message}`
-    throw corruptBackupError(path, `line ${firstLine + parsed.length} ${why}`)
+    throw corruptBackupError(path, `line ${firstLine + parsed.length} ${why}`, BACKUP_ENTRY_SUBJECT)
   }
 }
 
@@ -227,10 +227,10 @@ function translateReadError(path: string, error: unknown): DecreeError {
 const NOT_A_BACKUP = 'is not a backup; specify a file written by `decree-client backup`'
 const TRUNCATED = 'is incomplete: the file is truncated; copy it again, or use another backup'
 
-function corruptBackupError(path: string, why: string): DecreeError {
-  return unusableBackupError(path, `is damaged: ${why}; copy it again, or use another backup`)
+function corruptBackupError(path: string, why: string, subject?: string): DecreeError {
+  return unusableBackupError(path, `is damaged: ${why}; copy it again, or use another backup`, subject)
 }
 
-function unusableBackupError(path: string, why: string): DecreeError {
-  return invalid(`${path} ${why}`)
+function unusableBackupError(path: string, why: string, subject?: string): DecreeError {
+  return new DecreeError('invalid_argument', `${path} ${why}`, { subject })
 }
