@@ -5,6 +5,7 @@ import { encoded, encodedBy } from '../proto/wire/encode.ts'
 import { isIndexKey } from '../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from './access/index.ts'
 import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
+import { isOfKind, latestSource, sessionId, sessionName } from './codec/session-name.ts'
 import { after, rest } from './shared/event-loop.ts'
 import {
   DamagedRowError,
@@ -14,6 +15,7 @@ import {
   type Store,
   type StoreSnapshot,
   textOf,
+  unlessDamaged,
 } from './store/index.ts'
 
 /** How long a lagging node may take to catch up before the backup fails. */
@@ -34,9 +36,15 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
   const snapshot = await waitForSnapshot(store, request.revision)
   try {
     const { count, features, ...head } = snapshot.state()
+    // Damage must not prevent the backup. Without a source, a restore asks the operator to choose.
+    const restoredFrom = unlessDamaged(
+      () => readSource(store, head.revision),
+      () => undefined,
+    )
     const state = {
       ...head,
       cluster,
+      restoredFrom,
       entries: count,
       expires: features.has('expiry'),
       tokens: features.has('tokens'),
@@ -60,6 +68,16 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
   } finally {
     snapshot.release()
   }
+}
+
+/** Returns the source of the last restore that was complete at `revision`. */
+function readSource({ view }: Store, revision: number): BackupState['restoredFrom'] {
+  const ids: string[] = []
+  for (const [id] of view.sessionTimes(sessionName('source', ''))) {
+    if (!isOfKind('source', id)) break
+    if (Number(sessionId(id)) <= revision) ids.push(id)
+  }
+  return latestSource(ids.map((id) => [id, view.session(id)]))
 }
 
 /** Like `readBackup` with `skipDamaged`, but reads the directory of a stopped node. See `Salvage`. */

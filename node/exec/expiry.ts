@@ -102,7 +102,9 @@ export class SessionExpiry {
   }
 }
 
-function idleTimeoutMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
+/** How long a session may be idle before it expires. */
+export function idleTimeoutMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
+  if (isOfKind('source', id)) return Number.POSITIVE_INFINITY
   return isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs
 }
 

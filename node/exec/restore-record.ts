@@ -1,4 +1,5 @@
 import { RestoreProgress } from '../../proto/gen/decree/v1/record.ts'
+import { RestoreSource } from '../../proto/gen/decree/v1/store.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import type { Layer, Layers } from './layers.ts'
@@ -59,4 +60,9 @@ export function recordRestore(building: Layer, before: Restore | null, progress:
   building.changesRules = true
   building.count += 1
   return { backup, entries, restored, undoing, requestIds, session, step }
+}
+
+/** Records the source of a restore that the batch completes. Later backups name it, to show which cluster they succeed. */
+export function recordSource(building: Layer, source: RestoreSource): void {
+  recordResult(building, sessionName('source', building.revision), 1, 1, encoded(RestoreSource, source))
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Value } from '../../lang/index.ts'
+import { latestSource } from '../codec/session-name.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { encodePatch } from '../store/index.ts'
 import type { Response } from './requests.ts'
@@ -251,6 +252,24 @@ describe('restoring a backup', () => {
     submitChunk(cluster, chunk(0, 2))
     cluster.view.entries.set('c', { slot: cluster.slot, revision: 99, version: 0, value: 'theirs' })
     expect(submitChunk(cluster, chunk(2, 4))).toContain('a program has written "c" meanwhile')
+  })
+
+  it('records its source only when it is complete, and keeps that record', () => {
+    const cluster = new LoneCluster().lead()
+    const sourceAfterADay = () => {
+      cluster.advanceTime(86_400_000)
+      if (cluster.propose()) {
+        cluster.choose()
+        cluster.mergeAll()
+      }
+      return latestSource(Array.from(cluster.view.sessionTimes('o'), ([id]) => [id, cluster.view.session(id)]))
+    }
+    submitChunk(cluster, chunk(0, 2, { cluster: 'undone' }))
+    submitChunk(cluster, null)
+    expect(sourceAfterADay()).toBeUndefined()
+    submitChunk(cluster, chunk(0, 4, { cluster: 'lost' }))
+    expect(sourceAfterADay()).toEqual({ cluster: 'lost', revision: REVISION })
+    expect(cluster.view.rowCounts.sessions).toBe(1)
   })
 
   it('keeps its progress record while unfinished, and lets it expire afterwards', () => {

@@ -17,7 +17,7 @@ import type { Layers } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
 import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Response } from './requests.ts'
-import { isRestoreInProgress, type Restore, recordRestore } from './restore-record.ts'
+import { isRestoreInProgress, type Restore, recordRestore, recordSource } from './restore-record.ts'
 import { entryBytes } from './size.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
 
@@ -30,6 +30,8 @@ export interface RestoreCommand {
 export interface RestoreChunk extends RestoreCommand {
   /** Identifies the backup by the checksum of its content. */
   readonly backup: string
+  /** The ID of the cluster that was backed up. Clients up to 0.5.0 omit it. */
+  readonly cluster?: string | undefined
   /** Number of entries in the whole backup. */
   readonly entries: number
   /** Number of entries that precede this chunk. */
@@ -78,7 +80,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   const { layers, restore: latest } = leaderState
   const respondWhenChosen = (response: Response): void =>
     leaderState.reads.add(respond, response, layers.newestUnchosen)
-  const { backup, entries, from } = chunk
+  const { backup, cluster, entries, from } = chunk
   const current = latest !== null && isRestoreInProgress(latest) ? latest : null
   const patch = decodeChunk(chunk)
   if ('code' in patch) return respondWhenChosen(patch)
@@ -107,6 +109,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
     return respondWhenChosen(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
+  if (isLast && cluster) bytes += RECORD_BYTES + Buffer.byteLength(cluster)
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const rejection =
@@ -135,6 +138,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   // key.
   building.isWhole = false
   const restored = from + patch.entries.size
+  if (isLast && cluster) recordSource(building, { cluster, revision: patch.revision })
   if (isLast) activateRestoredTokens(leaderState)
   leaderState.restore = recordRestore(building, current, {
     backup,

@@ -175,6 +175,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** Returns the special sessions that record the progress of restores. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
+    /** Returns the special sessions that record the sources of restores. */
+    sources: `SELECT id, record FROM ${sessions} WHERE id >= 'o'::bytea AND id < 'p'::bytea`,
     /** The settings for a backup, whose transaction may sit idle while it waits for the client. */
     backupSettings: [...dialect.idleTimeout(90_000), ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : [])],
     /**

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import { DEFAULT_EXECUTOR_OPTIONS } from '../exec/index.ts'
+import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs } from '../exec/index.ts'
 import { readTokens } from './administration.ts'
 import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
@@ -116,8 +116,8 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
   /** Examines one page of sessions. One statement for all of them would conflict with every writer, or time out. */
   const dropSessions = async ({ run, statements }: Connection, timeMs: number): Promise<void> => {
     const rows = await run(statements.sessionTimes, [lastSession, ROWS_MAX])
-    const { sessionIdleMs, oneShotIdleMs } = DEFAULT_EXECUTOR_OPTIONS
-    const idleMsOf = (id: string) => (isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs)
+    const { oneShotIdleMs } = DEFAULT_EXECUTOR_OPTIONS
+    const idleMsOf = (id: string) => idleTimeoutMs(id, DEFAULT_EXECUTOR_OPTIONS)
     const idle = rows.filter(({ id, changed }) => {
       return !isOfKind('restore', toName(id)) && Number(changed) < timeMs - idleMsOf(toName(id))
     })

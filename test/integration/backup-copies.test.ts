@@ -395,15 +395,15 @@ it('after a disaster, the directory restores the lost data, and later the data o
   await accidental.db.put('data/1', 'new')
   await accidental.admin.backup(join(wrong, backupName(Date.now())))
   const read = (...args: string[]) => runClient(['get', 'data/1', '--from', wrong, ...args])
-  expect(await read()).toMatchObject({ status: 1, stderr: expect.stringContaining('has only 1 entry') })
-  expect(await read('--yes')).toMatchObject({ status: 0, stdout: '1\n' })
+  for (const args of [[], ['--yes']])
+    expect(await read(...args)).toMatchObject({ status: 1, stderr: expect.stringContaining('several clusters') })
 
-  // An undone restore raises the revision like a complete one.
+  // Most keys are gone before the restored cluster's first backup, as if they had expired.
   await accidental.db.delete('data/1')
   await accidental.admin.restore(directory)
-  await accidental.db.run('for key, value in scan "" { delete key; }')
+  await accidental.db.run('for key, value in scan "" { delete key; } put "data/1" "second";')
   await accidental.admin.backup(join(wrong, backupName(Date.now() + 1_000)))
-  expect(await read()).toMatchObject({ status: 0, stdout: '1\n' })
+  expect(await read('--yes')).toMatchObject({ status: 0, stdout: 'second' })
 
   const access = { servers: replacement.address, token }
   await administer(access).restore(directory)

@@ -27,9 +27,17 @@ const entriesAt = (second: number, revision: number) => [
 ]
 const read = (...args: string[]) => runClient([...args, '--from', directory])
 
-async function backUp(second: number, revision = second, named = second): Promise<void> {
+async function backUp(
+  second: number,
+  revision = second,
+  named = second,
+  more: Partial<BackupState> = {},
+): Promise<void> {
   const state = { ...BackupState.decode(new Uint8Array()), cluster, revision, timeMs: second * 1_000, entries: 1 }
-  await saveBackup(Readable.from([{ state, entries: entriesAt(second, revision) }]), pathOf(named))
+  await saveBackup(
+    Readable.from([{ state: { ...state, ...more }, entries: entriesAt(second, revision).slice(0, more.entries) }]),
+    pathOf(named),
+  )
 }
 
 /** Records the seconds after `from`, up to `to`. The revisions are lower than the seconds by `rewound`. */
@@ -96,4 +104,45 @@ it('retention at startup keeps an earlier backup whose changes reach furthest', 
   await backUp(20)
   await new Retention(directory, 1).prune()
   expect((await read('get', 'k')).stdout).toBe('25\n')
+})
+
+// `b20<a10` is a backup of cluster b at second 20, after a restore of cluster a's second 10. `b20-` has no keys.
+it.each([
+  ['a restored cluster', 'a10 b20<a10', [20]],
+  ['two restores in a row', 'a10 b20<a10 c30<b20', [30]],
+  ['a restore of an earlier point', 'a10 a15 b20<a10', [20]],
+  ['a later backup from a node that does not report the source', 'a10 b20<a10 b30', [30]],
+  ['an unused cluster', 'a10 b20-', [10]],
+  ['a choice that the operator has made', 'a10 b20 c30<b20', [30]],
+  ['no recorded source', 'a10 b20', [10, 20]],
+  ['a source from elsewhere', 'a10 b20<x10', [10, 20]],
+  ['a cluster that was restored from itself', 'a10 b20 b30<b20', [10, 30]],
+  ['two restores of one cluster', 'a10 b20<a10 c30<a10', [20, 30]],
+  ['a source that outlasts its copy', 'a10 b20<a10 a30', [20, 30]],
+  ['a source that was used beside its copy', 'a10 b20<a10 a30 b40<a10', [30, 40]],
+])('the latest state of a directory with %s (%s) is among %j', async (_, history, seconds) => {
+  for (const [, id, second, empty, source, at] of history.matchAll(/(\w)(\d+)(-)?(?:<(\w)(\d+))?/g)) {
+    const restoredFrom = source ? { cluster: source, revision: Number(at) } : undefined
+    await backUp(Number(second), undefined, undefined, { cluster: id!, restoredFrom, entries: empty ? 0 : 1 })
+  }
+  const { status, stdout, stderr } = await read('get', 'k', '--yes')
+  const values = status === 0 ? [stdout] : []
+  for (const [choice] of stderr.matchAll(/\S+ --at \d+/g))
+    values.push((await runClient(['get', 'k', '--from', ...choice.split(' ')])).stdout)
+  expect([status, values.map(Number)]).toEqual([seconds.length > 1 ? 1 : 0, seconds])
+})
+
+it('a damaged backup of a restored cluster does not make the latest state that of its source', async () => {
+  await backUp(10)
+  await backUp(20, 20, 20, { cluster: 'b', restoredFrom: { cluster, revision: 10 } })
+  writeFileSync(pathOf(20), readFileSync(pathOf(20)).subarray(0, -20))
+  expect(await read('get', 'k', '--yes')).toMatchObject({ status: 1, stderr: expect.stringContaining(pathOf(20)) })
+})
+
+it('retention does not take a removed index for lost data', async () => {
+  const entries = ['\0x1', '\0x2', 'k'].map((key) => ({ ...entriesAt(10, 10)[0], key }))
+  const state = { ...BackupState.decode(new Uint8Array()), cluster, revision: 10, entries: 3 }
+  await saveBackup(Readable.from([{ state, entries }]), pathOf(10))
+  await backUp(20)
+  expect(await new Retention(directory, 1).prune()).toBe(1)
 })

@@ -360,7 +360,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
         }
       })
       const backup = {
-        head: { revision, timeMs: Date.now() },
+        head: { cluster: 'lost', revision, timeMs: Date.now() },
         trailer: { entries: entries.length, sha256: `backup ${revision}` },
         read: async function* () {
           yield entries
@@ -378,6 +378,12 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
     // The second backup has a much lower revision than the first, but the store's revision must still increase.
     expect(await restore(5_000)).toBeGreaterThan(first)
+    // A backup in CockroachDB's dialect needs a function that PostgreSQL lacks.
+    if (kind !== 'cockroach') {
+      const pieces: BackupPiece[] = []
+      for await (const piece of engine.backup()) pieces.push(BackupPiece.decode(piece))
+      expect(pieces[0]?.state?.restoredFrom).toEqual({ cluster: 'lost', revision: 5_000 })
+    }
     const expired = `SELECT value IS NULL FROM "restored on ${kind}".entries WHERE key = 'k1001'`
     await waitFor('a sweep to delete the key that expired long before the restore', () => server.query(expired) === 't')
   },

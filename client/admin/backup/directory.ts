@@ -4,6 +4,7 @@ import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 import { type ChangeFile, type Coverage, compareCoverage, type Neighbours, readTitle } from './change-file.ts'
+import type { BackupHead } from './format.ts'
 import { openValidBackup, readBackupHead } from './reader.ts'
 import { OPEN, parseName } from './series.ts'
 
@@ -26,7 +27,7 @@ type Readable = Named & ChangeFile & Neighbours
 const CONCURRENT_READS = 16
 
 /** A full backup, and the change files that lead from it to the next one. */
-export interface Chain extends Named, ChangeFile {
+export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom'> {
   readonly changes: readonly Readable[]
   /** The state in the cluster's next backup. */
   readonly next: Coverage | undefined
@@ -96,11 +97,14 @@ export async function listFiles(directory: string): Promise<readonly Named[]> {
   return files.sort((a, b) => a.namedMs - b.namedMs || a.number - b.number)
 }
 
-async function readBackup({ path, namedMs }: Named, shouldVerify: boolean): Promise<Pick<ChangeFile, 'origin'>> {
+async function readBackup(
+  { path, namedMs }: Named,
+  shouldVerify: boolean,
+): Promise<Pick<Chain, 'origin' | 'restoredFrom'>> {
   if (shouldVerify) await (await openValidBackup(path)).close()
-  const { cluster, revision, timeMs } = await readBackupHead(path)
+  const { cluster, revision, timeMs, restoredFrom } = await readBackupHead(path)
   // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
-  return { origin: { cluster, revision, timeMs: timeMs || namedMs } }
+  return { origin: { cluster, revision, timeMs: timeMs || namedMs }, restoredFrom }
 }
 
 /** Links the sorted files of one cluster. */

@@ -36,11 +36,11 @@ export class LineError extends Error {
 }
 
 export function formatHead(head: BackupHead): string {
-  const { cluster, slot, revision, timeMs } = head
+  const { cluster, slot, revision, timeMs, restoredFrom } = head
   const time = new Date(timeMs).toISOString()
   const { expires: expiry, tokens, tracked: owners, modules } = head
   const format = newestOf(featuresWhere({ expiry, tokens, owners, modules })).entries
-  return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time })}\n`
+  return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time, restoredFrom })}\n`
 }
 
 export function formatEntry({ key, value, version, revision, expiresMs, created, owner }: BackupEntry): string {
@@ -65,6 +65,7 @@ export function parseHead(line: string): BackupHead | number | null {
   const { cluster, slot, revision, time } = head
   const timeMs = Date.parse(String(time))
   if (typeof cluster !== 'string' || !isCount(slot) || !isCount(revision) || !isCount(timeMs)) return null
+  const { cluster: source, revision: at }: Record<string, unknown> = Object(head.restoredFrom)
   return {
     cluster,
     slot,
@@ -74,6 +75,7 @@ export function parseHead(line: string): BackupHead | number | null {
     tokens: head.format >= FEATURES.tokens.entries,
     tracked: head.format >= FEATURES.owners.entries,
     ...(head.format >= FEATURES.modules.entries && { modules: true }),
+    ...(typeof source === 'string' && isCount(at) && { restoredFrom: { cluster: source, revision: at } }),
   }
 }
 

@@ -4,15 +4,14 @@ import { basename, dirname } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { RESTORE_REVISIONS } from '../../../proto/util/revisions.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import { describeArgument, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { entriesText } from '../words.ts'
 import { type Coverage, furthest } from './change-file.ts'
 import { type Chain, type Directory, readDirectory } from './directory.ts'
-import { describeDirectory, findEnd, followChain, lastChains, type Period, periodText, pointText } from './periods.ts'
+import { describeDirectory, findEnd, followChain, type Period, periodText, pointText } from './periods.ts'
 import { type BackupFile, openBackup } from './reader.ts'
+import { type ClusterEnd, distanceFrom, type Point, selectChains } from './selection.ts'
 import { parseName } from './series.ts'
 
 /** Selects a state in a directory of backups. */
@@ -20,26 +19,16 @@ export interface RecoveryPoint {
   /** A time or a revision. No later change is included. Default: the latest state in the directory. */
   readonly at?: Date | bigint | number | undefined
   /**
-   * Called if the transactions around `at` were recorded as one, and changed any of the requested keys. Also called
-   * without `at`, if the newest cluster has far fewer entries than the one that it replaced. Return true to use the
-   * earlier state that the warning names. By default, the call fails.
+   * Called if the transactions around `at` were recorded as one, and changed any of the requested keys.
+   * Return true to use the earlier state that the warning names. By default, the call fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
 /** `prefix` promises that the caller reads only the keys that start with it. `onChecked` reports progress. */
 export type Selection = RecoveryPoint & { readonly prefix?: string; readonly onChecked?: (entries: number) => void }
-type Point = NonNullable<RecoveryPoint['at']>
-
-/** The time in a backup's name. As a point, it selects that backup, whose snapshot was taken slightly later. */
-export class BackupTime extends Date {}
 
 const PAGE_ENTRIES = 1_000
-
-/** How far a state is after a point, in the point's unit. Negative if the state is earlier. */
-export function distanceFrom(point: Point, { revision, timeMs }: Coverage): number {
-  return (point instanceof Date ? timeMs : revision) - Number(point)
-}
 
 /** Opens a backup file, or one of the states in a directory of backups. Throws a `DecreeError` if that is impossible. */
 export async function openBackupAt(path: string, point: Selection = {}): Promise<BackupFile> {
@@ -56,38 +45,36 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
-/**
- * Opens the latest state. After a disaster, the directory can also have backups of a new cluster that never received the
- * data. So a cluster supersedes its predecessor only if it has half as many keys, or had them after a restore.
- */
+/** Opens the latest state. Throws a `DecreeError` that lists the candidates if several clusters could have it. */
 async function recoverLatest(path: string, selection: Selection): Promise<BackupFile> {
   const directory = await readDirectory(path)
-  const clusters = [...new Set(directory.chains.map(({ origin }) => origin.cluster))]
-  const open = (cluster?: string) => recover(path, selection, ({ origin }) => origin.cluster === cluster, directory)
-  const count = (opening: Promise<BackupFile>) =>
-    opening.then(countKeysAndClose, (error: unknown) => {
-      if (!(error instanceof DecreeError)) throw error
-      return undefined
-    })
-  let best = { cluster: clusters[0], keys: 0, revision: 0 }
-  let warning: string | undefined
-  for (const cluster of clusters.length > 1 ? clusters : []) {
-    const own = directory.chains.filter(({ origin }) => origin.cluster === cluster)
-    const { path: lastPath = '', origin: { revision = 0 } = {} } = own.at(-1) ?? {}
-    // If the cluster is chosen despite damage, opening it reports that damage.
-    const keys = (await count(open(cluster))) ?? (await count(openBackup(lastPath))) ?? best.keys
-    // Only a restore makes the revision jump that far.
-    const restored = own.find(({ origin }) => origin.revision >= best.revision + RESTORE_REVISIONS)
-    const isEnough = (found: number | undefined) => 2 * (found ?? 0) >= best.keys
-    if (isEnough(keys) || (restored && isEnough(await count(openBackup(restored.path))))) {
-      best = { cluster, keys, revision }
-      warning = undefined
-    } else if (keys > 0) {
-      warning = `The newest data in ${path} has only ${entriesText(keys)}, and needs a point to select it. The latest state of the earlier cluster ${best.cluster} has ${entriesText(best.keys)}.`
-    }
+  const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
+  const ends = new Map<string, ClusterEnd & { readonly text: string }>()
+  for (const cluster of clusters.size > 1 ? clusters : []) {
+    const own = { ...directory, chains: directory.chains.filter(({ origin }) => origin.cluster === cluster) }
+    const end = await findEnd(own)
+    if (end === undefined) continue
+    const { chain, coverage, problem } = end
+    const text = `${chain.path} --at ${coverage.revision}  (cluster ${cluster}, until ${new Date(coverage.timeMs).toISOString()}${problem ? `; ${problem}` : ''})`
+    ends.set(cluster, { ...coverage, text, isUnused: await isUnused(own) })
   }
-  if (warning !== undefined && !(await selection.confirm?.(warning))) throw invalid(warning)
-  return open(best.cluster)
+  const found = selectChains(directory.chains, undefined, ends).flatMap(({ chains }) => chains[0]?.origin.cluster ?? [])
+  if (found.length <= 1) return recover(path, selection, ({ origin }) => origin.cluster === found[0], directory)
+  const why = `${path} has backups of several clusters, and does not show which is current; specify one of these instead:`
+  throw invalid([why, ...found.map((cluster) => ends.get(cluster)?.text)].join('\n'))
+}
+
+/** See `ClusterEnd`. `own` has the chains of one cluster. */
+async function isUnused(own: Directory): Promise<boolean> {
+  if (own.chains.some(({ restoredFrom }) => restoredFrom)) return false
+  try {
+    for (const { path } of own.chains) if ((await countKeysAndClose(await openBackup(path))) > 0) return false
+    return (await countKeysAndClose(await recover(own.path, {}, undefined, own))) === 0
+  } catch (error) {
+    if (!(error instanceof DecreeError)) throw error
+    // A damaged file may have had keys. If the cluster is selected, opening it reports the damage.
+    return false
+  }
 }
 
 /** Counts a backup's entries without the hidden ones, which hold tokens and modules and sort first. */
@@ -148,17 +135,10 @@ export async function recover(
 }
 
 async function selectState(directory: Directory, at: Point | undefined, wanted: string): Promise<Replay> {
-  const named = at instanceof BackupTime && directory.chains.find(({ namedMs }) => namedMs === at.getTime())
-  if (named) return selectState({ ...directory, chains: [named] }, named.origin.revision, wanted)
-  // The revisions of different clusters are unrelated.
-  const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
   const end = at === undefined ? await findEnd(directory) : undefined
   const states = end === undefined || end.problem ? [] : [await replayBest([end.chain], end.coverage.revision)]
-  if (at !== undefined) {
-    const earlier = directory.chains.filter(({ origin }) => distanceFrom(at, origin) <= 0)
-    for (const cluster of clusters)
-      states.push(await replayBest(lastChains(earlier.filter(({ origin }) => origin.cluster === cluster)), at))
-  }
+  if (at !== undefined)
+    for (const each of selectChains(directory.chains, at)) states.push(await replayBest(each.chains, each.at ?? at))
   const [state, other] = states.filter((each) => each !== undefined)
   if (state !== undefined && other === undefined) return state
   const why =

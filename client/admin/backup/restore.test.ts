@@ -25,7 +25,7 @@ function restore(count: number, failFrom: number, error: DecreeError, first = '\
     return { key, value: encodeValue(index, key), version: 0, revision: 1, expiresMs: 0, created: 0, owner: '' }
   })
   const backup = {
-    head: { revision: 1, timeMs: 1 },
+    head: { cluster: 'c', revision: 1, timeMs: 1 },
     trailer: { entries: count, sha256: 'one' },
     read: async function* () {
       yield entries

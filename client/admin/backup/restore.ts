@@ -47,12 +47,12 @@ export type SendRestoreChunk = (request: RestoreRequest) => Promise<number>
  * keys do not expire early.
  */
 export async function restoreBackup(
-  backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'revision' | 'timeMs'> },
+  backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'cluster' | 'revision' | 'timeMs'> },
   send: SendRestoreChunk,
   onProgress: OnEntries,
   aheadMs = 0,
 ): Promise<void> {
-  const { revision, timeMs } = backup.head
+  const { cluster, revision, timeMs } = backup.head
   const { entries: all, sha256 } = backup.trailer
   /** The number of entries that the cluster has restored so far. */
   let restored = 0
@@ -66,7 +66,7 @@ export async function restoreBackup(
     const content = { format, revision, timeMs, entries: next, sessions: [], replaced: [], whole: false }
     const patch = encoded(Patch, content)
     const chunk = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false, requestId }
-    const now = await send(chunk).catch((error: unknown) => {
+    const now = await send({ ...chunk, cluster }).catch((error: unknown) => {
       throw isLast && hasTokens ? explainFinalRejection(error, restored) : error
     })
     if (now < restored) {

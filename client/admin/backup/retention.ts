@@ -6,10 +6,12 @@ import type { Backup } from './backup.ts'
 import { type Directory, readDirectory } from './directory.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
+import { countKeysAndClose } from './recovery.ts'
 import { backupName, isInFuture, OPEN, outdatedBackups } from './series.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 
-type Summary = Pick<Backup, 'cluster' | 'entries'>
+/** `keys` excludes the hidden entries, whose number changes with every index that is added or removed. */
+type Summary = Pick<Backup, 'cluster'> & { readonly keys: number }
 
 /**
  * Checks for signs of data loss between two backups. Returns a phrase that describes the later backup, such as "is from
@@ -17,7 +19,7 @@ type Summary = Pick<Backup, 'cluster' | 'entries'>
  */
 function describeLoss(earlier: Summary, later: Summary): string | undefined {
   if (later.cluster !== earlier.cluster) return 'is from a different cluster'
-  return 2 * later.entries < earlier.entries ? 'has fewer than half as many entries' : undefined
+  return 2 * later.keys < earlier.keys ? 'has fewer than half as many entries' : undefined
 }
 
 /** Lists the backups that `--keep` applies to, newest state first. */
@@ -89,7 +91,7 @@ export class Retention {
     const previous = await this.#summaryOf(previousMs)
     const loss = previous && describeLoss(previous, made)
     if (previous === undefined || loss === undefined) return undefined
-    const name = `${backupName(previousMs)} (${entriesText(previous.entries)})`
+    const name = `${backupName(previousMs)} (${entriesText(previous.keys)})`
     return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
   }
 
@@ -192,9 +194,8 @@ export class Retention {
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)
     try {
-      const { head, trailer, close } = await openBackup(join(this.#directory, backupName(ms)))
-      await close()
-      this.#summaries.set(ms, { cluster: head.cluster, entries: trailer.entries })
+      const backup = await openBackup(join(this.#directory, backupName(ms)))
+      this.#summaries.set(ms, { cluster: backup.head.cluster, keys: await countKeysAndClose(backup) })
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
     }

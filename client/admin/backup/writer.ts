@@ -343,7 +343,7 @@ export class BackupWriter {
       else if (this.#state.name === 'awaitingBackup') await this.#connect()
     })
     await this.#recorder?.retain()
-    const made = await this.#backUpVerified(file)
+    const { keys, ...made } = await this.#backUpVerified(file)
     this.#halt.signal.throwIfAborted()
     this.#dueMs = beganMs + this.#options.everyMs
     await this.#transition(async () => {
@@ -359,14 +359,14 @@ export class BackupWriter {
     this.#latestMs = namedMs
     this.#recordedMs ||= namedMs
     await this.#space.backupsChanged()
-    const warning = await this.#retention.add(namedMs, made)
+    const warning = await this.#retention.add(namedMs, { ...made, keys })
     await this.#prune(namedMs)
     await this.#writeMetrics()
     this.#options.report({ ...made, file, deleted: this.#deleted, warning })
     this.#deleted = 0
   }
 
-  async #backUpVerified(file: string): Promise<Backup> {
+  async #backUpVerified(file: string): Promise<Backup & { readonly keys: number }> {
     this.#abortBackup = new AbortController()
     const signal = AbortSignal.any([this.#halt.signal, this.#abortBackup.signal])
     // Neither a restore nor the archive may find a backup that is then discarded.
@@ -381,7 +381,7 @@ export class BackupWriter {
       await rename(unverified, file)
       await syncDirectoryAsync(this.#directory)
       this.#archive?.fileAdded()
-      return made
+      return { ...made, keys }
     } catch (error) {
       await rm(unverified, { force: true })
       throw this.#abortBackup.signal.reason ?? error

@@ -1,5 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
-import { BackupTime } from '../../admin/backup/recovery.ts'
+import { BackupTime } from '../../admin/backup/selection.ts'
 import { UsageError } from '../usage.ts'
 
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
