@@ -1,6 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRejection, sqlStateOf } from './failures.ts'
+import {
+  ConnectionLost,
+  describeDatabaseError,
+  failureKindOf,
+  isStatementMismatch,
+  PostgresRejection,
+  sqlStateOf,
+} from './failures.ts'
 import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
@@ -17,6 +24,8 @@ export interface ServerState {
    * another database server, the counter may lag behind the revisions that clients have already seen.
    */
   isRaised: boolean
+  /** Whether the next connection must check for a pooler that shares connections. */
+  mayBeShared: boolean
 }
 
 /** The id and address of the store that a connection expects to find. */
@@ -81,6 +90,7 @@ export function wrapClient(
     } catch (error) {
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
+      server.mayBeShared ||= isStatementMismatch(error)
       if (state === null) throw new ConnectionLost(describeDatabaseError(error), { cause: error })
       // After one statement fails, the rest of the pipeline fails with an unhelpful "transaction is aborted". The
       // caller may see any of these failures first, so always throw the original error.

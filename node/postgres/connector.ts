@@ -9,6 +9,7 @@ import {
   ConnectionLost,
   describeDatabaseError,
   failureKindOf,
+  isStatementMismatch,
   isTlsError,
   PostgresRejection,
   sqlStateOf,
@@ -54,6 +55,9 @@ const RETRY_DELAY_MS = 100
 const QUERY_TIMEOUT_MS = 10_000
 /** The timeout in ms for the extra connection that `#rejectIfShared` opens to test a connection pooler. */
 const POOLER_MS_MAX = 1_000
+/** A busy pooler can return the same connection several times by chance. */
+const POOLER_ROUNDS = 8
+const SHARING_POOLER = ' is a pooler that shares its connections between clients. Set its pool_mode to session.'
 /**
  * Maximum number of attempts to create the tables. An attempt can fail if another process is creating them at the same
  * time.
@@ -79,7 +83,7 @@ export class Connector {
   readonly #Client: typeof Client
   /** The store's id; null before the first connection. */
   #store: string | null = null
-  #server: ServerState = { isLost: false, isRaised: false }
+  #server: ServerState = { isLost: false, isRaised: false, mayBeShared: true }
 
   /**
    * Creates a connector. Throws a `PostgresRejection` if the URL is invalid or the PostgreSQL driver is not installed.
@@ -127,7 +131,7 @@ export class Connector {
    * the checks.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<OrderedConnection> {
-    if (this.#server.isLost) this.#server = { isLost: false, isRaised: false }
+    if (this.#server.isLost) this.#server = { ...this.#server, isLost: false, isRaised: false }
     const server = this.#server
     let client: Client
     try {
@@ -269,10 +273,10 @@ export class Connector {
 
   /**
    * Throws if a connection pooler lends our database connection to other clients while we are idle. We would lose our
-   * settings and prepared statements. Only the first connection is checked.
+   * settings and prepared statements. Checks the first connection, and those after a statement mismatch.
    */
   async #rejectIfShared(client: Client): Promise<void> {
-    if (this.#store !== null) return
+    if (!this.#server.mayBeShared) return
     // Change a session setting first, because some poolers then stop sharing the connection. Such poolers are safe to
     // use.
     await client.query(`SET application_name = '${APPLICATION_NAME}'`)
@@ -280,16 +284,15 @@ export class Connector {
     await client.query(`PREPARE ${probe} AS SELECT 1`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     try {
-      await other.connect()
-      await other.query(`EXECUTE ${probe}`)
-    } catch {
-      // The second client has another connection, or got none although the first client was idle.
-      return
+      // With session pooling, the second client has another connection, or gets none although the first is idle.
+      const [lent] = await Promise.allSettled([other.connect().then(() => other.query(`EXECUTE ${probe}`))])
+      if (lent.status === 'fulfilled') throw this.#rejection('invalid_argument', SHARING_POOLER)
+      // A pooler that is busy or rotates its connections gives us another one instead. See `#rejectionOf`.
+      for (let round = 0; round < POOLER_ROUNDS; round += 1) await client.query(`EXECUTE ${probe}`)
     } finally {
       await other.end()
     }
-    const remedy = 'Set its pool_mode to session'
-    throw this.#rejection('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
+    this.#server.mayBeShared = false
   }
 
   /** Creates the tables if they are missing, and adds the stripes to an older store. Returns the store's id. */
@@ -353,6 +356,7 @@ export class Connector {
   }
 
   #rejectionOf(error: unknown): PostgresRejection {
+    if (isStatementMismatch(error)) return this.#rejection('invalid_argument', SHARING_POOLER, error)
     const why = describeDatabaseError(error)
     if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE) {
       const remedy = `Let the user create the schema ${JSON.stringify(this.#schema)} and use its tables`

@@ -47,20 +47,24 @@ const CONFLICT_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', 
  * - 53300: too many connections
  * - 25P03: idle-in-transaction timeout
  * - 25006: the server has become a standby
- * - 26000: the server behind a pooler does not know the prepared statement
  * - 40003: result unknown (CockroachDB)
  * - 58C: a range or another node is unavailable (CockroachDB)
  */
-const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003', '58C']
+const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '40003', '58C']
 
 export function failureKindOf(error: unknown): FailureKind {
-  if (error instanceof ConnectionLost) return 'lost'
+  if (error instanceof ConnectionLost || isStatementMismatch(error)) return 'lost'
   if (error instanceof PostgresRejection) return error.code === 'unreachable' ? 'lost' : 'failed'
   const code = sqlStateOf(error)
   // An error without an SQLSTATE code indicates a bug in Decree.
   if (code === null) return 'failed'
   if (CONFLICT_CODES.has(code)) return 'conflict'
   return CONNECTION_LOST_CODES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
+}
+
+/** Whether a prepared statement is missing or already exists, because a pooler has switched the connection behind ours. */
+export function isStatementMismatch(error: unknown): boolean {
+  return ['26000', '42P05'].includes(sqlStateOf(error) ?? '')
 }
 
 /** Whether a transaction may have taken effect, although `error` was thrown after its COMMIT had been sent. */

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Client } from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectPostgres } from '../../client/postgres.ts'
 import { freePort } from '../../proto/testing/addresses.ts'
@@ -24,14 +25,16 @@ afterAll(async () => {
 })
 
 /** Calls `use` with the URL of a PgBouncer in front of the server. */
-async function withPooler(mode: string, use: (url: string) => Promise<void>): Promise<void> {
+async function withPooler(mode: string, use: (url: string) => Promise<void>, more = {}): Promise<void> {
   const port = await freePort('127.0.0.1')
   const settings = {
     listen_addr: '127.0.0.1',
     listen_port: port,
     unix_socket_dir: '',
     auth_type: 'any',
+    admin_users: 'postgres',
     pool_mode: mode,
+    ...more,
     // PgBouncer refuses to run as root.
     user: process.getuid?.() === 0 ? 'postgres' : '',
   }
@@ -76,3 +79,43 @@ test('PgBouncer is also checked in front of a distributed database', async () =>
     expect(await db.change('n', () => 1)).toBe(1)
   })
 })
+
+/** Runs `statement` in `count` clients, which are all connected until the last one has finished. */
+async function runInClients(url: string, statement: string, count = 1): Promise<void> {
+  const clients = Array.from({ length: count }, () => new Client(url))
+  await Promise.all(clients.map((client) => client.connect().then(() => client.query(statement))))
+  if (statement === 'BEGIN') await Promise.all(clients.map((client) => client.query('COMMIT')))
+  await Promise.all(clients.map((client) => client.end()))
+}
+
+const ROTATING = { server_round_robin: 1 }
+
+test.each([2, 5])('PgBouncer is rejected if it rotates %i connections', (count) =>
+  withPooler(
+    'transaction',
+    async (url) => {
+      await runInClients(url, 'BEGIN', count)
+      await expect(connectPostgres(url)).rejects.toMatchObject({
+        code: 'invalid_argument',
+        message: expect.stringContaining('pool_mode'),
+      })
+    },
+    ROTATING,
+  ),
+)
+
+test('requests name the remedy if PgBouncer begins to share connections later', () =>
+  withPooler(
+    'session',
+    async (url) => {
+      await using db = await connectPostgres(url)
+      await db.put('k', 0)
+      await runInClients(url.replace(/postgres$/, 'pgbouncer'), "SET pool_mode = 'transaction'")
+      await runInClients(url, 'BEGIN', 5)
+      const write = async () => {
+        for (let count = 0; count < 20; count += 1) await db.put('k', count)
+      }
+      await expect(write()).rejects.toThrow('Set its pool_mode to session')
+    },
+    ROTATING,
+  ))
