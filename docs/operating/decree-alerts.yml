@@ -179,6 +179,14 @@ groups:
         annotations:
           summary: "The archive command has not copied the recent backups in {{ $labels.directory }}."
 
+      # The hourly check reports 0 if it fails.
+      - alert: DecreeBackupNotVerified
+        expr: decree_backup_verified_timestamp_seconds == 0 or time() - decree_backup_verified_timestamp_seconds > 3 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} could not verify a recent backup in the bucket."
+
       - alert: DecreeBackupSpaceLow
         expr: decree_backup_space_low > 0
         labels:

@@ -171,6 +171,17 @@ const SCENARIOS: readonly Scenario[] = [
     backup: (now) => continuous(untilFault(now)),
   },
   {
+    name: 'a verified bucket',
+    quiet: ['DecreeBackupNotVerified'],
+    backup: () => ({ verified_timestamp_seconds: -7_200 }),
+  },
+  { name: 'an empty bucket', alerts: ['DecreeBackupNotVerified'], backup: () => ({ verified_timestamp_seconds: 0 }) },
+  {
+    name: 'a check that no longer runs',
+    alerts: ['DecreeBackupNotVerified'],
+    backup: () => ({ verified_timestamp_seconds: -10_000 }),
+  },
+  {
     name: 'a full backup disk',
     alerts: ['DecreeBackupSpaceLow'],
     backup: (now) => ({ ...scheduled(now), space_low: 1 }),

@@ -69,6 +69,11 @@ const [container] = pod?.containers ?? []
 /** The time that a pod gets to shut down before Kubernetes kills it. */
 const GRACE_MS = (pod?.terminationGracePeriodSeconds ?? 30) * 1_000
 
+it('the manifests keep the variables of services out of the pods', () => {
+  const backup = backupResources.find(({ kind }) => kind === 'Deployment') as Deployment
+  expect([pod?.enableServiceLinks, backup.spec?.template.spec?.enableServiceLinks]).toEqual([false, false])
+})
+
 describe('the manifests keep a majority running:', () => {
   it('pods are replaced only by eviction, one at a time', () => {
     expect(set.spec?.updateStrategy).toEqual({ type: 'OnDelete', rollingUpdate: null })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { backupMetricsText } from '../../client/admin/backup/freshness.ts'
 import { createExporter } from '../../node/metrics/exporter.ts'
-import { ROOT, readPage, tableRows } from './blocks.ts'
+import { fileIn, ROOT, readPage, tableRows } from './blocks.ts'
 
 const PAGE = readPage('docs/operating/metrics.md')
 const rules = readFileSync(join(ROOT, 'docs/operating/decree-alerts.yml'), 'utf8')
@@ -19,6 +19,7 @@ const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
 const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0, { archivedMs: 0 }))
+const BUCKET_CHECK = fileIn('docs/operating/object-storage.md', 'check-bucket.sh')
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)
@@ -65,7 +66,7 @@ function typesIn(text: string): ReadonlyMap<string, string> {
  */
 function isExported(name: string): boolean {
   const whole = name.replace(/_(bucket|sum|count)$/, '')
-  if (BACKUP_METRICS.has(name)) return true
+  if (BACKUP_METRICS.has(name) || BUCKET_CHECK.includes(`"${name} `)) return true
   return types.has(name) ? types.get(name) !== 'histogram' : types.get(whole) === 'histogram'
 }
 

@@ -69,8 +69,11 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   }
 
   const settings = fileIn(PAGE, 'rclone.conf').replace(/^endpoint = .*/m, `endpoint = ${s3.url}`)
-  expect(settings).toContain(s3.url)
-  writeFileSync(config, settings.replace('PASSWORD', await run('rclone obscure "correct horse"')))
+  expect(settings).toContain(`${s3.url}\nregion = REGION`)
+  writeFileSync(
+    config,
+    settings.replace('REGION', 'eu-central-1').replace('PASSWORD', await run('rclone obscure "correct horse"')),
+  )
   await waitFor('the bucket', () => rclone('mkdir --s3-no-check-bucket=false bucket:decree-backups'), STEP_MS_MAX)
   const lost = await startCluster()
   const { secret: token } = await administer(servers).tokens.add({ name: 'backup', admin: true })
@@ -112,4 +115,19 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   rmSync(backups, { recursive: true })
   await run(fileIn(PAGE, 'download'))
   expect(await run('decree-client get after --from /backups')).toBe('true')
+
+  const check = () => run(fileIn(PAGE, 'check-bucket.sh'))
+  const verified = () => Number(readFileSync(join(backups, 'decree-backup.check.prom'), 'utf8').split(' ')[1])
+  await check()
+  expect(verified()).toBeGreaterThan(writtenMs / 1_000)
+  // After the bucket is emptied, the service at first adds only change files.
+  for (const [pattern, why] of [
+    ['*.gz', 'its backup is missing'],
+    ['*', 'contains no backups'],
+  ]) {
+    await rclone(`delete --include "${pattern}" backups:`)
+    await expect(check()).rejects.toThrow(why)
+    expect(verified()).toBe(0)
+  }
+  await expect(run(fileIn(PAGE, 'download'))).rejects.toMatchObject({ actual: 9 })
 }, 900_000)

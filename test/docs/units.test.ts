@@ -27,6 +27,10 @@ describe.each([
     expect(Number(/Overall exposure level for \S+ ([\d.]+)/.exec(stdout)?.[1]), stdout).toBeLessThan(EXPOSURE_MAX)
   })
 
+  it('stops before the network', () => {
+    for (const setting of ['Wants', 'After']) expect(unit).toContain(`\n${setting}=network-online.target`)
+  })
+
   it('leaves Node.js its compiler and the files in /proc', () => {
     expect(unit).not.toMatch(/^(MemoryDenyWriteExecute|ProcSubset)=/m)
     // Without this setting, a system call that a newer Node.js merely tries would kill the process.

@@ -39,6 +39,7 @@ spec:
         app: decree-backup
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false
       # Leaves time to save and copy the last changes.
       terminationGracePeriodSeconds: 90
       securityContext:

@@ -50,6 +50,8 @@ spec:
       labels:
         app: decree
     spec:
+      # Otherwise, the backup's Service adds DECREE_BACKUP_* variables, which look like misspelled settings.
+      enableServiceLinks: false
       # If two nodes shared a machine, losing that machine could stop the cluster.
       affinity:
         podAntiAffinity:
