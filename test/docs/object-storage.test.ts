@@ -118,15 +118,18 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
 
   const check = () => run(fileIn(PAGE, 'check-bucket.sh'))
   const verified = () => Number(readFileSync(join(backups, 'decree-backup.check.prom'), 'utf8').split(' ')[1])
+  // Neither a recent upload of an old backup nor the lost cluster's changes are downloaded.
+  const [old] = readdirSync(backups)
+    .filter((name) => name.endsWith('.gz'))
+    .sort()
+  await rclone(`deletefile backups:${old}`)
+  await rclone('touch backups:decree-20200101T000000Z.gz')
   await check()
   expect(verified()).toBeGreaterThan(writtenMs / 1_000)
   // After the bucket is emptied, the service at first adds only change files.
-  for (const [pattern, why] of [
-    ['*.gz', 'its backup is missing'],
-    ['*', 'contains no backups'],
-  ]) {
+  for (const pattern of ['*.gz', '*']) {
     await rclone(`delete --include "${pattern}" backups:`)
-    await expect(check()).rejects.toThrow(why)
+    await expect(check()).rejects.toThrow('contains no backups')
     expect(verified()).toBe(0)
   }
   await expect(run(fileIn(PAGE, 'download'))).rejects.toMatchObject({ actual: 9 })
