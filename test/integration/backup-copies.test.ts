@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import {
   cpSync,
@@ -25,7 +26,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
 import { BackupState } from '../../proto/gen/decree/v1/store.ts'
 import { startWriter } from '../support/backup-writer.ts'
-import { runCommand } from '../support/commands.ts'
+import { killAndWait, runCommand } from '../support/commands.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -229,29 +230,73 @@ describe('the archive command', () => {
     expect(await get('k', bucket)).toBe('last')
   })
 
+  const isGone = async (pid: string) => /^\s*(Z|$)/.test((await runCommand(['ps', '-o', 'stat=', '-p', pid])).stdout)
+  const pidIn = (file: string) => waitFor('the child', () => readFileSync(file, 'utf8').trim() || undefined)
+
   /** Starts a writer whose command starts a process that hangs, and then runs `rest`. */
   async function startWithChild(rest: string) {
     const file = join(newDirectory(), 'pid')
     const archiveCommand = ['sh', '-c', `sleep 100 & echo $! > "$0"; ${rest}`, file]
     const writer = startWriter(node.address, newDirectory(), { archiveCommand, lastCopiesMs: 0 })
-    const pid = await waitFor('the child', () => readFileSync(file, 'utf8').trim() || undefined)
-    const hasExited = async () => /^\s*(Z|$)/.test((await runCommand(['ps', '-o', 'stat=', '-p', pid])).stdout)
-    return { writer, hasExited }
+    const pid = await pidIn(file)
+    return { writer, hasExited: () => isGone(pid) }
   }
 
-  it('is killed with its children when the writer gives up', async () => {
-    const { writer, hasExited } = await startWithChild('wait')
+  it.each(['wait', 'exit 0'])('is killed with its children when the writer gives up (%s)', async (rest) => {
+    const { writer, hasExited } = await startWithChild(rest)
     expect(await hasExited()).toBe(false)
     await expect(writer.stop()).rejects.toThrow('before it could copy all files')
     await waitFor('the child to exit', hasExited)
   })
 
-  it('is judged by its exit status, even if a child keeps its output open', async () => {
-    const { writer, hasExited } = await startWithChild('[ -e "$0.2" ] && exit; : > "$0.2"; echo denied >&2; exit 3')
-    await waitFor('the failure', () => writer.events.join().includes('ended with status 3: denied'))
-    await writer.stop()
-    await waitFor('the child to exit', hasExited)
-    expect(writer.warnings).toContainEqual(expect.stringContaining('left processes running'))
+  /** Makes one attempt to copy a file, which is `$0` in the script. */
+  function copyOnce(script: string) {
+    const directory = newDirectory()
+    const file = join(directory, backupName(0))
+    writeFileSync(file, 'data')
+    const [archive, halt] = [new Archive(directory, ['sh', '-c', script, '{path}']), new AbortController()]
+    const outcome = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
+    return outcome.catch((error) => ({ file, error: String(error), isCopied: archive.has(file) }))
+  }
+
+  it('fails by its exit status, even if a child keeps its output open', async () => {
+    const { file, ...result } = await copyOnce('sleep 100 & echo $! > "$0.pid"; echo denied >&2; exit 3')
+    expect(result).toEqual({ isCopied: false, error: expect.stringContaining('ended with status 3: denied') })
+    await waitFor('the child to exit', async () => isGone(await pidIn(`${file}.pid`)))
+  })
+
+  it('may leave the copy to a child, and leave a daemon running', async () => {
+    const { file, isCopied } = await copyOnce(
+      'sleep 100 2>&- & echo $! > "$0.pid"; (while kill -0 $$; do :; done; cp "$0" "$0.copy") &',
+    )
+    const pid = await pidIn(`${file}.pid`)
+    onTestFinished(() => void process.kill(Number(pid)))
+    expect([isCopied, readFileSync(`${file}.copy`, 'utf8'), await isGone(pid)]).toEqual([true, 'data', false])
+  })
+
+  it.each(['SIGQUIT', 'SIGUSR2'] as const)('is killed with its children after a hard stop by %s', async (signal) => {
+    const file = join(mkdtempSync(join(root, 'stop-')), 'pid')
+    const crash = '--import=data:text/javascript,process.on("SIGUSR2",()=>process.exit(1))'
+    const client = [process.execPath, crash, 'dist/client/main.js', '--server-ip', node.address]
+    const command = `sh -c 'sleep 100 & echo $! > ${file}; wait' {path}`
+    const args = ['backup', '--every', '1h', '--archive-command', command, newDirectory()]
+    const child = spawn('sh', ['-c', 'ulimit -c 0; exec "$0" "$@"', ...client, ...args])
+    onTestFinished(() => killAndWait(child))
+    const pid = await pidIn(file)
+    await killAndWait(child, signal)
+    await waitFor('the child to exit', () => isGone(pid))
+  })
+
+  it('may fail twice while the writer waits for the last copies', async () => {
+    const bucket = newDirectory()
+    const script = 'until [ -e "$0/go" ]; do sleep 0.1; done; echo try >> "$0/log"; [ $(wc -l < "$0/log") -gt 2 ]'
+    const writer = startWriter(node.address, newDirectory(), { archiveCommand: ['sh', '-c', script, bucket] })
+    await writer.next()
+    const stopped = writer.stop()
+    await waitFor('the limit', () => writer.warnings.join().includes('for the last copies'))
+    writeFileSync(join(bucket, 'go'), '')
+    await stopped
+    expect(logOf(bucket)).toHaveLength(3)
   })
 
   it.each([300e9, 500e9])('has time for a file of %i bytes', async (bytes) => {
@@ -259,7 +304,7 @@ describe('the archive command', () => {
     const file = join(directory, backupName(0))
     writeFileSync(file, '')
     truncateSync(file, bytes)
-    const [archive, halt] = [new Archive(directory, [process.execPath, '-e', ''], () => {}), new AbortController()]
+    const [archive, halt] = [new Archive(directory, [process.execPath, '-e', '']), new AbortController()]
     const copying = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
     await expect(copying).rejects.toMatchObject({ name: 'AbortError' })
     expect(archive.has(file)).toBe(true)

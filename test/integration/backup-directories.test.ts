@@ -127,7 +127,7 @@ it.each([
   }
   const { status, stdout, stderr } = await read('get', 'k', '--yes')
   const values = status === 0 ? [stdout] : []
-  for (const [choice] of stderr.matchAll(/\S+ --at \d+/g))
+  for (const [choice] of status === 0 ? [] : stderr.matchAll(/\S+ --at \d+/g))
     values.push((await runClient(['get', 'k', '--from', ...choice.split(' ')])).stdout)
   expect([status, values.map(Number)]).toEqual([seconds.length > 1 ? 1 : 0, seconds])
 })
@@ -137,6 +137,27 @@ it('a damaged backup of a restored cluster does not make the latest state that o
   await backUp(20, 20, 20, { cluster: 'b', restoredFrom: { cluster, revision: 10 } })
   writeFileSync(pathOf(20), readFileSync(pathOf(20)).subarray(0, -20))
   expect(await read('get', 'k', '--yes')).toMatchObject({ status: 1, stderr: expect.stringContaining(pathOf(20)) })
+})
+
+it.each([
+  ['source', 10, { status: 1, stderr: expect.stringContaining('several clusters') }],
+  ['restored cluster', 20, { status: 0, stdout: '30\n' }],
+])('a source stays a candidate only if its own end is damaged (damage in the %s)', async (_, named, result) => {
+  await backUp(10)
+  for (const at of [20, 30]) await backUp(at, at, at, { cluster: 'b', restoredFrom: { cluster, revision: 10 } })
+  writeFileSync(`${pathOf(named)}.changes-1`, 'damaged'.repeat(100))
+  expect(await read('get', 'k', '--yes')).toMatchObject(result)
+})
+
+it('a warning names the revisions of a source that are passed over', async () => {
+  await backUp(10)
+  await backUp(20, 20, 20, { cluster: 'b', restoredFrom: { cluster, revision: 10 } })
+  expect((await read('get', 'k')).stderr).not.toContain('warning')
+  await record(10, 10, 15)
+  expect(await read('get', 'k')).toMatchObject({
+    stdout: '20\n',
+    stderr: expect.stringContaining(`${pathOf(10)} --at 15`),
+  })
 })
 
 it('retention does not take a removed index for lost data', async () => {

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noRestrictedGlobals: process IDs and signals involve neither the arguments nor the terminal.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
@@ -34,7 +35,6 @@ export class Archive {
   copiedMs = 0
   readonly #directory: string
   readonly #command: readonly string[]
-  readonly #warn: (warning: string) => void
   /** Lists the names of the copied files. Each command has its own list, because it may have another destination. */
   readonly #listPath: string
   #copied = new Set<string>()
@@ -44,10 +44,9 @@ export class Archive {
   #backlog: string[] = []
 
   /** `command` is a program and its arguments, in which `{path}` and `{name}` stand for the file. */
-  constructor(directory: string, command: readonly string[], warn: (warning: string) => void) {
+  constructor(directory: string, command: readonly string[]) {
     this.#directory = directory
     this.#command = command
-    this.#warn = warn
     this.#listPath = join(directory, `decree-backup.archived-${hash('sha256', JSON.stringify(command)).slice(0, 12)}`)
   }
 
@@ -119,13 +118,21 @@ export class Archive {
       output = (output + text).slice(-ERROR_CHARACTERS_MAX)
     })
     const waiting = AbortSignal.timeout(timeout)
-    const why = await once(child, 'exit', { signal: AbortSignal.any([signal, waiting]) }).then(
-      ([status, name]) => status !== 0 && `ended with ${name ?? `status ${status}`}`,
-      (error) => (waiting.aborted ? `took over ${durationText(timeout)}` : `cannot run: ${systemReason(error)}`),
-    )
-    if (killGroup(child) && !why)
-      this.#warn(`${program} left processes running, which were killed; it must wait until the copy is complete`)
-    if (why) await Promise.allSettled([finished(child.stderr, { signal: AbortSignal.timeout(OUTPUT_MS_MAX) })])
+    const limit = { signal: AbortSignal.any([signal, waiting]) }
+    const release = killGroupOnExit(child)
+    const why = await once(child, 'exit', limit)
+      .then(async ([status, name]) => {
+        if (status !== 0) return `ended with ${name ?? `status ${status}`}`
+        // A child that keeps the pipe open may still be uploading. Daemons close the pipe, and are left running.
+        await finished(child.stderr, limit)
+        return undefined
+      })
+      .catch((error) => (waiting.aborted ? `took over ${durationText(timeout)}` : `cannot run: ${systemReason(error)}`))
+    release()
+    if (why) {
+      killGroup(child)
+      await Promise.allSettled([finished(child.stderr, { signal: AbortSignal.timeout(OUTPUT_MS_MAX) })])
+    }
     child.stderr.destroy()
     const lastLine = output.trim().split('\n').at(-1)
     if (why)
@@ -136,13 +143,23 @@ export class Archive {
   }
 }
 
-/** Kills a command and the processes that it has started. Returns whether any of them still existed. */
-function killGroup(child: ChildProcess): boolean {
+/** Kills a command if this process exits or receives SIGQUIT. Returns a function that unregisters the handlers. */
+function killGroupOnExit(child: ChildProcess): () => void {
+  const kill = () => killGroup(child)
+  const quit = (): void => {
+    kill()
+    process.kill(process.pid, 'SIGQUIT')
+  }
+  process.once('exit', kill).once('SIGQUIT', quit)
+  return () => process.off('exit', kill).off('SIGQUIT', quit)
+}
+
+/** Kills a command and the processes that it has started. */
+function killGroup(child: ChildProcess): void {
   try {
-    // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
-    return child.pid !== undefined && process.kill(-child.pid, 'SIGKILL')
+    if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
   } catch {
     // The group is empty, belongs to another user, or this is Windows, which has no process groups.
-    return child.on('error', () => undefined).kill('SIGKILL')
+    child.on('error', () => undefined).kill('SIGKILL')
   }
 }

@@ -23,6 +23,8 @@ export interface RecoveryPoint {
    * Return true to use the earlier state that the warning names. By default, the call fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
+  /** Called if the latest state is that of a restored cluster, and lacks later revisions of the cluster's source. */
+  readonly onPassedOver?: ((warning: string) => void) | undefined
 }
 
 /** `prefix` promises that the caller reads only the keys that start with it. `onChecked` reports progress. */
@@ -51,15 +53,29 @@ async function recoverLatest(path: string, selection: Selection): Promise<Backup
   const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
   const ends = new Map<string, ClusterEnd & { readonly text: string }>()
   for (const cluster of clusters.size > 1 ? clusters : []) {
-    const own = { ...directory, chains: directory.chains.filter(({ origin }) => origin.cluster === cluster) }
+    const chains = directory.chains.filter(({ origin }) => origin.cluster === cluster)
+    // An unreadable file may belong to any cluster, unless it is named after a readable backup.
+    const unusable = directory.unusable.filter((file) =>
+      directory.chains.every(({ namedMs, origin }) => namedMs !== file.namedMs || origin.cluster === cluster),
+    )
+    const own = { ...directory, chains, unusable }
     const end = await findEnd(own)
     if (end === undefined) continue
     const { chain, coverage, problem } = end
     const text = `${chain.path} --at ${coverage.revision}  (cluster ${cluster}, until ${new Date(coverage.timeMs).toISOString()}${problem ? `; ${problem}` : ''})`
-    ends.set(cluster, { ...coverage, text, isUnused: await isUnused(own) })
+    ends.set(cluster, { ...coverage, text, isDamaged: problem !== undefined, isUnused: await isUnused(own) })
   }
   const found = selectChains(directory.chains, undefined, ends).flatMap(({ chains }) => chains[0]?.origin.cluster ?? [])
-  if (found.length <= 1) return recover(path, selection, ({ origin }) => origin.cluster === found[0], directory)
+  if (found.length <= 1) {
+    const isSelected = ({ origin }: Chain) => origin.cluster === found[0]
+    const source = directory.chains.findLast((chain) => isSelected(chain) && chain.restoredFrom)?.restoredFrom
+    const end = source && source.cluster !== found[0] && ends.get(source.cluster)
+    if (end && end.revision > source.revision)
+      selection.onPassedOver?.(
+        `the selected cluster was restored from revision ${source.revision}, and lacks its source's later changes; to use the source instead, specify ${end.text}`,
+      )
+    return recover(path, selection, isSelected, directory)
+  }
   const why = `${path} has backups of several clusters, and does not show which is current; specify one of these instead:`
   throw invalid([why, ...found.map((cluster) => ends.get(cluster)?.text)].join('\n'))
 }

@@ -14,7 +14,7 @@ export function distanceFrom(point: Point, { revision, timeMs }: Coverage): numb
 }
 
 /** Where a cluster's files end. `isUnused` means that the cluster was not restored, and that no keys were found. */
-export type ClusterEnd = Coverage & { readonly isUnused: boolean }
+export type ClusterEnd = Coverage & { readonly isUnused: boolean; readonly isDamaged: boolean }
 
 /** The chains of one cluster that may contain the state at `at`, or else its latest state. */
 interface Candidate {
@@ -46,7 +46,8 @@ export function selectChains(
         clusters.slice(index, successorIndex).includes(restoredFrom?.cluster ?? ''),
       )
       const end = ends?.get(cluster)
-      if (first === undefined || end === undefined) return false
+      // Damage hides how long a cluster was in use.
+      if (first === undefined || end === undefined || end.isDamaged) return false
       const isUnchanged = first.restoredFrom?.cluster === cluster && end.revision <= first.restoredFrom.revision
       // If both clusters were in use at the same time, the restore may have been a test.
       return isUnchanged || end.timeMs <= Math.max(first.namedMs, first.origin.timeMs)

@@ -37,6 +37,8 @@ const FINISH_MS_MAX = 7_000
 const CLEANUP_MS_MAX = 2_000
 /** The additional time for the last copies. systemd and our Kubernetes manifest kill a process after 90 s. */
 const LAST_COPIES_MS_MAX = 70_000
+/** The wait for the last copies also ends after this many failures. */
+const LAST_COPY_FAILURES_MAX = 3
 
 export interface WriterOptions {
   /** The time between two backups, in ms. */
@@ -52,7 +54,7 @@ export interface WriterOptions {
   /** Only tests override `FILE_MS` and `LAST_COPIES_MS_MAX`. */
   readonly fileMs?: number
   readonly lastCopiesMs?: number
-  /** Receives a message when backups are deleted for lack of space, or the archive command needs attention. */
+  /** Receives a message when backups are deleted for lack of space, or a stop has to wait for copies. */
   readonly warn: (warning: string) => void
   /** Receives each backup, and each failure that the writer retries. A recurring failure is reported only once. */
   readonly report: (event: ScheduledBackup | DecreeError) => void
@@ -106,7 +108,7 @@ export class BackupWriter {
   #hasFilesToFinish = true
   /** Set if the writer is stopping, and has given up on the latest changes. */
   #unrecorded: DecreeError | undefined
-  #hasCopyFailed = false
+  #copyFailures = 0
   #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
@@ -116,7 +118,7 @@ export class BackupWriter {
     this.#options = options
     this.#retention = new Retention(directory, options.keep)
     this.#space = new SpaceBudget(directory, options.minFreeBytes)
-    this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand, options.warn)
+    this.#archive = options.archiveCommand && new Archive(directory, options.archiveCommand)
     this.#state = options.continuous ? { name: 'resuming', atMs: 0 } : { name: 'off' }
   }
 
@@ -172,9 +174,10 @@ export class BackupWriter {
     const { lastCopiesMs = LAST_COPIES_MS_MAX, warn } = this.#options
     warn(`waiting up to ${durationText(lastCopiesMs)} for the last copies`)
     const untilMs = performance.now() + lastCopiesMs
-    // Wait for a slow command, but not for one that fails again.
-    this.#hasCopyFailed = false
-    while (performance.now() < untilMs && !this.#hasCopyFailed) await pause(STEP_MS, undefined, { signal })
+    // Wait for a slow command, but not for one that keeps failing.
+    this.#copyFailures = 0
+    while (performance.now() < untilMs && this.#copyFailures < LAST_COPY_FAILURES_MAX)
+      await pause(STEP_MS, undefined, { signal })
     const undone = `${this.#unrecorded ? 'record the latest changes and ' : ''}copy all files`
     throw new DecreeError('timeout', `the backup stopped before it could ${undone}; the next run copies them`)
   }
@@ -422,7 +425,7 @@ export class BackupWriter {
 
   #report(topic: string, thrown: unknown): void {
     const error = this.#explain(thrown)
-    this.#hasCopyFailed ||= topic === 'archive'
+    if (topic === 'archive') this.#copyFailures += 1
     if (!this.#halt.signal.aborted && ![...this.#lastErrors.values()].includes(error.message))
       this.#options.report(error)
     this.#lastErrors.set(topic, error.message)

@@ -29,7 +29,11 @@ export function pointOf(
     if (yes) streams.stderr.write(`warning: ${warning}\n`)
     return yes ?? confirm(warning, act, json, streams)
   }
-  return { at, confirm: ask }
+  const onPassedOver = (warning: string) => {
+    progress.clear()
+    streams.stderr.write(`warning: ${warning}\n`)
+  }
+  return { at, confirm: ask, onPassedOver }
 }
 
 /** Opens the backup that `--from` names while `act` reads `prefix`. For a directory, prints the selected state. */
