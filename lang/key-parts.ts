@@ -31,7 +31,7 @@ export function keyPartProblem(part: unknown): string | undefined {
   if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'
   if (typeof part !== 'number' && typeof part !== 'bigint') return part === null ? 'null' : `of the type ${typeof part}`
   if (typeof part === 'number' && !Number.isFinite(part)) return String(part)
-  return part >= -OFFSET && part < OFFSET ? undefined : `${BigInt(part)}, which does not fit into 64 bits`
+  return part >= LOWEST && part < OFFSET ? undefined : `${BigInt(part)}, which does not fit into 64 bits`
 }
 
 /**
@@ -39,11 +39,44 @@ export function keyPartProblem(part: unknown): string | undefined {
  * `bigint`.
  */
 export function parseKey(key: string): KeyPart[] {
-  return key.split('/').map((part) => {
-    const [, sign, digits, fraction] = NUMBER.exec(part) ?? []
-    if (digits !== undefined) return decodeNumber(BigInt(digits) - (sign === '-' ? OFFSET : 0n), fraction)
-    return part.replace(/%(00|25|2D|2F|30)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)))
-  })
+  return key.split('/').map(parsePart)
+}
+
+/** Like `parseKey`, but returns undefined if `key()` would spell the parts differently. */
+export function parseExactKey(key: string): KeyPart[] | undefined {
+  const parts: KeyPart[] = []
+  for (let start = 0, end = 0; end >= 0; start = end + 1) {
+    end = key.indexOf('/', start)
+    const int = smallIntAt(key, start, end < 0 ? key.length : end)
+    const text = int === undefined ? key.slice(start, end < 0 ? key.length : end) : ''
+    const part = int ?? (isPlain(text) ? text : parsePart(text))
+    if (int === undefined && encodePart(part) !== text) return undefined
+    parts.push(part)
+  }
+  return parts
+}
+
+/** Parses a part if it is a safe integer that is not negative. */
+function smallIntAt(key: string, start: number, end: number): number | undefined {
+  if (end - start !== DIGITS) return undefined
+  let int = 0
+  for (let at = start; at < end; at++) {
+    const digit = key.charCodeAt(at) - 0x30
+    if (digit < 0 || digit > 9) return undefined
+    int = int * 10 + digit
+  }
+  return Number.isSafeInteger(int) ? int : undefined
+}
+
+function parsePart(part: string): KeyPart {
+  const [, sign, digits, fraction] = NUMBER.exec(part) ?? []
+  if (digits !== undefined) return decodeNumber(BigInt(digits) - (sign === '-' ? OFFSET : 0n), fraction)
+  return part.replace(/%(00|25|2D|2F|30)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)))
+}
+
+/** Whether a string needs no escaping. */
+function isPlain(text: string): boolean {
+  return !SPECIAL.test(text) && (text.length < DIGITS || !NUMBER.test(text))
 }
 
 /**
@@ -55,11 +88,23 @@ export function parseKey(key: string): KeyPart[] {
  */
 const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
 const OFFSET = 2n ** 63n
+const LOWEST = -OFFSET
+const SPECIAL = /[%/\0]/
+const DIGITS = 20
+/** The padding for each number of digits. */
+const ZEROS = Array.from({ length: DIGITS }, (_, digits) => '0'.repeat(DIGITS - digits))
 
-function encodePart(part: KeyPart): string {
+/** Encodes a part that has been validated with `keyPartProblem`. */
+export function encodePart(part: KeyPart): string {
+  if (typeof part === 'string')
+    return isPlain(part) ? part : part.replace(NUMBER.test(part) ? /^./ : /[%/\0]/g, escaped)
+  const number = Number(part)
+  if (number >= 0 && Number.isSafeInteger(number)) {
+    const digits = `${number}`
+    return ZEROS[digits.length] + digits
+  }
   if (typeof part === 'number' && !Number.isInteger(part)) return encodeFraction(part)
-  if (typeof part !== 'string') return encodeNumber(BigInt(part), '')
-  return part.replace(NUMBER.test(part) ? /^./ : /[%/\0]/g, escaped)
+  return encodeNumber(BigInt(part), '')
 }
 
 /**
@@ -77,7 +122,7 @@ function encodeFraction(value: number): string {
 }
 
 function encodeNumber(int: bigint, fraction: string): string {
-  const digits = String(int < 0n ? int + OFFSET : int).padStart(20, '0')
+  const digits = String(int < 0n ? int + OFFSET : int).padStart(DIGITS, '0')
   return `${int < 0n ? '-' : ''}${digits}${fraction}`
 }
 

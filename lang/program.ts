@@ -211,7 +211,7 @@ export class BoundProgram implements Program {
     const { hasAborted, value } = frame
     const { writes, deferred } = frame.transaction
     const status = hasAborted ? 'aborted' : 'committed'
-    let bytes = valueBytes(value)
+    let bytes = frame.resultBytes
     for (const [key, read] of reads) bytes += Buffer.byteLength(key) + valueBytes(read) + READ_BYTES
     if (bytes > limits.resultBytesMax) throw exceeded('resultBytesMax', `a result of ${bytes} bytes`, bytes, undefined)
     if (hasAborted) return { reads, status, value, writes: NO_WRITES }

@@ -1,5 +1,6 @@
+import { CHANGED, ChangedRecord } from './changed-record.ts'
 import { costs, limits } from './limits.ts'
-import { Encoded, type Value } from './value.ts'
+import { Encoded, Lazy, type Value } from './value.ts'
 import { isEmpty, isList, isMap, type Spend } from './values.ts'
 
 /**
@@ -43,11 +44,16 @@ function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: num
     case 'bigint':
       return bytes + 11
     case 'string':
-      return bytes + FIELD_BYTES + Buffer.byteLength(value)
+      return bytes + FIELD_BYTES + textBytes(value)
     default:
       if (value instanceof Encoded) {
         if (!value.fitsAt(depth)) return Number.POSITIVE_INFINITY
         return bytes + (asDecoded ? value.decodedBytes() : value.byteLength)
+      }
+      if (value instanceof Lazy) {
+        return value instanceof ChangedRecord && !asDecoded && value.isCopyableAt(depth)
+          ? addRecordBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax)
+          : addValueBytes(bytes, value.open(), depth, bytesMax, asDecoded)
       }
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
@@ -80,10 +86,35 @@ function addMapBytes(
 ): number {
   let bytes = before
   for (const [key, item] of map) {
-    bytes = addValueBytes(bytes + 3 * FIELD_BYTES + Buffer.byteLength(key), item, depth, bytesMax, asDecoded)
+    bytes = addValueBytes(bytes + 3 * FIELD_BYTES + textBytes(key), item, depth, bytesMax, asDecoded)
     if (bytes > bytesMax) break
   }
   return bytes
+}
+
+function addRecordBytes(before: number, record: ChangedRecord, depth: number, bytesMax: number): number {
+  const { base, names, origins } = record
+  let bytes = before
+  for (let position = 0; position < origins.length && bytes <= bytesMax; position++) {
+    const origin = origins[position] ?? CHANGED
+    if (origin !== CHANGED) bytes += base.offsetOf(origin + 1) - base.offsetOf(origin)
+    else
+      bytes = addValueBytes(
+        bytes + 3 * FIELD_BYTES + textBytes(names[position] ?? ''),
+        record.valueAt(position),
+        depth,
+        bytesMax,
+        false,
+      )
+  }
+  return bytes
+}
+
+/** The length in UTF-8. For a short name, a loop is faster than the native call. */
+function textBytes(text: string): number {
+  if (text.length > 16) return Buffer.byteLength(text)
+  for (let unit = 0; unit < text.length; unit++) if (text.charCodeAt(unit) >= 0x80) return Buffer.byteLength(text)
+  return text.length
 }
 
 /**
@@ -92,21 +123,23 @@ function addMapBytes(
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {
-    const bytes = valueBytes(value) * (isList(value) || isMap(value) ? 1 + costs.openedWeight : 1)
+    const bytes =
+      valueBytes(value) * (value instanceof Lazy || isList(value) || isMap(value) ? 1 + costs.openedWeight : 1)
     if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
     return value
   }
   // Charges are rounded down to whole units, so decoding a small list or map would be free. To prevent that, carry the
   // remainder over to the next charge.
-  let unpaidBytes = 0
-  const pay = (bytes: number): void => {
-    unpaidBytes += bytes
-    const units = Math.floor(unpaidBytes / costs.bytesReadPerUnit)
-    unpaidBytes -= units * costs.bytesReadPerUnit
-    spend(units)
-  }
-  pay(value.byteLength)
-  return value.metered((bytes) => pay(bytes * costs.openedWeight))
+  let unpaidBytes = payForReading(value.byteLength, spend)
+  return value.metered((bytes) => {
+    unpaidBytes = payForReading(unpaidBytes + bytes * costs.openedWeight, spend)
+  })
+}
+
+/** Returns the remainder. */
+function payForReading(bytes: number, spend: Spend): number {
+  if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
+  return bytes % costs.bytesReadPerUnit
 }
 
 /** The maximum combined size of a protobuf field's tag and length prefix. */

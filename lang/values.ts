@@ -1,9 +1,8 @@
 import { exceeded, type TokenError } from './errors.ts'
 import { costs, limits } from './limits.ts'
-import { Encoded, type Opened, opened, type Value } from './value.ts'
+import { Encoded, Lazy, type Opened, opened, type TypeName, type Value } from './value.ts'
 
-/** The name of a value's type in the language. */
-export type TypeName = 'null' | 'bool' | 'int' | 'float' | 'string' | 'bytes' | 'list' | 'map'
+export type { TypeName }
 
 export function typeName(value: Value): TypeName {
   if (value === null) return 'null'
@@ -17,7 +16,7 @@ export function typeName(value: Value): TypeName {
     case 'string':
       return 'string'
     default:
-      if (value instanceof Encoded) return value.type
+      if (value instanceof Lazy) return value.type
       return value instanceof Uint8Array ? 'bytes' : isList(value) ? 'list' : 'map'
   }
 }
@@ -157,12 +156,6 @@ export function isEmpty(value: Opened): boolean {
 /** Charges for building, writing or comparing this many bytes. */
 export function spendBytes(bytes: number, spend: Spend): void {
   if (bytes >= costs.bytesPerUnit) spend(Math.floor(bytes / costs.bytesPerUnit))
-}
-
-/** Looks up a key in a map and returns null if it is absent. Charges for one key comparison. */
-export function lookUpInMap(map: ReadonlyMap<string, Value>, key: string, spend: Spend): Value {
-  spendBytes(key.length, spend)
-  return map.get(key) ?? null
 }
 
 function FREE(): void {}

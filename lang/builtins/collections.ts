@@ -1,6 +1,7 @@
+import { ChangedRecord } from '../changed-record.ts'
 import { formatElementCount } from '../diagnostics/abbreviate.ts'
 import { opened, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, typeName } from '../values.ts'
+import { compareKeys, isList, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { inKeyOrder } from './order.ts'
 import { collisionWeight, entriesWeight, weights } from './weights.ts'
@@ -35,8 +36,8 @@ const set = define(
  * and may be modified in place.
  */
 export function withPart(x: Value, k: Value, v: Value, call: BuiltinCall, mayChange = false): Value {
+  if (typeName(x) === 'map') return withField(x, call.mapKey(k, 'k'), v, call, mayChange)
   const holder = opened(x)
-  if (isMap(holder)) return withEntry(holder, call.mapKey(k, 'k'), v, call, mayChange)
   if (isList(holder)) return withElement(holder, call.int(k, 'k'), v, call, mayChange)
   throw call.wrongType('x', 'a map or list', x, '{}')
 }
@@ -86,6 +87,11 @@ const merge = define(
   'map, map -> *',
   'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
+    const record = ChangedRecord.copyOf(a)
+    if (record?.trySetAll(call.map(b, 'b'))) {
+      call.weigh(entriesWeight(record.names.length + call.map(b, 'b').size))
+      return record
+    }
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]
     call.weigh(2 * entriesWeight(first.size + second.size) + collisionWeight(first, second))
     const both = new Map([...first, ...second])
@@ -113,6 +119,15 @@ function withElement(
   }
   call.buildElements(list.length, weights.element)
   return list.with(Number(index), value)
+}
+
+function withField(map: Value, key: string, value: Value, call: BuiltinCall, mayChange: boolean): Value {
+  const record = mayChange && map instanceof ChangedRecord ? map.fields() : ChangedRecord.copyOf(map)
+  const names = record?.names
+  if (!record?.trySet(key, value)) return withEntry(call.map(map, 'x'), key, value, call, mayChange)
+  // The price includes opening the record later.
+  if (record !== map || record.names !== names) call.weigh(entriesWeight(record.names.length))
+  return record
 }
 
 function withEntry(

@@ -1,4 +1,4 @@
-import { joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
+import { encodePart, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
@@ -22,16 +22,19 @@ export const keyPrefix = define(
 export const keyFunctions = [key, keyPrefix]
 
 function build(parts: readonly Value[], call: BuiltinCall): string {
-  for (const [index, part] of parts.entries()) {
-    if (typeof part === 'string' && part.length > limits.keyBytesMax) call.key(part)
-    const problem = keyPartProblem(part)
-    if (problem !== undefined) {
-      const found = typeof part === 'number' ? problem : typeName(part)
-      throw call.invalidKey(`part ${index + 1} is ${found}; it must be a string, or a number of at most 64 bits`)
-    }
-    if (typeof part === 'string')
-      call.weigh(weights.call + part.length * (/[%/\0]/.test(part) ? weights.call : weights.escaped))
-    else call.weigh(typeof part === 'number' ? weights.decimal : weights.call)
+  return call.key(parts.map((part, index) => checkedPart(part, index, call)).join('/'))
+}
+
+/** Validates and encodes the part at `index`, and charges for it. */
+export function checkedPart(part: Value, index: number, call: BuiltinCall): string {
+  if (typeof part === 'string' && part.length > limits.keyBytesMax) call.key(part)
+  const problem = keyPartProblem(part)
+  if (problem !== undefined) {
+    const found = typeof part === 'number' ? problem : typeName(part)
+    throw call.invalidKey(`part ${index + 1} is ${found}; it must be a string, or a number of at most 64 bits`)
   }
-  return call.key(joinKey(parts as readonly KeyPart[]))
+  if (typeof part === 'string')
+    call.weigh(weights.call + part.length * (/[%/\0]/.test(part) ? weights.call : weights.escaped))
+  else call.weigh(typeof part === 'number' ? weights.decimal : weights.call)
+  return encodePart(part as KeyPart)
 }

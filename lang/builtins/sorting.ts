@@ -1,6 +1,6 @@
 import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
-import { type Opened, opened, type Value } from '../value.ts'
-import { isList, isMap, lookUpInMap, typeName } from '../values.ts'
+import { fieldOf, type Opened, opened, type Value } from '../value.ts'
+import { isList, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'
@@ -50,8 +50,7 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
   const without: Value[] = []
   const rows: { readonly element: Value; readonly value: Value }[] = []
   for (const [index, element] of list.entries()) {
-    const value =
-      typeof k === 'string' ? memberOf(opened(element), k, index, call) : itemOf(opened(element), k, index, call)
+    const value = typeof k === 'string' ? memberOf(element, k, index, call) : itemOf(opened(element), k, index, call)
     if (value === null) without.push(element)
     else rows.push({ element, value })
   }
@@ -66,10 +65,12 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
   return without.concat(rows.map(({ element }) => element))
 }
 
-function memberOf(element: Opened, k: string, index: number, call: BuiltinCall): Value {
+function memberOf(element: Value, k: string, index: number, call: BuiltinCall): Value {
   // A scan returns `[key, value]` pairs. A pair has no named fields, so look up the field in the pair's value.
-  const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
-  if (isMap(map)) return lookUpInMap(map, k, call.context.spend)
+  const pair = typeName(element) === 'list' ? call.list(element, 'list') : undefined
+  call.weigh(k.length)
+  const field = fieldOf(pair?.length === 2 ? (pair[1] ?? null) : element, k)
+  if (field !== undefined) return field
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)
 }
 

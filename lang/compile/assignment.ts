@@ -7,7 +7,7 @@ import { conform, conformPart, type Expectation } from '../module/conform.ts'
 import { joinLists } from '../runtime/arithmetic.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
-import { isList } from '../values.ts'
+import { isList, typeName } from '../values.ts'
 import { assignOwned, compileInPlaceCall, isOwned } from './change.ts'
 import { elementOf, memberOf } from './containers.ts'
 import type { Evaluate, Scope } from './evaluate.ts'
@@ -71,8 +71,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     let old = frame.variables[slot] ?? null
     for (const part of path) {
       frame.step(part.at)
-      const holder = opened(old ?? implicitContainer(part))
-      if (isList(holder) && part.key === BigInt(holder.length)) throw indexPastEndError(part)
+      const holder = typeName(old) === 'map' ? old : opened(old ?? implicitContainer(part))
+      if (Array.isArray(holder) && part.key === BigInt(holder.length)) throw indexPastEndError(part)
       holders.push(holder)
       const { key, at } = part
       old =

@@ -52,9 +52,12 @@ function checkArgument(value: Value, expectation: Expectation, frame: Frame): Va
   return checked
 }
 
-/** Wraps a return expression in a check of the declared result type, if any. Errors point to the token `at`. */
-export function compileResult(value: Evaluate, { result }: Declaration, at: number): Evaluate {
+/**
+ * Wraps a return expression in a check of the declared result type, if any. Errors point to the token `at`.
+ * The client must not receive the undeclared fields of a named type.
+ */
+export function compileResult(value: Evaluate, { result, isExported }: Declaration, at: number): Evaluate {
   if (result === null) return value
-  const expectation: Expectation = { type: result, subject: 'the result', at, undeclared: 'keep' }
+  const expectation: Expectation = { type: result, subject: 'the result', at, undeclared: isExported ? 'drop' : 'keep' }
   return (frame) => conform(value(frame), expectation, frame.spend)
 }

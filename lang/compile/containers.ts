@@ -3,8 +3,8 @@ import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'
-import { type Opened, opened, type Value } from '../value.ts'
-import { isList, isMap, lookUpInMap, type Spend, spendBytes, typeName } from '../values.ts'
+import { fieldOf, type Opened, opened, type Value } from '../value.ts'
+import { compareKeys, isList, isMap, type Spend, spendBytes, typeName } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 /** Compiles a list literal, `[item, …]`. */
@@ -23,6 +23,21 @@ export function compileList({ items, at }: ListNode, compile: Compile): Evaluate
 export function compileMap({ entries, at }: MapNode, compile: Compile): Evaluate {
   const compiled = entries.map((entry) => ({ key: compile(entry.key), value: compile(entry.value), keyAt: entry.at }))
   const cost = entries.length * costs.step
+  const words = entries.flatMap(({ key }, index) =>
+    key.type === 'constant' && typeof key.value === 'string' ? { name: key.value, index } : [],
+  )
+  if (words.length === entries.length) {
+    // The checker has rejected repeated words.
+    words.sort((a, b) => compareKeys(a.name, b.name))
+    return (frame) => {
+      const values = compiled.map(({ value }) => value(frame))
+      frame.step(at)
+      frame.spend(cost)
+      const map = new Map<string, Value>()
+      for (const { name, index } of words) map.set(name, values[index] ?? null)
+      return map
+    }
+  }
   return (frame) => {
     const found: EvaluatedEntry[] = []
     for (const { key, value, keyAt } of compiled) {
@@ -66,10 +81,10 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
       if (step.type === 'index') {
         const index = step.index(frame)
         frame.step(at)
-        value = elementOf(opened(value), index, at, frame.spend)
+        value = elementOf(value, index, at, frame.spend)
       } else {
         frame.step(at)
-        value = memberOf(opened(value), step.name, at, frame.spend)
+        value = memberOf(value, step.name, at, frame.spend)
       }
     }
     return value
@@ -77,14 +92,15 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
 }
 
 /** Evaluates `target[index]`. */
-export function elementOf(target: Opened, index: Value, at: number, spend: Spend): Value {
+export function elementOf(container: Value, index: Value, at: number, spend: Spend): Value {
+  if (typeof index === 'string' && typeName(container) === 'map') return memberOf(container, index, at, spend)
+  const target = opened(container)
   if (isList(target)) {
     if (typeof index === 'bigint') return elementAt(target, index, at)
     const advice = typeof index === 'number' ? '; write int(x)' : ''
     throw new TokenError('type_error', `a list is indexed by an int, not ${typeName(index)}${advice}`, at)
   }
   if (isMap(target)) {
-    if (typeof index === 'string') return lookUpInMap(target, index, spend)
     const advice = typeof index === 'bigint' ? '; write str(n)' : ''
     throw new TokenError('type_error', `a map is indexed by a string, not ${typeName(index)}${advice}`, at)
   }
@@ -103,11 +119,13 @@ function elementAt(list: readonly Value[], index: bigint, at: number): Value {
 }
 
 /** Evaluates `target.name`. */
-export function memberOf(target: Opened, name: string, at: number, spend: Spend): Value {
-  if (isMap(target)) return lookUpInMap(target, name, spend)
+export function memberOf(target: Value, name: string, at: number, spend: Spend): Value {
+  spendBytes(name.length, spend)
+  const field = fieldOf(target, name)
+  if (field !== undefined) return field
   throw new TokenError(
     'type_error',
-    `${typeName(target)} has no member ${abbreviate(name)}${adviceOnMember(target, name)}`,
+    `${typeName(target)} has no member ${abbreviate(name)}${adviceOnMember(opened(target), name)}`,
     at,
   )
 }

@@ -1,10 +1,11 @@
 // A declared key is an ordinary string. The frame remembers which strings came from a declaration, so their values are
 // checked even if the key has passed through variables, lists or other programs.
 import type { CallExpression, DeclaredKey, Expression, Scan, Type } from '../ast.ts'
-import { key, keyPrefix } from '../builtins/keys.ts'
+import { BuiltinCall } from '../builtins/call.ts'
+import { checkedPart, key, keyPrefix } from '../builtins/keys.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
-import { fillParts } from '../key-parts.ts'
+import { encodePart, fillParts } from '../key-parts.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
@@ -23,14 +24,29 @@ export function compileKeyCall({ args, at }: CallExpression, declared: DeclaredK
       undeclared: 'keep',
     }),
   )
+  const isWhole = args.length === parameters.length
+  const { signature } = isWhole ? key : keyPrefix
+  // A fixed part is encoded now. A number is the position of an argument.
+  const layout = fillParts(parts, [...args.keys()]).map((part) => (typeof part === 'string' ? encodePart(part) : part))
+  const cost =
+    costs.call +
+    layout.reduce(
+      (sum: number, part) => sum + (typeof part === 'string' ? Math.ceil(part.length / costs.bytesPerUnit) : 0),
+      0,
+    )
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
-    frame.step(at, costs.call)
+    frame.step(at, cost)
     // The converted value is not used, because a large int would lose digits as a float.
-    for (const [index, expectation] of expectations.entries()) conform(values[index] ?? null, expectation, frame.spend)
-    const filled = fillParts(parts, values)
-    if (args.length < parameters.length) return keyPrefix.call(filled, frame, at)
-    return remember(key.call(filled, frame, at) as string, value, frame)
+    expectations.forEach((expectation, index) => void conform(values[index] ?? null, expectation, frame.spend))
+    const call = new BuiltinCall(signature, frame, at)
+    let text = ''
+    for (let index = 0; index < layout.length; index++) {
+      const part = layout[index] ?? ''
+      text +=
+        (index === 0 ? '' : '/') + (typeof part === 'string' ? part : checkedPart(values[part] ?? null, index, call))
+    }
+    return isWhole ? remember(call.key(text), value, frame) : layout.length === 0 ? '' : call.key(`${text}/`)
   }
 }
 

@@ -1,6 +1,7 @@
+import { parseExactKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { hasLayout, parseDefinition, partsOf, recordPrefix } from './definition.ts'
+import { hasLayout, parseDefinition, recordPrefix } from './definition.ts'
 import { type Derived, deriveEntries, type Index } from './entries.ts'
 
 /** The hidden key of the catalog, and the prefix of all keys that belong to indexes. It is short because they are many. */
@@ -72,7 +73,7 @@ export class Catalog {
   /** Returns a function that derives the key's entries from its value, or undefined if no index covers the key. */
   deriverFor(key: string): ((value: Value) => Derived) | undefined {
     const candidates = this.candidatesFor(key)
-    const parts = candidates && partsOf(key)
+    const parts = candidates && parseExactKey(key)
     if (candidates === undefined || parts === undefined) return undefined
     const indexes = candidates.filter(({ definition }) => hasLayout(parts, definition))
     return indexes.length === 0 ? undefined : (value) => deriveEntries(indexes, key, parts, value)

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { DeclaredIndex, Expression } from '../ast.ts'
-import { joinKey, type KeyPart, parseKey } from '../key-parts.ts'
+import { joinKey, type KeyPart } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { isWellFormed } from '../text.ts'
@@ -67,14 +67,9 @@ export function recordPrefix({ layout }: IndexDefinition): string {
 }
 
 /**
- * Splits a key into its parts. Returns undefined if `key(…)` would spell them differently, because such a key lies
- * outside the prefix that a reader of its parts must have access to.
+ * Whether an index covers the key with these parts, which must come from `parseExactKey`. A key that is spelled
+ * differently lies outside the prefix that a reader of its parts must have access to.
  */
-export function partsOf(key: string): readonly KeyPart[] | undefined {
-  const parts = parseKey(key)
-  return joinKey(parts) === key ? parts : undefined
-}
-
 export function hasLayout(parts: readonly KeyPart[], { layout }: IndexDefinition): boolean {
   return (
     parts.length === layout.length &&

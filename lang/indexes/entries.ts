@@ -1,10 +1,10 @@
 // The hidden keys that make up an index. See "Indexes" in docs/internals/formats.md.
 import { exceeded, type TokenError } from '../errors.ts'
-import type { KeyPart } from '../key-parts.ts'
+import { type KeyPart, parseExactKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
-import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
-import { hasLayout, type IndexDefinition, partsOf } from './definition.ts'
+import { fieldOf, opened, type Value } from '../value.ts'
+import { isList } from '../values.ts'
+import { hasLayout, type IndexDefinition } from './definition.ts'
 
 /** An index in a store. Writes maintain it unless it is being removed, and programs can read it once it is ready. */
 export interface Index {
@@ -79,7 +79,7 @@ export function deriveEntries(
 
 /** Returns a record's entries in one index, which need not cover the key. */
 export function entriesIn(index: Index, key: string, value: Value, only?: string): Derived {
-  const parts = partsOf(key)
+  const parts = parseExactKey(key)
   const indexes = parts !== undefined && hasLayout(parts, index.definition) ? [index] : []
   return deriveEntries(indexes, key, parts ?? [], value, only)
 }
@@ -89,16 +89,17 @@ const ONE_ENTRY = [NO_LIST] as const
 
 /** Returns the elements of the list column, and the encoded columns around it. Undefined if the record is left out. */
 function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], value: Value) {
-  let [before, after] = ['', '']
+  let before = ''
+  let after = ''
   let elements: readonly (Value | typeof NO_LIST)[] = ONE_ENTRY
   for (const column of columns) {
     if (typeof column === 'object') {
-      const list = opened(fieldOf(value, column[0]))
+      const list = opened(fieldOf(value, column[0]) ?? null)
       if (!isList(list)) return undefined
       elements = list
       continue
     }
-    const encoded = encodeValue(typeof column === 'number' ? (parts[column] ?? null) : fieldOf(value, column))
+    const encoded = encodeValue((typeof column === 'number' ? parts[column] : fieldOf(value, column)) ?? null)
     if (encoded === undefined) return undefined
     if (elements === ONE_ENTRY) before += encoded
     else after += encoded
@@ -111,14 +112,9 @@ function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
   return columns.some((column) => {
     if (typeof column === 'number') return false
     const field = fieldOf(value, String(column))
-    if (field === null) return !isMap(opened(value))
+    if (field === null || field === undefined) return field === undefined
     return typeof column === 'object' ? !isList(opened(field)) : encodeValue(field) === undefined
   })
-}
-
-export function fieldOf(value: Value, name: string): Value {
-  const record = opened(value)
-  return isMap(record) ? (record.get(name) ?? null) : null
 }
 
 /** The value that is stored under an entry's key. */
@@ -140,6 +136,7 @@ export function encodeValue(value: Value): string | undefined {
   const most = limits.indexedBytesMax
   switch (typeof value) {
     case 'string':
+      if (value.length <= most && !value.includes('\0') && !value.includes('\u0001')) return `s${value}\0`
       // biome-ignore lint/suspicious/noControlCharactersInRegex: U+0000 ends a value, and U+0001 escapes it.
       return `s${value.slice(0, most).replace(/[\0\u0001]/g, (found) => (found === '\0' ? '\u0001\u0001' : '\u0001\u0002'))}\0`
     case 'boolean':
@@ -160,12 +157,14 @@ function encodeNumber(value: bigint | number): string {
   const distance = typeof value === 'number' || Number.isSafeInteger(nearest) ? 0 : Number(value - BigInt(nearest))
   FLOAT.setFloat64(0, nearest)
   const mask = nearest < 0 ? -1 : 0
-  const digits = (bits: number) => (bits >>> 0).toString(16).padStart(8, '0')
-  return (
-    digits(FLOAT.getInt32(0) ^ (mask | 0x8000_0000)) +
-    digits(FLOAT.getInt32(4) ^ mask) +
-    (2_048 + distance).toString(16)
-  )
+  const high = hexOf(FLOAT.getInt32(0) ^ (mask | 0x8000_0000))
+  return high + hexOf(FLOAT.getInt32(4) ^ mask) + (distance === 0 ? '800' : (0x800 + distance).toString(16))
+}
+
+/** Formats 32 bits as eight digits, several times faster than `toString(16)`. */
+function hexOf(bits: number): string {
+  const digit = (shift: number) => '0123456789abcdef'.charCodeAt((bits >>> shift) & 15)
+  return String.fromCharCode(digit(28), digit(24), digit(20), digit(16), digit(12), digit(8), digit(4), digit(0))
 }
 
 export function fitsInEntry(values: string): boolean {

@@ -1,8 +1,8 @@
 // Writes that succeed although an index does not apply to them. See "When an index does not apply" in docs/indexes.md.
 import { type KeyPart, parseKey } from '../key-parts.ts'
-import type { Value } from '../value.ts'
+import { fieldOf, type Value } from '../value.ts'
 import type { Catalog } from './catalog.ts'
-import { fieldOf, type Index } from './entries.ts'
+import type { Index } from './entries.ts'
 
 export interface IndexGap {
   /** `unready` means that a unique index is not deployed or not built. Otherwise the key or the value does not fit. */
@@ -38,6 +38,6 @@ function resembles({ definition }: Index, parts: readonly KeyPart[], value: Valu
     (mayBeLonger ? parts.length >= layout.length : parts.length === layout.length) &&
     layout.some(isFixed) &&
     layout.every((kind, position) => !isFixed(kind) || kind.includes(String(parts[position]))) &&
-    fields.every((name) => fieldOf(value, name) !== null)
+    fields.every((name) => (fieldOf(value, name) ?? null) !== null)
   )
 }

@@ -1,12 +1,13 @@
 import type { Field, Type } from '../ast.ts'
 import { collisionWeight, entriesWeight, Meter, weights } from '../builtins/weights.ts'
+import { ChangedRecord } from '../changed-record.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
-import { Encoded, opened, type Value } from '../value.ts'
-import { isList, isMap, type Spend, typeName } from '../values.ts'
+import { Encoded, type Fields, Lazy, opened, type Value } from '../value.ts'
+import { isList, isMap, type Spend, type TypeName, typeName } from '../values.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
@@ -42,7 +43,7 @@ export function conformPart(part: Value, path: readonly Value[], expectation: Ex
 /** The type of a list's element, a map's value or a record's field. An undeclared field has the type `any`. */
 export function partType(declared: Type, step: number | string): Type {
   const type = required(declared)
-  if (type.kind === 'record') return typesOf(type.fields).get(String(step)) ?? ANY
+  if (type.kind === 'record') return planOf(type.fields).byName.get(String(step))?.type ?? ANY
   return 'of' in type ? type.of : ANY
 }
 
@@ -80,12 +81,23 @@ class TypeCheck {
     if (typeName(value) !== (type.kind === 'record' ? 'map' : type.kind)) {
       throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
     }
-    if (value instanceof Encoded) this.#meter.add(weights.jsonMap)
+    if (!(value instanceof Encoded)) return this.#contents(value, type) ?? value
+    if (value.checkedType === type && this.#expectation.undeclared === 'keep') return value
+    this.#meter.add(weights.call)
+    const copy = this.#contents(value, type)
+    if (copy === undefined) value.checkedType = type
+    return copy ?? value
+  }
+
+  #contents(value: Value, type: Type): Value | undefined {
+    if (type.kind === 'record') return this.#record(value, type.fields)
+    if (type.kind === 'list' && value instanceof Encoded && SCALARS.includes(type.of.kind)) {
+      const length = value.lengthIfAll(type.of.kind)
+      if (length !== undefined) return void this.#meter.add(length * weights.taken)
+    }
     const container = opened(value)
-    if (type.kind === 'list' && isList(container)) return this.#list(container, type.of) ?? value
-    if (type.kind === 'map' && isMap(container)) return this.#map(container, () => type.of) ?? value
-    if (type.kind === 'record' && isMap(container)) return this.#record(container, type.fields) ?? value
-    return value
+    if (type.kind === 'list' && isList(container)) return this.#list(container, type.of)
+    return type.kind === 'map' && isMap(container) ? this.#map(container, type.of) : undefined
   }
 
   // `#list`, `#map` and `#record` check the elements of a container. They return a copy of the container if an int
@@ -93,7 +105,8 @@ class TypeCheck {
 
   #list(list: readonly Value[], type: Type): Value | undefined {
     let copy: Value[] | undefined
-    for (const [index, element] of list.entries()) {
+    for (let index = 0; index < list.length; index++) {
+      const element = list[index] ?? null
       const checked = this.#part(index, element, type)
       if (checked === element) continue
       copy ??= [...list]
@@ -102,11 +115,11 @@ class TypeCheck {
     return copy
   }
 
-  #map(map: ReadonlyMap<string, Value>, typeOf: (key: string) => Type): Map<string, Value> | undefined {
+  #map(map: ReadonlyMap<string, Value>, type: Type): Map<string, Value> | undefined {
     this.#meter.add(entriesWeight(map.size))
     let copy: Map<string, Value> | undefined
     for (const [key, item] of map) {
-      const checked = this.#part(key, item, typeOf(key))
+      const checked = this.#part(key, item, type)
       if (checked === item) continue
       if (copy === undefined) this.#meter.add(2 * collisionWeight(map))
       copy ??= new Map(map)
@@ -115,18 +128,46 @@ class TypeCheck {
     return copy
   }
 
-  #record(map: ReadonlyMap<string, Value>, fields: readonly Field[]): Value | undefined {
-    const types = typesOf(fields)
+  #record(record: Value, declared: readonly Field[]): Value | undefined {
+    const { byName, requiredCount } = planOf(declared)
     const { undeclared } = this.#expectation
-    const copy = this.#map(map, (key) => {
-      const type = types.get(key)
-      if (type !== undefined || undeclared !== 'reject') return type ?? ANY
-      throw this.#error(`has the unknown field ${JSON.stringify(abbreviate(key))}${suggestion(key, types.keys())}`)
-    })
-    for (const { name, type } of fields) if (!map.has(name)) this.#part(name, null, type)
-    if (undeclared !== 'drop' || !this.#isInNamedType) return copy
-    const declared = [...(copy ?? map)].filter(([key]) => types.has(key))
-    return declared.length === map.size ? copy : new Map(declared)
+    const fields =
+      (record instanceof Lazy && record.fields()) || new MapFields(opened(record) as ReadonlyMap<string, Value>)
+    const { names } = fields
+    let missing = requiredCount
+    let dropsFields = false
+    let converted: Map<string, Value> | undefined
+    this.#meter.add(names.length * weights.field)
+    for (let position = 0; position < names.length; position++) {
+      const name = names[position] ?? ''
+      const field = byName.get(name)
+      if (field === undefined) {
+        if (undeclared === 'reject')
+          throw this.#error(
+            `has the unknown field ${JSON.stringify(abbreviate(name))}${suggestion(name, byName.keys())}`,
+          )
+        dropsFields = undeclared === 'drop' && this.#isInNamedType
+        continue
+      }
+      if (field.isRequired) missing -= 1
+      if (field.scalar === 'any' || field.scalar === fields.typeAt(position)) continue
+      const value = fields.valueAt(position)
+      const checked = this.#part(name, value, field.type)
+      if (checked !== value) converted = (converted ?? new Map()).set(name, checked)
+    }
+    if (missing > 0) {
+      const present = new Set(names)
+      for (const { name, type } of declared) if (!present.has(name)) this.#part(name, null, type)
+    }
+    if (converted === undefined && !dropsFields) return undefined
+    this.#meter.add(entriesWeight(names.length) - names.length * weights.field)
+    if (converted !== undefined && fields instanceof MapFields) this.#meter.add(2 * collisionWeight(fields.map))
+    const changed = dropsFields ? undefined : ChangedRecord.copyOf(record)
+    if (changed?.trySetAll(converted ?? [])) return changed
+    const copy = new Map<string, Value>()
+    for (const [position, name] of names.entries())
+      if (!dropsFields || byName.has(name)) copy.set(name, converted?.get(name) ?? fields.valueAt(position))
+    return copy
   }
 
   #part(step: number | string, value: Value, type: Type): Value {
@@ -150,7 +191,42 @@ export function formatStep(step: number | string): string {
   return isWord(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
-const typesOf = memoize((fields: readonly Field[]) => new Map(fields.map(({ name, type }) => [name, type])))
+/** Lets one loop check both decoded and encoded records. */
+class MapFields implements Fields {
+  readonly map: ReadonlyMap<string, Value>
+  readonly names: readonly string[]
+  readonly #values: readonly Value[]
+
+  constructor(map: ReadonlyMap<string, Value>) {
+    this.map = map
+    this.names = [...map.keys()]
+    this.#values = [...map.values()]
+  }
+
+  typeAt(position: number): TypeName {
+    return typeName(this.valueAt(position))
+  }
+
+  valueAt(position: number): Value {
+    return this.#values[position] ?? null
+  }
+}
+
+/** What the check of a record can know in advance. A field whose type is `scalar` need not be decoded. */
+const planOf = memoize((fields: readonly Field[]) => {
+  const planned = fields.map(({ name, type }) => ({
+    name,
+    type,
+    isRequired: type.kind !== 'optional' && type.kind !== 'any',
+    scalar: SCALARS.find((kind) => kind === required(type).kind),
+  }))
+  return {
+    byName: new Map(planned.map((field) => [field.name, field])),
+    requiredCount: planned.filter(({ isRequired }) => isRequired).length,
+  }
+})
+
+const SCALARS: readonly Type['kind'][] = ['any', 'bool', 'int', 'float', 'string', 'bytes']
 const valuesOf = memoize((values: readonly string[]) => new Set(values))
 
 const ANY: Type = { kind: 'any' }

@@ -1,4 +1,4 @@
-import type { Declaration, Type } from '../ast.ts'
+import type { Declaration } from '../ast.ts'
 import { ABORTED, compileResult } from '../compile/calls.ts'
 import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
@@ -35,8 +35,6 @@ export class EntryPoint {
   readonly #routine: Routine
   /** What to report for each declared unique index, if the store does not enforce it. */
   readonly #uniqueIndexes: readonly IndexGap[]
-  /** Set if the result contains a named type, whose undeclared fields the caller must not receive. */
-  readonly #result: Expectation | null
   readonly #parameters: readonly (Expectation & { readonly name: string })[]
 
   constructor(module: ResolvedModule) {
@@ -59,8 +57,6 @@ export class EntryPoint {
         index: { name: `${module.name}.${each.name}`, text: definitionOf(each) },
         at: each.at,
       }))
-    const { result: type, at } = program.declaration
-    this.#result = type !== null && mentionsName(type) ? { type, subject: 'the result', at, undeclared: 'drop' } : null
     this.#parameters = program.declaration.parameters.map((field) => ({
       ...field,
       subject: `the argument ${abbreviate(field.name)}`,
@@ -94,8 +90,7 @@ export class EntryPoint {
   readonly perform = (frame: Frame): void => {
     try {
       const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
-      const result = this.#result === null ? value : conform(value, this.#result, frame.spend)
-      frame.end(result, false, this.#program.declaration.at)
+      frame.end(value, false, this.#program.declaration.at)
       if (this.#uniqueIndexes.length > 0) this.#reportUnenforced(frame)
     } catch (error) {
       if (error !== ABORTED) throw error
@@ -159,11 +154,4 @@ function compileRoutine(
   const routine = { declaration, run, slots: facts.variables.size + facts.localCount }
   routines.set(declaration.name, routine)
   return routine
-}
-
-function mentionsName(type: Type): boolean {
-  if (type.name !== undefined) return true
-  return 'of' in type
-    ? mentionsName(type.of)
-    : 'fields' in type && type.fields.some((field) => mentionsName(field.type))
 }

@@ -55,6 +55,8 @@ export class Frame implements CallContext, Meter {
   scanned = 0
   /** The value passed to `return` or `abort`, or null if there is none. */
   value: Value = null
+  /** The size of the program's result. */
+  resultBytes = valueBytes(null)
   /** Whether the program ran `abort`, in which case nothing is written. */
   hasAborted = false
   readonly #uuid: (() => string) | undefined
@@ -96,7 +98,8 @@ export class Frame implements CallContext, Meter {
 
   /** Records the program's result value and whether the program aborted. */
   end(value: Value, hasAborted: boolean, at: number): void {
-    if (valueBytes(value) === Number.POSITIVE_INFINITY) throw tooDeep('the returned value', at)
+    this.resultBytes = valueBytes(value)
+    if (this.resultBytes === Number.POSITIVE_INFINITY) throw tooDeep('the returned value', at)
     this.value = value
     this.hasAborted = hasAborted
   }

@@ -6,7 +6,7 @@ import { keyProblem, prefixProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { valueBytes } from '../size.ts'
 import { isWellFormed } from '../text.ts'
-import { Encoded, type Value } from '../value.ts'
+import { Lazy, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
 
 /**
@@ -98,7 +98,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
       if (Number.isFinite(value)) return Object.is(value, -0) ? 0 : value
       throw invalid(`${named(name)} contains a float that is not finite`)
     case 'object':
-      if (value instanceof Uint8Array || value instanceof Encoded) return value
+      if (value instanceof Uint8Array || value instanceof Lazy) return value
       if (isList(value)) return canonicalList(value, name, depth)
       if (isMap(value)) return canonicalMap(value, name, depth)
       break

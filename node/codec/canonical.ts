@@ -105,12 +105,13 @@ const LEVEL_BYTES_MIN = 4
 
 /** Given the offset `at` of a length-delimited field's tag, returns the offset where the field's content starts. */
 export function contentOf(bytes: Uint8Array, at: number): number {
-  return at + 1 + varintBytes(lengthAt(bytes, at + 1))
+  return (bytes[at + 1] ?? 0) < 0x80 ? at + 2 : at + 1 + varintBytes(lengthAt(bytes, at + 1))
 }
 
 /** Given the offset `at` of a length-delimited field's tag, returns the offset just past the end of the field. */
 export function endOf(bytes: Uint8Array, at: number): number {
-  return contentOf(bytes, at) + lengthAt(bytes, at + 1)
+  const first = bytes[at + 1] ?? 0
+  return first < 0x80 ? at + 2 + first : contentOf(bytes, at) + lengthAt(bytes, at + 1)
 }
 
 /** Reads a varint length. Returns -1 if it exceeds 28 bits or is not minimally encoded. */

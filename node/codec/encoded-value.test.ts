@@ -1,8 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { ChangedRecord } from '../../lang/changed-record.ts'
 import { limits, type Value, valueBytes } from '../../lang/index.ts'
 import { DECODED_RATIO_MAX } from '../../lang/size.ts'
 import { Encoded } from '../../lang/value.ts'
+import { typeName } from '../../lang/values.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
@@ -123,6 +125,50 @@ describe('an encoded value', () => {
         expect(trustedValue(bytes)).toEqual(decodeValue(bytes))
       }),
       { numRuns: rounds(1_000, 200) },
+    )
+  })
+
+  it('reports the fields and types that decoding finds, and copies the unchanged fields', () => {
+    let records = 0
+    fc.assert(
+      fc.property(
+        fc.array(fc.tuple(fc.string({ unit: 'binary', maxLength: 3 }), anyValue(longText)), { minLength: 2 }),
+        (pairs) => {
+          const [[name, value], map] = [
+            pairs[0]!,
+            decodeValue(encodeValue(new Map(pairs.slice(1)))) as Map<string, Value>,
+          ]
+          const types = [...map.values()].map(typeName)
+          const length = new Set(types).size === 1 ? map.size : undefined
+          expect((toEncoded([...map.values()]) as Encoded).lengthIfAll(types[0]!)).toBe(length)
+          const record = ChangedRecord.copyOf(toEncoded(map))
+          expect(record === undefined).toBe(map.has(''))
+          if (record === undefined) return
+          records += 1
+          expect(record.names.map((each, at) => [each, record.valueAt(at)])).toEqual([...map])
+          expect(record.names.map((_, at) => record.typeAt(at))).toEqual(types)
+          record.trySet(name, value)
+          expect(hex(encodeValue(record))).toBe(hex(encodeValue(map.set(name, value))))
+        },
+      ),
+      { numRuns: rounds(3_000, 300) },
+    )
+    expect(records).toBeGreaterThan(50)
+  })
+
+  it('finishes reading the fields of damaged bytes, and fails only if they are not canonical', () => {
+    fc.assert(
+      fc.property(damagedBytes, (bytes) => {
+        try {
+          const value = trustedValue(bytes)
+          if (value instanceof Encoded) value.lengthIfAll('int')
+          const record = ChangedRecord.copyOf(value)
+          for (const at of record?.names.keys() ?? []) expect(typeName(record!.valueAt(at))).toBe(record!.typeAt(at))
+        } catch {
+          expect(canonicalSize(bytes)).toBeNaN()
+        }
+      }),
+      { numRuns: rounds(20_000, 2_000) },
     )
   })
 

@@ -1,11 +1,12 @@
 import { limits } from '../../lang/limits.ts'
-import { type Container, Encoded, opened, type Value } from '../../lang/value.ts'
+import { type Container, Encoded, type EncodedFields, Lazy, mapOfFields, type Value } from '../../lang/value.ts'
 import { isEmpty } from '../../lang/values.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
-import { LevelReader } from './level.ts'
+import { LevelReader, type Parent } from './level.ts'
+import { type FieldSource, findFields, lengthIfAll } from './record-fields.ts'
 import { asBuffer } from './records.ts'
 import { ValueReader } from './value-reader.ts'
 import { writeValue } from './value-writer.ts'
@@ -15,7 +16,7 @@ import { writeValue } from './value-writer.ts'
 // decoding them.
 
 /** A list or map in its canonical encoding (see canonical.ts). */
-class EncodedValue extends Encoded {
+class EncodedValue extends Encoded implements FieldSource, Parent {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
@@ -24,6 +25,7 @@ class EncodedValue extends Encoded {
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
   #opened: Container | undefined
+  #fields: EncodedFields | undefined
 
   constructor(source: Buffer, start = 0, end = source.length, depth = 0, onOpen?: (bytes: number) => void) {
     super()
@@ -48,12 +50,39 @@ class EncodedValue extends Encoded {
 
   open(): Container {
     if (this.#opened !== undefined) return this.#opened
-    const [source, depth] = [this.#source, this.#depth + 1]
-    const reader = new LevelReader(source, (start, end) => new EncodedValue(source, start, end, depth, this.#onOpen))
-    const level = reader.read(this.#start, this.#end)
-    this.#onOpen?.(reader.size)
-    this.#opened = level
-    return level
+    if (this.#fields !== undefined) this.#opened = mapOfFields(this.#fields)
+    else {
+      const reader = new LevelReader(this.#source, this)
+      const level = reader.read(this.#start, this.#end)
+      this.charge(reader.size)
+      this.#opened = level
+    }
+    return this.#opened
+  }
+
+  fields(): EncodedFields | undefined {
+    if (this.#opened !== undefined || this.type === 'list') return undefined
+    this.#fields ??= findFields(this, this.#source, this.#start, this.#end)
+    return this.#fields
+  }
+
+  lengthIfAll(type: string): number | undefined {
+    return this.type === 'list' ? lengthIfAll(type, this.#source, this.#start, this.#end) : undefined
+  }
+
+  decodeAt(offset: number): Value {
+    const reader = new LevelReader(this.#source, this)
+    const value = reader.value(offset, this.#end)
+    this.charge(reader.size)
+    return value
+  }
+
+  nested(start: number, end: number): Value {
+    return new EncodedValue(this.#source, start, end, this.#depth + 1, this.#onOpen)
+  }
+
+  charge(bytes: number): void {
+    this.#onOpen?.(bytes)
   }
 
   metered(onOpen: (bytes: number) => void): Encoded {
@@ -186,6 +215,6 @@ function readScalar(reader: WireReader, end: number): Value {
 export function toEncoded(value: Value): Value {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   if (value instanceof EncodedValue) return value.detached()
-  if (isEmpty(opened(value))) return value
+  if (!(value instanceof Lazy) && isEmpty(value)) return value
   return new EncodedValue(asBuffer(encodeToSharedBuffer((writer) => writeValue(writer, value))))
 }

@@ -5,8 +5,10 @@ import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 
-/** Returns a placeholder for a non-empty list or map, so that the given byte range can be decoded later. */
-export type Nested = (start: number, end: number) => Value
+export interface Parent {
+  /** Returns a placeholder for a non-empty list or map, so that the given byte range can be decoded later. */
+  nested(start: number, end: number): Value
+}
 
 /**
  * Decodes a list or map, but leaves any lists and maps inside it encoded.
@@ -18,11 +20,11 @@ export class LevelReader {
   /** The decoded size of the list or map, excluding any lists and maps inside it. See `decodedBytes`. */
   size = FIELD_BYTES
   readonly #source: Buffer
-  readonly #nested: Nested
+  readonly #parent: Parent
 
-  constructor(source: Buffer, nested: Nested) {
+  constructor(source: Buffer, parent: Parent) {
     this.#source = source
-    this.#nested = nested
+    this.#parent = parent
   }
 
   read(start: number, end: number): Container {
@@ -32,7 +34,7 @@ export class LevelReader {
 
   #list(start: number, end: number): Container {
     const items: Value[] = []
-    for (let at = start; at < end; at = endOf(this.#source, at)) items.push(this.#value(at, end))
+    for (let at = start; at < end; at = endOf(this.#source, at)) items.push(this.value(at, end))
     this.size += items.length * FIELD_BYTES
     return items
   }
@@ -46,7 +48,7 @@ export class LevelReader {
       const field = source[first] === ValuePairTag.key ? endOf(source, first) : first
       const key = field === first ? first : contentOf(source, first)
       this.size += field - key
-      map.set(decodeKey(source, key, field), this.#value(field, end))
+      map.set(decodeKey(source, key, field), this.value(field, end))
     }
     this.size += map.size * 3 * FIELD_BYTES
     return map
@@ -55,7 +57,7 @@ export class LevelReader {
   /**
    * Decodes one list item or map value. Its protobuf field starts at offset `field` and must not extend past `limit`.
    */
-  #value(field: number, limit: number): Value {
+  value(field: number, limit: number): Value {
     const source = this.#source
     const start = contentOf(source, field)
     const end = endOf(source, field)
@@ -80,21 +82,26 @@ export class LevelReader {
         this.size += FIELD_BYTES + end - contentOf(source, start)
         return copyOf(source.subarray(contentOf(source, start), end))
       case ValueTag.list:
-        return end - start > 2 ? this.#nested(start, end) : NO_ITEMS
+        return end - start > 2 ? this.#parent.nested(start, end) : NO_ITEMS
       case ValueTag.map:
-        return end - start > 2 ? this.#nested(start, end) : NO_PAIRS
+        return end - start > 2 ? this.#parent.nested(start, end) : NO_PAIRS
       default:
         throw new Error('a stored value has no kind')
     }
   }
 }
 
-/** Decodes a zigzag varint. Varints of up to four bytes take a fast path that avoids bigint arithmetic. */
+/** Decodes a zigzag varint. Varints of up to seven bytes take a fast path that avoids bigint arithmetic. */
 function decodeZigzag(source: Buffer, start: number, end: number): bigint {
   if (end - start <= 4) {
     let zigzag = 0
     for (let at = end - 1; at >= start; at--) zigzag = (zigzag << 7) | ((source[at] ?? 0) & 0x7f)
     return BigInt((zigzag >> 1) ^ -(zigzag & 1))
+  }
+  if (end - start <= 7) {
+    let zigzag = 0
+    for (let at = end - 1; at >= start; at--) zigzag = zigzag * 0x80 + ((source[at] ?? 0) & 0x7f)
+    return BigInt(((source[start] ?? 0) & 1) === 0 ? zigzag / 2 : -(zigzag + 1) / 2)
   }
   let zigzag = 0n
   for (let at = Math.min(end, start + 10) - 1; at >= start; at--)

@@ -1,4 +1,5 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
+import { CHANGED, ChangedRecord } from '../../lang/changed-record.ts'
 import { Encoded, type Value } from '../../lang/value.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { checkDepth, checkFinite, inKeyOrder } from './values.ts'
@@ -62,17 +63,42 @@ function writeObject(writer: BinaryWriter, value: Value & object, depth: number)
     writer.uint32(ValueTag.bytes).bytes(value)
     return
   }
+  if (value instanceof ChangedRecord)
+    return value.isCopyableAt(depth)
+      ? writeChangedRecord(writer, value, depth)
+      : writeObject(writer, value.open(), depth)
   if (value instanceof Map) {
     writer.uint32(ValueTag.map).fork()
-    for (const [key, item] of inKeyOrder([...(value as ReadonlyMap<string, Value>)])) {
-      writer.uint32(ValueMapTag.pairs).fork()
-      writeEntry(writer, key, item, depth + 1)
-      writer.join()
-    }
+    for (const [key, item] of inKeyOrder(value)) writePair(writer, key, item, depth)
     writer.join()
     return
   }
   writer.uint32(ValueTag.list).fork()
   for (const item of value as readonly Value[]) writeValueField(writer, ValueListTag.items, item, depth + 1)
+  writer.join()
+}
+
+function writePair(writer: BinaryWriter, key: string, value: Value, depth: number): void {
+  writer.uint32(ValueMapTag.pairs).fork()
+  writeEntry(writer, key, value, depth + 1)
+  writer.join()
+}
+
+/** Copies each run of unchanged fields. */
+function writeChangedRecord(writer: BinaryWriter, record: ChangedRecord, depth: number): void {
+  const { base, names, origins } = record
+  const { buffer, byteOffset } = base.whole.bytes
+  writer.uint32(ValueTag.map).fork()
+  for (let position = 0; position < origins.length; position++) {
+    const first = origins[position] ?? CHANGED
+    if (first === CHANGED) {
+      writePair(writer, names[position] ?? '', record.valueAt(position), depth)
+      continue
+    }
+    let end = first + 1
+    for (; position + 1 < origins.length && origins[position + 1] === end; end++) position++
+    const start = base.offsetOf(first)
+    writer.raw(new Uint8Array(buffer, byteOffset + start, base.offsetOf(end) - start))
+  }
   writer.join()
 }

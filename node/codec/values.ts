@@ -10,22 +10,14 @@ export function checkDepth(depth: number): void {
     throw new Error(`a value nested deeper than ${limits.valueNestingMax} lists and maps`)
 }
 
-/** Sorts the pairs by key, with a fast path for already sorted input. Throws an Error on a duplicate key. */
-export function inKeyOrder(pairs: [string, Value][]): [string, Value][] {
-  for (let index = 1; index < pairs.length; index++) {
-    if (compareKeys(keyAt(pairs, index - 1), keyAt(pairs, index)) < 0) continue
-    pairs.sort(([a], [b]) => compareKeys(a, b))
-    for (let second = 1; second < pairs.length; second++) {
-      const key = keyAt(pairs, second)
-      if (keyAt(pairs, second - 1) === key) throw new Error(`a map with the key ${JSON.stringify(key)} twice`)
-    }
-    break
+/** Returns the map itself if it is sorted by key, and otherwise a sorted copy. */
+export function inKeyOrder(map: ReadonlyMap<string, Value>): ReadonlyMap<string, Value> {
+  let previous = ''
+  for (const key of map.keys()) {
+    if (compareKeys(previous, key) > 0) return new Map([...map].sort(([a], [b]) => compareKeys(a, b)))
+    previous = key
   }
-  return pairs
-}
-
-function keyAt(pairs: readonly [string, Value][], index: number): string {
-  return pairs[index]?.[0] ?? ''
+  return map
 }
 
 /** Throws an Error if the number is not finite. */

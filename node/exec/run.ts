@@ -1,6 +1,5 @@
 import {
   LanguageError,
-  limits,
   type Program,
   type ProgramView,
   type RunOptions,
@@ -48,7 +47,6 @@ export function run(
 ): Execution {
   try {
     const ran = program.run(view, parameters, options)
-    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return runWithoutWrites(tooDeep('the returned value'))
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
     if (ran.status === 'aborted') return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran))
@@ -154,10 +152,6 @@ export function requestBytes(request: Request): number {
   let bytes = REQUEST_BYTES + (kind.type === 'call' ? kind.name : kind.text).length
   for (const [name, value] of kind.parameters) bytes += name.length + Math.min(valueBytes(value), DEEP_BYTES)
   return bytes
-}
-
-function tooDeep(what: string): Failure {
-  return failed('limit_exceeded', `${what} is nested deeper than ${limits.valueNestingMax} lists and maps`)
 }
 
 const NO_WRITES: ReadonlyMap<string, Written> = new Map()

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LanguageError, TokenError } from '../../lang/errors.ts'
 import { compile, limits, type Program, type RunOptions, type Value } from '../../lang/index.ts'
-import { Encoded } from '../../lang/value.ts'
+import { Encoded, fieldOf } from '../../lang/value.ts'
 import { toEncoded } from '../../node/codec/encoded-value.ts'
 import { rounds } from '../support/rounds.ts'
 import { compileTree } from './agree.ts'
@@ -109,7 +109,7 @@ describe('a program on encoded lists and maps', () => {
   test('decodes only the path to the field that it changes', () => {
     const { outcome } = runOn(DOCUMENT, 'd = get "doc"; d.rows[7].id += 1; put "doc" d;')
     const written = typeof outcome === 'string' ? undefined : outcome.writes.get('doc')?.value
-    const rows = (written as ReadonlyMap<string, Value>).get('rows') as readonly Value[]
+    const rows = fieldOf(written!, 'rows') as readonly Value[]
     expect(rows.flatMap((row, index) => (row instanceof Encoded ? [] : [index]))).toEqual([7])
     expect(rows[7]).toEqual(
       new Map<string, Value>([

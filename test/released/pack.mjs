@@ -17,6 +17,9 @@
 //
 // The module compiler needs only the checkout's lang directory:
 // - 0.3.0-checker, 0.4.0-checker and 0.5.0-checker: export { compileModule } from './lang/module/module.ts'
+//
+// The interpreter also needs proto/gen:
+// - 0.5.0-interpreter: export { compile } from './lang/program.ts'; export { toEncoded } from './node/codec/encoded-value.ts'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'

@@ -35,8 +35,17 @@ export function unpackServer(version: Release, directory: string): string {
 
 /** Unpacks the module compiler of a release into an empty directory. Returns the script, which exports `compileModule`. */
 export function unpackChecker(version: '0.3.0' | '0.4.0' | '0.5.0', directory: string): string {
-  const script = join(directory, 'checker.mjs')
-  unpack(`${version}-checker`, script)
+  return unpackLibrary(`${version}-checker`, directory)
+}
+
+/** Like `unpackChecker`, for a script that exports `compile` and `toEncoded`. */
+export function unpackInterpreter(version: '0.5.0', directory: string): string {
+  return unpackLibrary(`${version}-interpreter`, directory)
+}
+
+function unpackLibrary(name: string, directory: string): string {
+  const script = join(directory, 'library.mjs')
+  unpack(name, script)
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
   return script
 }

@@ -44,7 +44,12 @@ function fromTree({ kind }: ValueTree): Value {
         if (value === undefined) throw new Error(`a map without a value for the key ${JSON.stringify(key)}`)
         return [key, fromTree(value)]
       })
-      return new Map(inKeyOrder(pairs))
+      const map = new Map<string, Value>()
+      for (const [key, value] of pairs) {
+        if (map.has(key)) throw new Error(`a map with the key ${JSON.stringify(key)} twice`)
+        map.set(key, value)
+      }
+      return inKeyOrder(map)
     }
     default:
       return kind satisfies never
