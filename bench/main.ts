@@ -5,6 +5,7 @@ import { exitWithUsage } from '../client/cli/usage.ts'
 import { Keys } from '../test/harness/callers/keys.ts'
 import { WORKLOAD_DESCRIPTIONS } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
+import { applications } from './applications/rounds.ts'
 import { benchEditor } from './editor.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
@@ -36,6 +37,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   idle,
   light,
   modules,
+  applications,
   'scale-out': scaleOut,
 }
 
@@ -118,6 +120,12 @@ function workloadLine(options: Options): string {
       ? `${keys} keys of ${valueBytes} bytes`
       : `${keys} documents of ${rows} rows, ${valueBytes} bytes as JSON`
   switch (mode) {
+    case 'applications': {
+      const scale = (['nodes', 'warehouses', 'items', 'customers', 'tickets'] as const).map(
+        (name) => `${name}: ${options[name]}`,
+      )
+      return `Application transactions by ${Math.max(...callers)} callers (${scale.join(', ')}); ${options.rounds} rounds of ${times}`
+    }
     case 'queue':
       return 'The queue of docs/recipes.md: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
     case 'oneShots':

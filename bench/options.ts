@@ -12,6 +12,7 @@ import {
   parseSeconds,
   wholeNumber,
 } from '../test/harness/option-values.ts'
+import { APPLICATION_DEFAULTS, APPLICATION_OPTIONS, type ApplicationOptions } from './applications/options.ts'
 import { type Cost, readCosts } from './guard.ts'
 
 /**
@@ -47,10 +48,10 @@ const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'loadMinutes'] as c
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out'] as const
+const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out', 'applications'] as const
 
 /** The options specified on the command line. */
-interface CommandLineOptions {
+interface CommandLineOptions extends Partial<ApplicationOptions> {
   readonly callers?: readonly number[]
   readonly rounds?: number
   readonly loadProcesses?: number
@@ -82,6 +83,7 @@ interface CommandLineOptions {
 }
 
 const DEFAULTS = {
+  ...APPLICATION_DEFAULTS,
   callers: [1, 16, 64, 256],
   rounds: 3,
   loadProcesses: 1,
@@ -119,6 +121,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   idle: IDLE,
   light: LIGHT,
   modules: MODULES,
+  applications: { callers: [32], warmUp: 15, seconds: 5 },
   'scale-out': { callers: [4], warmUp: 3 },
 }
 
@@ -147,6 +150,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
+        '`npm run bench -- applications` runs a workload derived from TPC-C, and pages of records, compared with PostgreSQL;\n' +
         '`npm run bench -- scale-out` compares one and eight applications on CockroachDB;\n' +
         '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
     )
@@ -218,12 +222,15 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .action((given: readonly string[]) => {
       names = given
     })
+  for (const option of APPLICATION_OPTIONS) command.addOption(option)
   await parseArguments(command, args)
   const { quick, ...given } = command.opts<CommandLineOptions & { readonly quick?: boolean }>()
   const named = NAMED_MODES.filter((name) => names.length === 1 && names[0] === name)
   const selected = [...named, ...FLAG_MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
   if (other !== undefined) throw new UsageError(`${formatMode(mode)} and ${formatMode(other)} cannot be used together.`)
+  const special = APPLICATION_OPTIONS.find((option) => option.attributeName() in given)
+  if (special && mode !== 'applications') throw new UsageError(`${special.long} can only be used with applications.`)
   const options: Options = {
     ...DEFAULTS,
     ...DEFAULTS_BY_MODE[mode],
@@ -246,7 +253,7 @@ function formatMode(mode: Mode): string {
 
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch') return ['put']
-  if (mode === 'idle' || mode === 'modules' || mode === 'scale-out') return []
+  if (mode === 'idle' || mode === 'modules' || mode === 'scale-out' || mode === 'applications') return []
   if (mode === 'light') return ['rmw']
   if (mode === 'http') return ['read', 'put']
   if (mode === 'documents') return DOCUMENT_WORKLOADS

@@ -19,16 +19,15 @@ export class PostgresServer implements AsyncDisposable {
   readonly #ids: { readonly uid: number; readonly gid: number } | Record<string, never>
   #process: ChildProcess | null = null
 
-  /** If `primary` is given, the new server is its standby. */
-  static async start(settings = '', primary?: PostgresServer): Promise<PostgresServer> {
-    const server = new PostgresServer(await freePort('127.0.0.1'), settings, primary)
+  /** If `primary` is given, the new server is its standby. `bin` is the directory of PostgreSQL's programs. */
+  static async start(settings = '', primary?: PostgresServer, bin = newestBin()): Promise<PostgresServer> {
+    const server = new PostgresServer(await freePort('127.0.0.1'), settings, primary, bin)
     await stopOnError(server, () => server.start())
     return server
   }
 
-  private constructor(port: number, settings: string, primary: PostgresServer | undefined) {
-    const [version = ''] = readdirSync(VERSIONS).sort((a, b) => Number(b) - Number(a))
-    this.#bin = join(VERSIONS, version, 'bin')
+  private constructor(port: number, settings: string, primary: PostgresServer | undefined, bin: string) {
+    this.#bin = bin
     this.port = port
     this.#directory = mkdtempSync(join(tmpdir(), 'decree-postgres-'))
     // PostgreSQL refuses to run as root.
@@ -126,6 +125,11 @@ export class PostgresServer implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
+}
+
+function newestBin(): string {
+  const [version = ''] = readdirSync(VERSIONS).sort((a, b) => Number(b) - Number(a))
+  return join(VERSIONS, version, 'bin')
 }
 
 export function idsOf(user: string): { readonly uid: number; readonly gid: number } {

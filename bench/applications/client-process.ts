@@ -1,0 +1,69 @@
+import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
+import { ownCpuTimeUs } from '../../test/harness/cpu-time.ts'
+import { percentile } from '../../test/harness/statistics.ts'
+import type { Acknowledged } from './checks.ts'
+import { inputs, type Mix, type Scale } from './data.ts'
+import { openDecree } from './decree-driver.ts'
+import type { Call } from './driver.ts'
+import { openPostgres } from './postgres-driver.ts'
+
+// Entry point of an application's process. It runs commands at its parent's request, and exits on the first error.
+
+export type Target =
+  | { readonly servers: readonly string[]; readonly directory: string }
+  | { readonly url: string; readonly usesFunctions: boolean }
+
+export interface Task {
+  readonly mix: Mix
+  readonly scale: Scale
+  readonly seed: number
+  readonly callers: number
+  readonly seconds: number
+}
+
+export type Commands = typeof commands
+export type Run = Awaited<ReturnType<typeof run>>
+
+process.on('disconnect', () => process.exit(0))
+const target: Target = JSON.parse(process.argv[2] ?? '')
+const driver =
+  'url' in target ? openPostgres(target.url, target.usesFunctions) : await openDecree(target.servers, target.directory)
+const acknowledged: Acknowledged = { orders: 0, paid: 0 }
+
+async function call(input: Call): Promise<unknown> {
+  const result = await driver.call(input)
+  if (input.name === 'payment') acknowledged.paid += input.args.amount
+  if (input.name === 'newOrder' && result !== null) acknowledged.orders += 1
+  return result
+}
+
+async function run({ mix, scale, seed, callers, seconds }: Task) {
+  const next = inputs(mix, scale, seed)
+  const latenciesMs: number[] = []
+  const [startMs, startUs] = [performance.now(), ownCpuTimeUs()]
+  await closedLoop(callers, async () => {
+    const input = next()
+    const sentMs = performance.now()
+    await call(input)
+    latenciesMs.push(performance.now() - sentMs)
+    return performance.now() < startMs + 1_000 * seconds
+  })
+  const count = latenciesMs.length
+  const perSecond = (1_000 * count) / (performance.now() - startMs)
+  const clientUs = ownCpuTimeUs() - startUs
+  latenciesMs.sort((a, b) => a - b)
+  return { count, perSecond, clientUs, p50Ms: percentile(latenciesMs, 0.5), p99Ms: percentile(latenciesMs, 0.99) }
+}
+
+const commands = {
+  call,
+  run,
+  acknowledged: () => acknowledged,
+  districts: () => driver.districts(),
+  resize: (connections: number) => driver.resize?.(connections),
+}
+
+process.on('message', async ([name, argument]: [keyof Commands, never]) => {
+  process.send?.({ answer: await commands[name](argument) })
+})
+process.send?.({})

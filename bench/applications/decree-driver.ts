@@ -1,0 +1,45 @@
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type * as Library from '../../client/index.ts'
+import type { District, Driver, Name } from './driver.ts'
+
+/** `directory` contains the generated clients, and the checkout under test as the package `decree`. */
+export async function openDecree(servers: readonly string[], directory: string): Promise<Driver> {
+  const load = (file: string) => import(pathToFileURL(join(directory, file)).href)
+  const library: typeof Library = await load('node_modules/decree/dist/package/index.js')
+  const { tpccClient, TpccAbort } = await load('tpcc.mjs')
+  const { deskClient } = await load('desk.mjs')
+  const db = await library.connect({ servers, timeoutMs: 60_000, callTimeoutMs: 60_000 })
+  const programs: Record<Name, (args: object) => Promise<unknown>> = { ...tpccClient(db), ...deskClient(db) }
+  return {
+    call: ({ name, args }) =>
+      programs[name](args).catch((error) => {
+        if (error instanceof TpccAbort && error.code === 'invalid_item') return null
+        throw error
+      }),
+    districts: () => readDistricts(library, db),
+  }
+}
+
+async function readDistricts({ key, keyPrefix }: typeof Library, db: Library.Database): Promise<readonly District[]> {
+  async function records<Field extends string>(prefix: string) {
+    const found: Record<Field, number>[] = []
+    for await (const { value } of db.scan(prefix)) found.push(value as Record<Field, number>)
+    return found
+  }
+  const districts: District[] = []
+  for (const { w, id, ytd, nextOrder } of await records<'w' | 'id' | 'ytd' | 'nextOrder'>('district/')) {
+    const orders = await records<'id' | 'lineCount'>(keyPrefix('order', w, id))
+    districts.push({
+      w,
+      ytd,
+      nextOrder,
+      warehouseYtd: ((await db.get(key('warehouse', w))) as { ytd: number }).ytd,
+      newestOrder: orders.at(-1)?.id ?? 0,
+      pending: (await records<'o'>(keyPrefix('pending', w, id))).map(({ o }) => o),
+      listedLines: orders.reduce((sum, { lineCount }) => sum + lineCount, 0),
+      storedLines: await db.count(keyPrefix('line', w, id)),
+    })
+  }
+  return districts
+}
