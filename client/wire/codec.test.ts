@@ -10,6 +10,7 @@ import { anyInput, SEEDED } from '../testing/any-value.ts'
 import { fromWire, kindOf, wireOf } from '../testing/wire.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, Float, float, type Input, type Value } from '../value.ts'
 import { asList, asPairs, listValue, mapValue } from './parts.ts'
+import { ValueReader } from './reader.ts'
 import { countedBytes } from './size.ts'
 
 type Kind = ValueTree['kind']
@@ -142,6 +143,35 @@ describe('the decoder', () => {
       if (expected !== undefined && !(expected instanceof Error)) expect(decoded).toEqual(expected)
     })
     fc.assert(property, SEEDED)
+  })
+
+  test('decodes lists of maps with similar keys', () => {
+    const key = fc.constantFrom('', 'a', 'b', 'aa', 'ab', 'ba', 'é', '__proto__', 'toString', 'k'.repeat(120))
+    const value = fc.oneof(fc.maxSafeInteger(), fc.constantFrom<Input>(null, { b: 1 }, [{ a: 1 }, { ab: 2 }]))
+    const property = fc.property(fc.array(fc.array(fc.tuple(key, value), { maxLength: 4 })), (rows) => {
+      const wire = listValue(rows.map((row) => mapValue(row.map(([key, item]) => ({ key, value: encode(item) })))))
+      expect(JSON.stringify(decodeValue(wire))).toBe(JSON.stringify(rows.map((row) => Object.fromEntries(row))))
+    })
+    fc.assert(property, { ...SEEDED, numRuns: rounds(5_000, 500) })
+  })
+
+  test('finds the same entry with nextPair as with item and pair, even in corrupted bytes', () => {
+    const size = fc.oneof(fc.nat(4), fc.integer({ min: 115, max: 130 }))
+    const changes = fc.array(fc.tuple(fc.nat(10), fc.oneof(fc.nat(20), fc.nat(255))), { maxLength: 2 })
+    const property = fc.property(size, size, changes, fc.nat(10), (keyBytes, textBytes, changed, cut) => {
+      const map = new ValueReader(encode({ ['k'.repeat(keyBytes)]: 'v'.repeat(textBytes), z: 1 }))
+      map.kind()
+      const bytes = map.view()
+      for (const [at, byte] of changed) bytes[at] = byte
+      const [actual, expected] = [new ValueReader(bytes), new ValueReader(bytes)]
+      const inTwoSteps = attempt(() => {
+        const next = expected.item(0, bytes.length - cut)
+        if (next > 0) expected.pair()
+        return [next, expected]
+      })
+      expect(attempt(() => [actual.nextPair(0, bytes.length - cut), actual])).toEqual(inTwoSteps)
+    })
+    fc.assert(property, { ...SEEDED, numRuns: rounds(10_000, 1_000) })
   })
 
   test.each<[string, string, Value, string]>([

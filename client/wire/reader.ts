@@ -70,6 +70,25 @@ export class ValueReader {
     return 0
   }
 
+  /** Has the effect of `item` followed by `pair`, and returns the result of `item`. */
+  nextPair(from: number, limit: number): number {
+    const { bytes } = this
+    // Fast path: an entry of less than 128 bytes has three headers of two bytes: its own, its key's and its value's.
+    const length = bytes[from + 1] ?? 0
+    const end = from + 2 + length
+    const keyEnd = from + 4 + (bytes[from + 3] ?? 0)
+    const isShort = length < 0x80 && bytes[from] === ValueListTag.items && bytes[from + 2] === ValuePairTag.key
+    if (isShort && bytes[keyEnd] === ValuePairTag.value && bytes[keyEnd + 1] === end - keyEnd - 2) {
+      this.keyStart = from + 4
+      this.keyEnd = keyEnd
+      this.#select(keyEnd + 2, end, limit)
+      return end
+    }
+    const next = this.item(from, limit)
+    if (next > 0) this.pair()
+    return next
+  }
+
   bool(): boolean {
     return this.#varint(this.start) !== 0
   }
@@ -79,7 +98,8 @@ export class ValueReader {
     if (this.end - this.start > SAFE_VARINT_BYTES) return this.#longInt()
     const zigzag = this.#varint(this.start)
     if (zigzag < 2 ** 31) return (zigzag >> 1) ^ -(zigzag & 1)
-    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
+    // The sign is the lowest bit. Testing it in the first byte avoids a slow floating-point remainder.
+    return ((this.bytes[this.start] ?? 0) & 1) === 0 ? zigzag / 2 : -(zigzag + 1) / 2
   }
 
   float(): number {
