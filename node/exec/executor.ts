@@ -20,6 +20,7 @@ import { withScopedSession } from './own-session.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import type { Work } from './queue.ts'
+import { ReadStreak } from './read-streak.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from './rejections.ts'
 import { failed, type Request, type Respond } from './requests.ts'
 import { isRestoreInProgress } from './restore-record.ts'
@@ -68,6 +69,7 @@ export class Executor {
   readonly #budget: TimeBudget
   /** A separate time budget for deleting expired keys, so that client requests cannot starve expiry. */
   readonly #expiryBudget: TimeBudget
+  readonly #streak: ReadStreak
   readonly #backlog: Backlog
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
@@ -89,6 +91,7 @@ export class Executor {
     this.#options = { ...DEFAULT_EXECUTOR_OPTIONS, ...options }
     this.#budget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
+    this.#streak = new ReadStreak(this.#options.readStreakMsMax)
     this.#backlog = new Backlog(this.#options)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#backlog.room, {
@@ -186,12 +189,12 @@ export class Executor {
     }
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
-    if (work !== null) {
-      const isNext = mode.type === 'leading' && this.#backlog.ready.length === 0 && this.#canExecute(mode.leaderState)
-      const why = isNext ? this.#execute(mode.leaderState, work) : ({ type: 'later' } as const)
-      if (why !== null) this.#enqueue(work, why)
-    }
-    budget.charge()
+    if (work === null) return this.#charge(null)
+    const isNext = mode.type === 'leading' && this.#backlog.ready.length === 0 && this.#canExecute(mode.leaderState)
+    const mayRun = isNext && !this.#streak.mustYield(work, this.#nowMs)
+    const why = mayRun ? this.#execute(mode.leaderState, work) : ({ type: 'later' } as const)
+    if (why !== null) this.#enqueue(work, why)
+    this.#charge(mayRun ? work : null)
   }
 
   /** Runs an administrative request, or redirects it. */
@@ -215,6 +218,7 @@ export class Executor {
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (this.#leaderState !== null) this.#drain(this.#leaderState)
+    this.#streak.renew()
     const { isTurnLong } = this
     if (isTurnLong) this.#budget.forgiveOverdraft()
     else this.#budget.renew()
@@ -536,13 +540,23 @@ export class Executor {
         const waiting = this.#backlog.ready.removeFirst()
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
+        if (work && this.#streak.mustYield(work, this.#nowMs)) {
+          this.#backlog.ready.putBack({ ...work, bytes: waiting.bytes, parsed: null })
+          return this.#charge(null)
+        }
         const why = work && this.#execute(leaderState, work)
         if (work && why) this.#backlog.putBack({ ...work, bytes: waiting.bytes, parsed: null }, why, this.#nowMs)
-        this.#budget.charge()
+        this.#charge(work)
       }
     } finally {
       this.#isDraining = false
     }
+  }
+
+  /** Charges the step that just finished. `executed` is null if the step only prepared or rejected a request. */
+  #charge(executed: Work | null): void {
+    this.#budget.charge()
+    if (executed !== null) this.#streak.charge(executed, this.#budget.stepMs, this.#nowMs)
   }
 
   #sendResponses(leaderState: LeaderState): void {

@@ -47,6 +47,8 @@ export interface ExecutorOptions {
    * expiry gets its own budget of the same length for each batch. Default 10 ms.
    */
   readonly turnMsMax: number
+  /** Like `turnMsMax`, but for consecutive reads while clients are also writing (see `ReadStreak`). Default 1 ms. */
+  readonly readStreakMsMax: number
   /**
    * Maximum number of bytes that metadata lookups may read per event loop turn (see `MetadataCache`). Default 8 MiB. Looking up
    * a key's metadata also loads its whole value, and that work does not count toward `costMax`.
@@ -131,6 +133,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   readsMax: 10_000,
   readsBytesMax: 32 * MiB,
   turnMsMax: 10,
+  readStreakMsMax: 1,
   metadataBytesMax: 8 * MiB,
   responsesBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,

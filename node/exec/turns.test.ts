@@ -167,6 +167,64 @@ describe('a turn of the event loop', () => {
   })
 })
 
+describe('consecutive reads', () => {
+  function afterWrite(): LoneCluster {
+    const cluster = new LoneCluster({ turnMsMax: 100, readStreakMsMax: 2 }).lead()
+    cluster.run('l0', 1, 'put k x')
+    cluster.finish()
+    return cluster
+  }
+
+  const read = (cluster: LoneCluster, count: number) =>
+    Array.from({ length: count }, (_, index) => cluster.run('lreader', index + 1, 'get k'))
+
+  test('yield early after a write, and continue in later turns', () => {
+    const cluster = afterWrite()
+    const sent = read(cluster, 6)
+    cluster.confirm()
+    expect(responded(sent)).toBe(2)
+    expect(cluster.finish()).toBe(3)
+    cluster.confirm()
+    expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
+  })
+
+  test('get the whole turn if nothing was written for a second', () => {
+    const cluster = afterWrite()
+    cluster.nowMs += 1_000
+    const sent = read(cluster, 20)
+    cluster.confirm()
+    expect(responded(sent)).toBe(20)
+  })
+
+  test("let another session's write commit while most of them are still queued", () => {
+    const cluster = afterWrite()
+    const reads = read(cluster, 32)
+    cluster.turn()
+    const write = cluster.run('l1', 1, 'put k y')
+    cluster.turn()
+    cluster.decree()
+    expect(typesOf([write])).toEqual([['committed']])
+    expect(responded(reads)).toBe(5)
+  })
+
+  test('do not split the batch of the writes between them', () => {
+    const cluster = afterWrite()
+    for (let number = 1; number <= 30; number++) cluster.run('l1', number, number % 3 === 0 ? 'append k y' : 'get k')
+    expect(cluster.executor.takeBatch()?.count).toBe(10)
+  })
+
+  test('do not reduce the time for deleting expired keys', () => {
+    const cluster = afterWrite()
+    cluster.run('l1', 1, Array.from({ length: 10 }, (_, index) => `put k${index} x 1000`).join('; '))
+    cluster.finish()
+    cluster.advanceTime(1_000)
+    cluster.run('l2', 1, 'put k y')
+    read(cluster, 32)
+    cluster.decree()
+    expect(cluster.view.rowCounts.entries).toBe(1)
+  })
+})
+
 describe('work that is not charged for value size', () => {
   const [ADMIN, WRITER] = [callerWith('admin'), callerWith('writer')]
   const VALUE = `"${'x'.repeat(1_000)}"`

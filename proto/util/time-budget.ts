@@ -14,6 +14,8 @@ export class TimeBudget {
   readonly #clock: WorkClock
   #spentMs = 0
   #sinceMs = 0
+  /** The duration of the step that was charged last. */
+  stepMs = 0
 
   constructor(msMax: number, clock: WorkClock = WORK_CLOCK) {
     this.#msMax = msMax
@@ -45,7 +47,8 @@ export class TimeBudget {
   /** Charges the budget for the step that just finished. Returns whether the budget is now spent. */
   charge(): boolean {
     const nowMs = this.#clock()
-    this.#spentMs += nowMs - this.#sinceMs
+    this.stepMs = nowMs - this.#sinceMs
+    this.#spentMs += this.stepMs
     this.#sinceMs = nowMs
     return this.isSpent
   }

@@ -16,7 +16,7 @@ import { removeLeader } from './member-faults.ts'
 import { ModuleCallers } from './module-callers.ts'
 import { ADMIN } from './operator.ts'
 import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.ts'
-import { drawSwarm, type Swarm } from './swarm.ts'
+import { drawSwarm, type Swarm, withUnlimitedReadStreaks } from './swarm.ts'
 import { Tenants } from './tenants.ts'
 import type { Truth } from './truth.ts'
 import { Watcher } from './watcher.ts'
@@ -63,6 +63,11 @@ const MODULES_SHARE = 0.25
 const INDEX_SEED_ENDINGS = [
   1, 3, 11, 12, 20, 23, 32, 38, 39, 40, 49, 50, 61, 64, 68, 70, 73, 81, 83, 88, 90, 91, 93, 94, 96,
 ]
+/** Likewise for the seeds in which reads yield early (see `ReadStreak`). */
+const READ_STREAK_SEED_ENDINGS = [
+  1, 3, 11, 12, 16, 20, 23, 32, 37, 38, 39, 40, 48, 50, 62, 64, 68, 70, 72, 73, 75, 81, 83, 84, 88, 90, 91, 92, 93, 94,
+  96, 98,
+]
 
 /**
  * Simulates a new cluster in two phases. The first phase (the storm) injects faults. In the second phase (the calm),
@@ -101,7 +106,8 @@ class Run {
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
-    this.#swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_500 : hasModules ? 1_200 : 700)
+    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_500 : hasModules ? 1_200 : 700)
+    this.#swarm = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
     Object.assign(this.#world.network.behavior, network)

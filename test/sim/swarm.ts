@@ -110,6 +110,17 @@ function withExpiryBacklog(swarm: Swarm, random: Random): Swarm {
   }
 }
 
+/** Reads may fill a whole turn, even while clients are writing. */
+export function withUnlimitedReadStreaks(swarm: Swarm): Swarm {
+  return {
+    ...swarm,
+    machine: (drawn) => {
+      const { executor, ...options } = swarm.machine(drawn)
+      return { ...options, executor: { ...executor, readStreakMsMax: Number.POSITIVE_INFINITY } }
+    },
+  }
+}
+
 /** New nodes copy a data file in many parts. In half of these runs, rows are damaged too. */
 function withDisturbedCopies(swarm: Swarm, random: Random): Swarm {
   const copying = withNewMembers(swarm, COPY_DISTURBED)

@@ -62,7 +62,11 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
     logRedacted: (failure) => void leader.redacted.push(failure),
     parse: (job) => void jobs.push(job),
   }
-  const executor = new Executor(store.view, host, { turnMsMax: Number.POSITIVE_INFINITY, ...options })
+  const executor = new Executor(store.view, host, {
+    turnMsMax: Number.POSITIVE_INFINITY,
+    readStreakMsMax: Number.POSITIVE_INFINITY,
+    ...options,
+  })
   const leader: TestLeader = {
     executor,
     view: store.view,

@@ -55,7 +55,7 @@ export class LoneCluster {
     this.executor = new Executor(
       this.view,
       host,
-      { onRespondError, turnMsMax: Number.POSITIVE_INFINITY, ...options },
+      { onRespondError, turnMsMax: Number.POSITIVE_INFINITY, readStreakMsMax: Number.POSITIVE_INFINITY, ...options },
       new Toys(),
     )
   }
