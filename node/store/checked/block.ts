@@ -11,6 +11,8 @@ const LENGTHS_BYTES = 3
 const CHECKSUM_BYTES = 4
 /** Each block repeats the keys' common prefix twice, so even the longest keys must share a block. */
 const SPLIT_ITEMS_MIN = 16
+/** The memory of a changed block is a multiple of this size, so that most insertions need no allocation. */
+const GROWTH_BYTES = 128
 
 export interface Item {
   readonly key: Uint8Array
@@ -22,28 +24,51 @@ const restAt = (block: Buffer, at: number): number => ((block[at + 1] ?? 0) >> 4
 const endOf = (block: Buffer, at: number): number => at + LENGTHS_BYTES + restAt(block, at) + CHECKSUM_BYTES
 const checksumAt = (block: Buffer, at: number): number => block.readUInt32LE(endOf(block, at) - CHECKSUM_BYTES)
 
+/** Turns `key`, which must begin with the bytes that the item at offset `at` omits, into that item's key. */
+function completeKey(block: Buffer, at: number, key: Uint8Array): void {
+  const shared = sharedAt(block, at)
+  const start = at + LENGTHS_BYTES - shared
+  for (let index = shared + restAt(block, at) - 1; index >= shared; index -= 1) key[index] = block[start + index] ?? 0
+}
+
 /** Decodes the key of the item at offset `at`. `neighbour` must begin with the bytes that the item omits. */
 function keyAt(block: Buffer, at: number, neighbour: Uint8Array): Uint8Array {
-  const shared = sharedAt(block, at)
-  const key = Buffer.allocUnsafe(shared + restAt(block, at))
-  for (let index = 0; index < key.length; index += 1) {
-    key[index] = (index < shared ? neighbour[index] : block[at + LENGTHS_BYTES + index - shared]) ?? 0
-  }
+  const key = Buffer.allocUnsafe(sharedAt(block, at) + restAt(block, at))
+  key.set(neighbour.length > key.length ? neighbour.subarray(0, key.length) : neighbour)
+  completeKey(block, at, key)
   return key
 }
 
-/** Returns a copy of `items` with one more item at the end. */
-function append(items: Uint8Array, key: Uint8Array, shared: number, checksum: number): Buffer {
-  const [rest, start] = [key.length - shared, items.length + LENGTHS_BYTES]
-  const block = Buffer.allocUnsafe(start + rest + CHECKSUM_BYTES)
-  block.set(items)
-  block.writeUIntLE(shared | (rest << 12), items.length, LENGTHS_BYTES)
-  for (let index = 0; index < rest; index += 1) block[start + index] = key[shared + index] ?? 0
-  block.writeUInt32LE(checksum, start + rest)
-  return block
+/** Writes an item's lengths, and the bytes of `key` from `shared` to `end`. Returns the offset after them. */
+function writeHead(block: Buffer, at: number, shared: number, length: number, key: Uint8Array, end: number): number {
+  let next = block.writeUIntLE(shared | ((length - shared) << 12), at, LENGTHS_BYTES)
+  for (let index = shared; index < end; index += 1) block[next++] = key[index] ?? 0
+  return next
 }
 
-const encodeItem = append.bind(null, new Uint8Array())
+/** Replaces the bytes from `start` to `end` with `size` arbitrary bytes. The result may reuse the block's memory. */
+function withSpace(block: Buffer, start: number, end: number, size: number): Buffer {
+  const length = block.length - (end - start) + size
+  const capacity = Math.ceil(length / GROWTH_BYTES) * GROWTH_BYTES
+  const { buffer } = block
+  if (buffer.byteLength === capacity) {
+    const resized = Buffer.from(buffer, 0, length)
+    const larger = length > block.length ? resized : block
+    if (end < block.length) larger.copyWithin(start + size, end, block.length)
+    return resized
+  }
+  const moved = Buffer.allocUnsafeSlow(capacity).subarray(0, length)
+  block.copy(moved, 0, 0, start)
+  block.copy(moved, start + size, end)
+  return moved
+}
+
+/** Copies bytes into a separate allocation. Every block has one, because it is long-lived and grows in place. */
+export function unpooled(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}
 
 /** The number of leading bytes that the item has in common with `key`, which must begin with the omitted bytes. */
 function commonAt(block: Buffer, at: number, key: Uint8Array): number {
@@ -72,15 +97,24 @@ interface Place {
   readonly checksum: number | undefined
 }
 
+/** Skips the items that omit more than `shared` bytes. Most of a lookup is spent here, so each byte is read once. */
+function skipSharing(block: Buffer, from: number, shared: number): number {
+  let at = from
+  for (const { length } = block; at < length; ) {
+    const lengths = (block[at] as number) | ((block[at + 1] as number) << 8) | ((block[at + 2] as number) << 16)
+    if ((lengths & 0xfff) <= shared) break
+    at += (lengths >> 12) + (LENGTHS_BYTES + CHECKSUM_BYTES)
+  }
+  return at
+}
+
 export function seek(block: Buffer, key: Uint8Array): Place {
   let at = 0
   let shared = 0
-  for (; at < block.length; at = endOf(block, at)) {
+  for (; at < block.length; at = skipSharing(block, endOf(block, at), shared)) {
     // The previous item is less than `key`, and first differs from it at index `shared`. An item that repeats that
     // byte is also less than `key`, and an item that changes an earlier byte is greater.
-    const repeated = sharedAt(block, at)
-    if (repeated > shared) continue
-    if (repeated < shared) break
+    if (sharedAt(block, at) < shared) break
     const common = commonAt(block, at, key)
     const order = compareAt(block, at, key, common)
     if (order === 0) return { at, shared, checksum: checksumAt(block, at) }
@@ -95,17 +129,32 @@ export function setChecksum(block: Buffer, { at }: Place, checksum: number): voi
   block.writeUInt32LE(checksum, endOf(block, at) - CHECKSUM_BYTES)
 }
 
-/** Returns a copy of the block in which `key` has `checksum`, or is removed if `checksum` is undefined. */
-export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum: number | undefined): Buffer {
-  if (place.at === block.length && checksum !== undefined) return append(block, key, place.shared, checksum)
-  const next = place.checksum === undefined ? place.at : endOf(block, place.at)
-  const parts = [block.subarray(0, place.at)]
-  if (checksum !== undefined) parts.push(encodeItem(key, place.shared, checksum))
-  if (next < block.length) {
-    const shared = checksum === undefined ? Math.min(place.shared, sharedAt(block, next)) : commonAt(block, next, key)
-    parts.push(encodeItem(keyAt(block, next, key), shared, checksumAt(block, next)), block.subarray(endOf(block, next)))
+/** Inserts a key that the block does not list. The result replaces `block`, which becomes invalid. */
+export function withItem(block: Buffer, { at, shared }: Place, key: Uint8Array, checksum: number): Buffer {
+  const size = LENGTHS_BYTES + key.length - shared + CHECKSUM_BYTES
+  let end = at
+  if (at < block.length) {
+    // The next item drops the bytes that it has in common with the new key.
+    const common = commonAt(block, at, key)
+    end += common - sharedAt(block, at)
+    writeHead(block, end, common, sharedAt(block, at) + restAt(block, at), key, common)
   }
-  return Buffer.concat(parts)
+  const grown = withSpace(block, at, end, size)
+  grown.writeUInt32LE(checksum, writeHead(grown, at, shared, key.length, key, key.length))
+  return grown
+}
+
+/** Removes a key that the block lists. The result replaces `block`, which becomes invalid. */
+export function withoutItem(block: Buffer, { at, shared }: Place, key: Uint8Array): Buffer {
+  let end = endOf(block, at)
+  if (end < block.length && sharedAt(block, end) > shared) {
+    // The next item takes over the bytes that it shared only with the removed key.
+    const omitted = sharedAt(block, end)
+    const length = omitted + restAt(block, end)
+    end -= omitted - shared
+    writeHead(block, end, shared, length, key, omitted)
+  }
+  return withSpace(block, at, end, 0)
 }
 
 /**
@@ -120,10 +169,13 @@ export function split(
   for (let at = 0; at < block.length; at = endOf(block, at)) offsets.push(at)
   if (offsets.length < SPLIT_ITEMS_MIN) return null
   const at = offset ?? offsets[offsets.length >> 1] ?? 0
-  let key: Uint8Array = new Uint8Array()
-  for (const each of offsets) if (each <= at) key = keyAt(block, each, key)
-  const second = Buffer.concat([encodeItem(key, 0, checksumAt(block, at)), block.subarray(endOf(block, at))])
-  return { first: block.subarray(0, at), second, separator: key.subarray(0, sharedAt(block, at) + 1) }
+  const [shared, length] = [sharedAt(block, at), sharedAt(block, at) + restAt(block, at)]
+  // No key is longer than its block.
+  const key = Buffer.allocUnsafe(block.length)
+  for (const each of offsets) if (each <= at) completeKey(block, each, key)
+  const second = Buffer.allocUnsafeSlow(block.length - at + shared)
+  block.copy(second, writeHead(second, 0, 0, length, key, shared), at + LENGTHS_BYTES)
+  return { first: unpooled(block.subarray(0, at)), second, separator: key.subarray(0, shared + 1) }
 }
 
 /** Yields the items that are not less than `from`, in order. */

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { runToCompletion } from '../tables.ts'
+import { seek, withItem, withoutItem } from './block.ts'
 import { checksumIn, itemsIn, type Listing, Manifest } from './manifest.ts'
 
 /** Keys from a small alphabet, so that many are prefixes of others. The padding makes blocks split. */
@@ -67,4 +68,19 @@ it.each([
   const bytes = blocks.reduce((sum, { low, items }) => sum + low.length + items.length, 0)
   expect(blocks.length).toBeLessThan(130)
   expect(bytes / 1_000).toBeLessThan(distinct + common / 4 + 16)
+})
+
+it('encodes a block in the same way, whatever the order of the changes', () => {
+  const changed = (block: Buffer, [key, checksum]: readonly [string, number | undefined]): Buffer => {
+    const bytes = bytesOf(key)
+    const place = seek(block, bytes)
+    const rest = place.checksum === undefined ? block : withoutItem(block, place, bytes)
+    return checksum === undefined ? rest : withItem(rest, seek(rest, bytes), bytes, checksum)
+  }
+  fc.assert(
+    fc.property(CHANGES, (changes) => {
+      const sorted = [...new Map(changes)].sort(([a], [b]) => (a < b ? -1 : 1))
+      expect(changes.reduce(changed, Buffer.alloc(0)).equals(sorted.reduce(changed, Buffer.alloc(0)))).toBe(true)
+    }),
+  )
 })

@@ -1,12 +1,21 @@
 import { LIMITS } from '../../shared/limits.ts'
-import { partitionPoint } from '../../shared/sorted-keys.ts'
 import { forEachTable, latin1Of, type Pausable, pauseCounter, type Row, TABLES, type Table } from '../tables.ts'
-import { forEachChecksum, type Item, itemsOf, seek, setChecksum, split, withItem } from './block.ts'
+import {
+  forEachChecksum,
+  type Item,
+  itemsOf,
+  seek,
+  setChecksum,
+  split,
+  unpooled,
+  withItem,
+  withoutItem,
+} from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 
 /**
  * A block is split when it exceeds this size, at which two blocks fit into a page. Lookups search a block linearly, and
- * every insertion copies it. But smaller blocks take more memory, and prolong garbage collections.
+ * every insertion moves part of it. But smaller blocks take more memory, and prolong garbage collections.
  */
 const BLOCK_BYTES_MAX = 1_900
 /** Sorts after every key that has one character per byte. */
@@ -32,7 +41,11 @@ export type Listing = readonly Block[]
 export function blockIndexOf(listing: Listing, key: Uint8Array, guess = listing.length - 1): number {
   const text = latin1Of(key)
   if ((listing[guess]?.low ?? AFTER_ALL) <= text && text < (listing[guess + 1]?.low ?? AFTER_ALL)) return guess
-  return Math.max(0, partitionPoint(listing, ({ low }) => low <= text) - 1)
+  // `partitionPoint` has so many callers that V8 does not inline its callback.
+  let index = 0
+  for (let step = 1 << (31 - Math.clz32(listing.length)); step > 0; step >>= 1)
+    if (index + step < listing.length && (listing[index + step] as Block).low <= text) index += step
+  return index
 }
 
 /** The checksum of the key's row, or undefined if there is no such row. */
@@ -120,11 +133,12 @@ export class Manifest {
     if (place.checksum !== undefined && checksum !== undefined) return setChecksum(block.items, place, checksum)
     // Keys that arrive in order, as in a snapshot or a restore, leave full blocks behind.
     const isAppended = index === blocks.length - 1 && place.at === block.items.length
-    block.items = withItem(block.items, place, key, checksum)
+    block.items =
+      checksum === undefined ? withoutItem(block.items, place, key) : withItem(block.items, place, key, checksum)
     if (block.items.length === 0 && index > 0) blocks.splice(index, 1)
     const halves = block.items.length > BLOCK_BYTES_MAX ? split(block.items, isAppended ? place.at : undefined) : null
     if (halves === null || halves.separator.length >= LIMITS.rowKeyBytesMax) return
-    block.items = unpooled(halves.first)
+    block.items = halves.first
     const second = { table, low: latin1Of(halves.separator), generation, items: halves.second }
     blocks.splice(index + 1, 0, second)
     this.#changed.add(second)
@@ -139,7 +153,6 @@ export class Manifest {
   takeChanges(): readonly FileChange[] {
     const changes: FileChange[] = [this.summaryRow]
     for (const block of this.#changed) {
-      if (block.items.buffer.byteLength > block.items.length) block.items = unpooled(block.items)
       const row = rowOfBlock(block)
       changes.push(block.items.length === 0 ? { ...row, value: null } : row)
     }
@@ -166,11 +179,4 @@ export function summaryOf(counts: Readonly<Record<Table, number>>, sum: number):
 /** The row that stores a block. Empty blocks are not stored. */
 export function rowOfBlock({ table, low, items }: Block): FileRow {
   return sealedRow('manifest', Buffer.from(String.fromCharCode(TABLES.indexOf(table)) + low, 'latin1'), items)
-}
-
-/** Copies bytes out of a shared allocation, which a long-lived block would otherwise keep in memory. */
-function unpooled(bytes: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length)
-  copy.set(bytes)
-  return copy
 }

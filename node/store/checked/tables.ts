@@ -235,7 +235,8 @@ export class CheckedTables implements Tables, Integrity {
         const block = this.#manifest.of(table)[index]
         if (block === undefined) break
         if (block.items.length > 0) verify(rowOfBlock(block))
-        for (const { key } of itemsOf(block.items, NOTHING)) {
+        // The block may change in place between two steps.
+        for (const { key } of itemsOf(Buffer.from(block.items), NOTHING)) {
           // Look up the checksum again, because the row may have changed since the previous step.
           const checksum = checksumIn(this.#manifest.of(table), key)
           const value =
