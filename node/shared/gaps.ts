@@ -105,14 +105,13 @@ export function* scanLive<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // The position at which the current run of deleted keys began.
-  let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
+  const begin = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
+  // The live key before the current run of deleted keys, if any.
+  let previous: string | null = null
   const add = (key: string, dead: number): void => {
-    if (dead === 0) return
-    if (isReverse) gaps.add(key, empty, dead)
-    else gaps.add(empty, key, dead)
+    if (isReverse) gaps.add(key, previous ?? begin, dead)
+    else gaps.add(previous === null ? begin : successorKey(previous), key, dead)
   }
-  const begin = empty
   let next: string | null = skip(begin)
   // A reverse scan is finished when it reaches the empty key, which sorts before all other keys.
   while (next !== null && !(isReverse && next === '')) {
@@ -120,14 +119,13 @@ export function* scanLive<T>(
     let last = ''
     const start: string = next
     next = null
-    for (const [key, value] of open(
-      isReverse ? [prefix, first, start === begin ? end : start, true] : [prefix, start, end],
-    )) {
-      if (value !== undefined) {
-        add(isReverse ? successorKey(key) : key, dead)
+    for (const found of open(isReverse ? [prefix, first, start === begin ? end : start, true] : [prefix, start, end])) {
+      const key = found[0]
+      if (found[1] !== undefined) {
+        if (dead > 0) add(isReverse ? successorKey(key) : key, dead)
         dead = 0
-        yield [key, value]
-        empty = isReverse ? key : successorKey(key)
+        yield found as Keyed<T>
+        previous = key
         continue
       }
       dead += 1
@@ -137,6 +135,6 @@ export function* scanLive<T>(
       next = living
       break
     }
-    add(isReverse ? last : successorKey(last), dead)
+    if (dead > 0) add(isReverse ? last : successorKey(last), dead)
   }
 }

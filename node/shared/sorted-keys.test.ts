@@ -81,3 +81,17 @@ test('alternating insertions and scans does not take quadratic time', () => {
   }
   expect(seen).toBe(40_000)
 }, 5_000)
+
+test('runs of ascending keys stay sorted and distinct across chunks', () => {
+  const run = fc.tuple(fc.nat(3_000), fc.nat(1_500), fc.integer({ min: 1, max: 3 }), fc.boolean())
+  fc.assert(
+    fc.property(fc.array(run, { minLength: 6 }), (runs) => {
+      const [keys, model] = [new SortedKeys([]), new Set<string>()]
+      for (const [first, count, stride, isAdded] of runs)
+        for (let n = 0; n < count; n += 1)
+          for (const set of [keys, model]) set[isAdded ? 'add' : 'delete'](String(10_000 + first + n * stride))
+      expect(keys.toArray()).toEqual([...model].sort())
+    }),
+    { numRuns: rounds(100, 20) },
+  )
+})

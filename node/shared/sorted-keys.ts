@@ -39,6 +39,9 @@ const CHUNK_KEYS = 512
 export class SortedKeys {
   /** The keys in ascending order, split into non-empty chunks. */
   readonly #chunks: string[][] = []
+  /** The place after the latest key that was added. Keys often arrive in order, so `add` tries this place first. */
+  #nextChunk = 0
+  #nextIndex = 1
 
   /** `keys` need not be sorted, but must not contain duplicates. */
   constructor(keys: Iterable<string>) {
@@ -49,17 +52,27 @@ export class SortedKeys {
 
   /** Does nothing if the key is already there. */
   add(key: string): void {
-    const isLast = compareKeys(this.#chunks.at(-1)?.at(-1) ?? key, key) < 0
-    const at = isLast ? this.#chunks.length - 1 : this.#chunkOf(key)
+    const isNext = this.#belongsAt(this.#nextChunk, this.#nextIndex, key)
+    const at = isNext ? this.#nextChunk : this.#chunkOf(key)
     const chunk = this.#chunks[at]
     if (chunk === undefined) {
       this.#chunks.push([key])
       return
     }
-    const index = isLast ? chunk.length : lowerBound(chunk, key)
-    if (isLast) chunk.push(key)
+    const index = isNext ? this.#nextIndex : lowerBound(chunk, key)
+    this.#nextChunk = at
+    this.#nextIndex = index + 1
+    if (index === chunk.length) chunk.push(key)
     else if (chunk[index] !== key) chunk.splice(index, 0, key)
     if (chunk.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS))
+  }
+
+  /** Whether the place exists, and `key` lies strictly between the keys around it. */
+  #belongsAt(at: number, index: number, key: string): boolean {
+    const before = this.#chunks[at]?.[index - 1]
+    if (before === undefined || compareKeys(before, key) >= 0) return false
+    const after = this.#chunks[at]?.[index] ?? this.#chunks[at + 1]?.[0]
+    return after === undefined || compareKeys(key, after) < 0
   }
 
   /** Does nothing if the key is not there. */
