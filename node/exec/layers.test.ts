@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest'
+import { CATALOG_KEY, Catalog } from '../../lang/indexes/catalog.ts'
 import { decodePatch } from '../store/index.ts'
+import { MemoryTables } from '../store/memory-tables.ts'
+import { encodeEntry } from '../store/rows.ts'
+import { StateOverlay } from '../store/state-overlay.ts'
+import { runToCompletion } from '../store/tables.ts'
+import { Layers } from './layers.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
 test('with watchers, a decree contains every intermediate value of its keys', () => {
@@ -28,4 +34,30 @@ test('without watchers, a decree contains only final values, and records whether
   }
   expect(wholeness('put a x', 'put b x')).toBe(true)
   expect(wholeness('put a y', 'put a z')).toBe(false)
+})
+
+test.each([
+  { isUnique: false, read: ['damaged'] },
+  { isUnique: true, read: ['damaged', 'sound'] },
+])('a scan of an index with isUnique $isUnique reads the stored entries $read', ({ isUnique, read }) => {
+  const tables = new MemoryTables('the test')
+  const text = JSON.stringify({ layout: [['t'], 'number'], columns: ['a'], isUnique })
+  const prefix = `${CATALOG_KEY}/1/`
+  const rows = {
+    [CATALOG_KEY]: Catalog.encode([{ id: 1, name: 'byA', state: 'ready', text }]),
+    [`${prefix}damaged`]: 'read',
+    [`${prefix}deleted`]: 'read',
+    [`${prefix}sound`]: 'read',
+  }
+  const committed = tables.committedBy((_, done) => done())
+  const { view } = runToCompletion(StateOverlay.open(committed, () => []))
+  for (const [key, value] of Object.entries(rows)) {
+    const row = Buffer.from(encodeEntry({ slot: 1, revision: 1, version: 0, value }))
+    tables.apply([{ table: 'entries', key: Buffer.from(key), value: row }])
+  }
+  const layers = new Layers({ ...view, isDamaged: (key) => key.endsWith('damaged') }, 2, null)
+  layers.put(`${prefix}deleted`, { revision: 2, version: 0, value: null })
+  expect(Array.from(layers.scan(prefix, ''), ([key, { value }]) => [key, value])).toEqual(
+    ['damaged', 'sound'].map((name) => [prefix + name, read.includes(name) ? 'read' : true]),
+  )
 })

@@ -394,7 +394,7 @@ export class Layers implements ProgramView {
 
   /**
    * Lazily yields the current entry of each key in the range, in key order or in reverse. Deleted keys are skipped. No
-   * layer may change during the iteration.
+   * layer may change during the iteration. An entry of a non-unique index may lack its revision and version.
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
     this.#hasReadUnchosen = true
@@ -405,7 +405,17 @@ export class Layers implements ProgramView {
   #scan(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {
     const scans = Array.from(this.fromTop, (layer) => layer.scan(...range))
     const [prefix, from, to, isReverse] = range
-    const stored = this.view.scan(prefix, from, to, isReverse, (key) => this.changed(key) !== undefined)
+    const index = isIndexEntry(prefix) ? this.indexes.all.find((each) => prefix.startsWith(each.prefix)) : undefined
+    // A non-unique index has all its information in the keys. But a damaged entry may have missed its deletion.
+    const isKeyEnough = (key: string): boolean =>
+      index?.definition.isUnique === false && this.view.isDamaged?.(key) === false
+    const stored = this.view.scan(
+      prefix,
+      from,
+      to,
+      isReverse,
+      (key) => isKeyEnough(key) || this.changed(key) !== undefined,
+    )
     return mergeScans<PatchEntry | undefined>([...scans, stored], isReverse)
   }
 

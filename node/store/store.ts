@@ -20,8 +20,8 @@ export interface ReadView {
    * Finish iterating within one event loop turn, before anything is written. If you stop early, close the iterator by
    * calling `return()`.
    *
-   * `isReplaced` identifies keys for which the caller already has a newer entry. For those keys, the scan may yield a
-   * placeholder instead of reading the stored entry.
+   * `isReplaced` identifies keys whose stored entry the caller does not need, usually because it has a newer one. For
+   * those keys, the scan may yield a placeholder with the value `true` instead of reading the entry.
    */
   scan(
     prefix: string,
