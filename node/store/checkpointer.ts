@@ -43,6 +43,8 @@ export interface CheckpointerOptions {
   readonly slicesMax: number
   /** The memory for the keys that lagging members need, for each table. Default 64 MiB. See `ChangedKeys`. */
   readonly changedKeysBytes: number
+  /** The memory for entries that were recently read from a data file. Default 32 MiB. See `RowCache`. */
+  readonly rowCacheBytes: number
 }
 
 export const CHECKPOINTER_DEFAULTS: CheckpointerOptions = {
@@ -53,6 +55,7 @@ export const CHECKPOINTER_DEFAULTS: CheckpointerOptions = {
   sliceBytes: 128 * 1024,
   slicesMax: 16,
   changedKeysBytes: 64 * 2 ** 20,
+  rowCacheBytes: 32 * 2 ** 20,
 }
 
 /** How many milliseconds the checkpointer may spend merging patches before it yields to the event loop. */
@@ -161,6 +164,7 @@ export class Checkpointer {
     this.recovered = recovered
     this.overlay = this.recovered.overlay
     this.overlay.listChangedKeys(this.#options.changedKeysBytes)
+    if (tables.integrity !== undefined) this.overlay.cacheRows(this.#options.rowCacheBytes)
     this.#records = this.recovered.records
     this.#storeId = this.overlay.log?.storeId ?? new Uint8Array()
   }

@@ -102,7 +102,7 @@ export class Entries extends MergedTable<Entry> {
    */
   merge(key: string, arriving: Entry, observer?: MergeObserver, isNewest = false): void {
     this.newestSlot = Math.max(this.newestSlot, arriving.slot)
-    const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
+    const held = this.getReplaced(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
     if (held?.slot === UNKNOWN_SLOT) {
       observer?.close()
       if (isNewest) return this.set(key, arriving, held)

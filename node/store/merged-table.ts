@@ -9,6 +9,7 @@ import { ABSENT_SLOT, UNKNOWN_SLOT } from './checked/row-states.ts'
 import type { KeyRange } from './cursor.ts'
 import { DamagedRowError, StoreError } from './errors.ts'
 import { type Frozen, Overlay } from './overlay.ts'
+import { RowCache } from './row-cache.ts'
 import { type FrozenRows, isUnknownRow, type Row, scanBack, type Tables, textOf, UNKNOWN_ROW } from './tables.ts'
 import { Tombstones } from './tombstones.ts'
 
@@ -38,12 +39,18 @@ type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 
  * until no member needs it (see `collect`).
  *
  * Reading a damaged row throws a DamagedRowError, until a newer write or `repair` replaces the row.
+ *
+ * Only `get`, `scan` and `getReplaced` use the cache. Checks, repairs and snapshots must see what is on disk.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
   readonly #tombstones: Tombstones
   readonly kind: RowKind<T>
   readonly #overlay: Overlay<T>
+  /** Verified copies of live rows on disk. It has no key that is in the overlay, so checkpoints cannot make it stale. */
+  #cache: RowCache | null = null
+  /** The size of the cache, which is allocated when the first row is read. 0 disables the cache. */
+  cacheBytes = 0
   readonly changedKeys = new ChangedKeys()
   /** The highest slot of any row that has arrived since the store was opened, even if the row was already stored. */
   newestSlot = 0
@@ -87,7 +94,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
   get(key: string, decode = this.kind.decode): T | undefined {
     if (this.lost.size > 0 && this.lost.has(key)) throw this.damageAt(key)
-    const held = this.#overlay.get(key) ?? this.#load(key, false, decode)
+    const held = this.#overlay.get(key) ?? this.#cached(key, decode) ?? this.#load(key, false, decode, true)
     if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
     return held === undefined || this.kind.isDead(held) ? undefined : held
   }
@@ -97,11 +104,31 @@ export class MergedTable<T extends { readonly slot: number }> {
    * deletion. A damaged row is returned with the slot `UNKNOWN_SLOT`.
    */
   getIncludingDeleted(key: string, decode = this.kind.decode): T | undefined {
-    const held = this.#overlay.get(key) ?? this.#load(key, false, decode) ?? this.#load(key, true, decode)
+    return this.#latest(key, this.#overlay.get(key), decode)
+  }
+
+  /** Like `getIncludingDeleted`, for a merge. On the leader, the transaction has usually left the row in the cache. */
+  protected getReplaced(key: string, decode: RowKind<T>['decode']): T | undefined {
+    return this.#latest(key, this.#overlay.get(key) ?? this.#cached(key, decode), decode)
+  }
+
+  #latest(key: string, inMemory: T | undefined, decode: RowKind<T>['decode']): T | undefined {
+    const held = inMemory ?? this.#load(key, false, decode) ?? this.#load(key, true, decode)
     return held?.slot === ABSENT_SLOT ? undefined : held
   }
 
-  #load(key: string, isTombstone: boolean, decode: RowKind<T>['decode']): T | undefined {
+  /** The number of reads that the cache has answered. */
+  get cacheHits(): number {
+    return this.#cache?.hits ?? 0
+  }
+
+  /** Ignores the copy of a row that is known to be damaged, so that all readers agree on the row's state. */
+  #cached(key: string, decode: RowKind<T>['decode']): T | undefined {
+    const bytes = this.damaged.size > 0 && this.damaged.has(key) ? undefined : this.#cache?.get(key)
+    return bytes && this.#read(key, bytes, decode)
+  }
+
+  #load(key: string, isTombstone: boolean, decode: RowKind<T>['decode'], shouldCache = false): T | undefined {
     const { table, unknown, dead } = this.kind
     let bytes: Uint8Array | undefined
     try {
@@ -109,7 +136,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     } catch (thrown) {
       bytes = unknownIfCorrupt(thrown)
     }
-    return bytes === undefined ? undefined : (this.#read(key, bytes, decode) ?? (isTombstone ? dead(unknown) : unknown))
+    return bytes && (this.#read(key, bytes, decode, shouldCache) ?? (isTombstone ? dead(unknown) : unknown))
   }
 
   protected damageAt(key: string): DamagedRowError {
@@ -147,6 +174,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Writes a row. `before` must be the key's current row, as returned by `getIncludingDeleted`. */
   set(key: string, row: T, before: T | undefined): void {
+    this.#cache?.delete(key)
     const wasLiving = before !== undefined && !this.kind.isDead(before)
     const isLiving = !this.kind.isDead(row)
     const wasDamaged = this.damaged.size > 0 && this.damaged.delete(key)
@@ -177,10 +205,10 @@ export class MergedTable<T extends { readonly slot: number }> {
    * disk.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
-    return mergeScans<T | undefined>(
-      [this.#overlay.living(...range), this.#stored(range, this.kind.decode, () => this.kind.unknown, substitute)],
-      range[3],
-    )
+    const { decode, unknown } = this.kind
+    const read = (key: string, row: Row): T =>
+      substitute?.(key) ?? this.#cached(key, decode) ?? this.#read(key, bytesOf(row, true), decode, true) ?? unknown
+    return mergeScans<T | undefined>([this.#overlay.living(...range), this.#stored(range, read)], range[3])
   }
 
   /**
@@ -192,10 +220,9 @@ export class MergedTable<T extends { readonly slot: number }> {
     const parts = function* (): Iterable<Keyed<R | undefined>> {
       for (const [key, row] of living) yield [key, ofRow(row, key)]
     }
-    return mergeScans<R | undefined>([
-      parts(),
-      this.#stored(['', from], ofBytes, (key) => ofRow(this.kind.unknown, key)),
-    ])
+    const read = (key: string, row: Row): R =>
+      this.#read(key, bytesOf(row, true), ofBytes) ?? ofRow(this.kind.unknown, key)
+    return mergeScans<R | undefined>([parts(), this.#stored(['', from], read)])
   }
 
   /** Yields the keys greater than `after`, each with the number of bytes that a merge would read from disk. */
@@ -217,12 +244,9 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes
   }
 
-  /** `read` must keep no reference to the bytes. */
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
-    read: (bytes: Uint8Array) => R,
-    unknown: (key: string) => R,
-    substitute?: (key: string) => R | undefined,
+    read: (key: string, row: Row) => R,
   ): IterableIterator<Keyed<R | undefined>> {
     const { table } = this.kind
     const rows = isReverse
@@ -232,8 +256,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     for (const row of rows) {
       const key = textOf(row.key)
       if (last !== '' && compareKeys(key, last) < 0 === isReverse) return
-      if (this.#overlay.get(key) !== undefined) yield [key, undefined]
-      else yield [key, substitute?.(key) ?? this.#read(key, bytesOf(row, true), read) ?? unknown(key)]
+      yield [key, this.#overlay.get(key) === undefined ? read(key, row) : undefined]
     }
   }
 
@@ -396,7 +419,11 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /** Decodes a stored row. Returns undefined if the row is damaged. */
-  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R): R | undefined {
+  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R, shouldCache = false): R | undefined {
+    if (shouldCache && this.cacheBytes > 0 && !isUnknownRow(bytes)) {
+      this.#cache ??= new RowCache(this.cacheBytes)
+      this.#cache.set(key, bytes)
+    }
     try {
       if (!isUnknownRow(bytes)) return read(bytes)
     } catch {

@@ -219,6 +219,16 @@ export class StateOverlay {
     for (const { changedKeys } of [this.#entries, this.#sessions]) changedKeys.begin(since, bytesMax)
   }
 
+  /** Starts to cache the entries that are read from the tables, using at most `bytesMax` of memory. */
+  cacheRows(bytesMax: number): void {
+    this.#entries.cacheBytes = bytesMax
+  }
+
+  /** The number of reads that the cache has answered. */
+  get cacheHits(): number {
+    return this.#entries.cacheHits
+  }
+
   /** Whether any chosen decree has yet to be merged into the entries and sessions. See `mergePending`. */
   get isUnsettled(): boolean {
     return !this.#pending.isEmpty

@@ -30,6 +30,7 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
     sliceBytes: 100_000,
     slicesMax: 16,
     changedKeysBytes: 1_000_000,
+    rowCacheBytes: 2 ** 16,
     offeredBytesMin: 0,
     segmentBytes: 1_000_000,
     firstSegmentBytes: 1_000_000,
