@@ -42,6 +42,12 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     'count += 1\n    bytes += valueBytes(record.value)',
     'count += 1\n    if (count > 2) expected.pop()\n    bytes += 0',
   ),
+  mutant(
+    'a scan skips the values of a unique index',
+    'node/exec/layers.ts',
+    'index?.definition.isUnique === false',
+    'index !== undefined',
+  ),
   mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
 ]
 

@@ -617,6 +617,7 @@ export class Machine {
         if (this.engine?.core?.state.syncMark === null) checkPendingSessions(store, writes, this.#world)
         if (store.checkpointer.overlay.isUnsettled) this.#world.witness.record('patch merge deferred')
         if (store.checkpointer.isResting) this.#world.witness.record('write while a checkpoint rested')
+        if (store.checkpointer.overlay.cacheHits > 0) this.#world.witness.record('row read from the cache')
         if (store.checkpointer.isHolding) this.#world.witness.record('writes waited for a checkpoint')
       },
       flush: () => {
@@ -699,7 +700,7 @@ export class Machine {
         joins: this.joins,
         receivesFile: true,
         restored,
-        view,
+        view: this.#world.witness.watching(view),
         merged,
         log: SILENT,
         comparisonTicks,

@@ -222,6 +222,13 @@ export const MUTANTS: readonly Mutant[] = [
     'if (!sync.whole && rules',
     'if (!sync.whole && !sync.everything && rules',
   ),
+  mutant('row cache: a write leaves the old row', 'node/store/merged-table.ts', 'this.#cache?.delete(key)', ''),
+  mutant(
+    'row cache: a deletion leaves the old row',
+    'node/store/merged-table.ts',
+    'this.#cache?.delete(key)',
+    'if (!this.kind.isDead(row)) this.#cache?.delete(key)',
+  ),
   mutant('shortened chunk lacks its last row', 'node/store/shorten-chunk.ts', '(row, last) > 0', '(row, last) >= 0'),
   mutant(
     'rows missing from a whole snapshot are kept',

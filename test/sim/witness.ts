@@ -1,3 +1,4 @@
+import { isIndexEntry } from '../../lang/indexes/catalog.ts'
 import type { Config, CoreOptions, Message, NodeId } from '../../node/core/index.ts'
 import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
@@ -31,6 +32,7 @@ export const WITNESSES = [
   'data file abandoned by its source',
   'process ended while it received a data file',
   'write while a checkpoint rested',
+  'row read from the cache',
   'leader caught up from several peers',
   'tombstones dropped',
   'whole snapshot',
@@ -137,6 +139,7 @@ export const WITNESSES = [
   'indexed record deleted in an earlier decree than its owner',
   'indexed record written without read access',
   'index read compared with the records',
+  'stored index entry scanned without a lookup',
   'page continued from a cursor',
   'backup with an index restored',
   ...FILE_TABLES.map((table) => `damage in the table ${table}` as const),
@@ -180,6 +183,17 @@ export class Witness {
 
   record(name: WitnessName): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
+  }
+
+  /** Returns a view that records when a scan skips the lookup of an index entry. */
+  watching(view: ReadView): ReadView {
+    const scan: ReadView['scan'] = (prefix, from, to, isReverse, isReplaced) =>
+      view.scan(prefix, from, to, isReverse, (key) => {
+        const isSkipped = isReplaced?.(key) === true
+        if (isSkipped && isIndexEntry(key)) this.record('stored index entry scanned without a lookup')
+        return isSkipped
+      })
+    return Object.assign(Object.create(view), { scan })
   }
 
   leaderLostWithRequests(): void {
