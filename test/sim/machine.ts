@@ -685,6 +685,8 @@ export class Machine {
     const { core, executor, watches, retention, clockRate, parseMs, parserDies, comparisonTicks } = this.#options
     const { schedule, network } = this.#world
     const { restored, view, merged } = store
+    // A store enables its cache only for a data file, which few runs simulate.
+    store.checkpointer.overlay.cacheRows(this.#options.store.rowCacheBytes)
     const generation = this.#generation
     this.#identity = id
     // The check reads every entry, so it would reveal the damage to the node.
