@@ -3,6 +3,7 @@ import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'
+import { interned } from '../text.ts'
 import { fieldOf, type Opened, opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, type Spend, spendBytes, typeName } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
@@ -24,7 +25,7 @@ export function compileMap({ entries, at }: MapNode, compile: Compile): Evaluate
   const compiled = entries.map((entry) => ({ key: compile(entry.key), value: compile(entry.value), keyAt: entry.at }))
   const cost = entries.length * costs.step
   const words = entries.flatMap(({ key }, index) =>
-    key.type === 'constant' && typeof key.value === 'string' ? { name: key.value, index } : [],
+    key.type === 'constant' && typeof key.value === 'string' ? { name: interned(key.value), index } : [],
   )
   if (words.length === entries.length) {
     // The checker has rejected repeated words.
@@ -72,13 +73,18 @@ function buildSortedMap(entries: EvaluatedEntry[], spend: Spend): ReadonlyMap<st
 
 /** Compiles `target[index].name…`, which is evaluated from left to right. `target` is already compiled. */
 export function compilePath({ steps }: Path, target: Evaluate, compile: Compile): Evaluate {
-  const compiled = steps.map((step) => (step.type === 'index' ? { ...step, index: compile(step.index) } : step))
+  const compiled = steps.map((step) => ({
+    at: step.at,
+    isOptional: step.isOptional === true,
+    index: step.type === 'index' ? compile(step.index) : undefined,
+    name: step.type === 'index' ? '' : interned(step.name),
+  }))
   return (frame) => {
     let value = target(frame)
     for (const step of compiled) {
       const { at } = step
       if (value === null && step.isOptional) return null
-      if (step.type === 'index') {
+      if (step.index !== undefined) {
         const index = step.index(frame)
         frame.step(at)
         value = elementOf(value, index, at, frame.spend)

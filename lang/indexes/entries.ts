@@ -35,16 +35,14 @@ export interface Derived {
 export const ENTRY_KEY_BYTES_MAX = 16 + limits.indexedBytesMax + limits.keyBytesMax
 
 /**
- * Derives a record's entries in the indexes that cover its key, which consists of `parts`. Writing, building, reading
- * and comparing all rely on this function, and stored entries depend on its result never changing. With `only`, the
- * result may omit all entries except that one.
+ * Derives a record's entries in the indexes that cover its key, which consists of `parts`. Writing, building
+ * and comparing rely on this function, and stored entries depend on its result never changing.
  */
 export function deriveEntries(
   indexes: readonly Index[],
   key: string,
   parts: readonly KeyPart[],
   value: Value,
-  only?: string,
 ): Derived {
   const derived: Derived = { entries: new Map(), count: 0 }
   if (value === null) return derived
@@ -65,12 +63,10 @@ export function deriveEntries(
     for (const element of elements) {
       const middle = element === NO_LIST ? '' : encodeValue(element)
       if (middle === undefined && element !== null) derived.misfit = index
-      if (middle === undefined || only?.startsWith(middle, index.prefix.length + before.length) === false) continue
+      if (middle === undefined) continue
       const values = before + middle + after
-      if (fitsInEntry(values))
-        derived.entries.set(index.prefix + values + (index.definition.isUnique ? '' : key), index)
+      if (fitsInEntry(values)) derived.entries.set(entryKey(index, values, key), index)
       else derived.excess = (at) => valuesTooLarge(`the values of ${JSON.stringify(key)} in ${index.name}`, values, at)
-      if (only !== undefined) break
     }
   }
   if (derived.count > limits.indexEntriesMax) derived.excess = tooMany(derived.count)
@@ -78,10 +74,34 @@ export function deriveEntries(
 }
 
 /** Returns a record's entries in one index, which need not cover the key. */
-export function entriesIn(index: Index, key: string, value: Value, only?: string): Derived {
+export function entriesIn(index: Index, key: string, value: Value): Derived {
   const parts = parseExactKey(key)
   const indexes = parts !== undefined && hasLayout(parts, index.definition) ? [index] : []
-  return deriveEntries(indexes, key, parts ?? [], value, only)
+  return deriveEntries(indexes, key, parts ?? [], value)
+}
+
+/** Whether `deriveEntries` would return this entry, which must fit the limits. `count` is as in `Derived`. */
+export function matchEntry(
+  index: Index,
+  key: string,
+  value: Value,
+  entry: string,
+): { isMatch: boolean; count: number } {
+  const parts = value === null ? undefined : parseExactKey(key)
+  const columns = parts && hasLayout(parts, index.definition) ? columnsOf(index.definition, parts, value) : undefined
+  if (columns === undefined || columns.elements.length > limits.indexEntriesMax) return { isMatch: false, count: 0 }
+  const { before, elements, after } = columns
+  const offset = index.prefix.length + before.length
+  for (const element of elements) {
+    const middle = element === NO_LIST ? '' : encodeValue(element)
+    if (middle !== undefined && entry.startsWith(middle, offset))
+      return { isMatch: entryKey(index, before + middle + after, key) === entry, count: elements.length }
+  }
+  return { isMatch: false, count: elements.length }
+}
+
+function entryKey({ prefix, definition }: Index, values: string, key: string): string {
+  return prefix + values + (definition.isUnique ? '' : key)
 }
 
 const NO_LIST = Symbol('no list')

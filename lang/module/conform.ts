@@ -6,8 +6,9 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
+import { interned } from '../text.ts'
 import { Encoded, type Fields, Lazy, opened, type Value } from '../value.ts'
-import { isList, isMap, type Spend, type TypeName, typeName } from '../values.ts'
+import { compareKeys, isList, isMap, type Spend, type TypeName, typeName } from '../values.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
@@ -129,26 +130,31 @@ class TypeCheck {
   }
 
   #record(record: Value, declared: readonly Field[]): Value | undefined {
-    const { byName, requiredCount } = planOf(declared)
+    const { sorted, byName, requiredCount } = planOf(declared)
     const { undeclared } = this.#expectation
     const fields =
       (record instanceof Lazy && record.fields()) || new MapFields(opened(record) as ReadonlyMap<string, Value>)
     const { names } = fields
     let missing = requiredCount
+    let next = 0
     let dropsFields = false
     let converted: Map<string, Value> | undefined
     this.#meter.add(names.length * weights.field)
     for (let position = 0; position < names.length; position++) {
       const name = names[position] ?? ''
-      const field = byName.get(name)
+      const field = next < sorted.length && sorted[next]?.name === name ? sorted[next] : byName.get(name)
       if (field === undefined) {
         if (undeclared === 'reject')
           throw this.#error(
-            `has the unknown field ${JSON.stringify(abbreviate(name))}${suggestion(name, byName.keys())}`,
+            `has the unknown field ${JSON.stringify(abbreviate(name))}${suggestion(
+              name,
+              declared.map((each) => each.name),
+            )}`,
           )
         dropsFields = undeclared === 'drop' && this.#isInNamedType
         continue
       }
+      next = field.rank + 1
       if (field.isRequired) missing -= 1
       if (field.scalar === 'any' || field.scalar === fields.typeAt(position)) continue
       const value = fields.valueAt(position)
@@ -214,15 +220,19 @@ class MapFields implements Fields {
 
 /** What the check of a record can know in advance. A field whose type is `scalar` need not be decoded. */
 const planOf = memoize((fields: readonly Field[]) => {
-  const planned = fields.map(({ name, type }) => ({
-    name,
-    type,
-    isRequired: type.kind !== 'optional' && type.kind !== 'any',
-    scalar: SCALARS.find((kind) => kind === required(type).kind),
-  }))
+  const sorted = fields
+    .toSorted((a, b) => compareKeys(a.name, b.name))
+    .map(({ name, type }, rank) => ({
+      name: interned(name),
+      rank,
+      type,
+      isRequired: type.kind !== 'optional' && type.kind !== 'any',
+      scalar: SCALARS.find((kind) => kind === required(type).kind),
+    }))
   return {
-    byName: new Map(planned.map((field) => [field.name, field])),
-    requiredCount: planned.filter(({ isRequired }) => isRequired).length,
+    sorted,
+    byName: new Map(sorted.map((field) => [field.name, field])),
+    requiredCount: sorted.filter(({ isRequired }) => isRequired).length,
   }
 })
 

@@ -1,6 +1,6 @@
 import { TokenError } from '../errors.ts'
 import { hashDefinition } from '../indexes/definition.ts'
-import { type Derived, entriesIn, entryValue, type Index, recordKeyOf } from '../indexes/entries.ts'
+import { type Derived, entryValue, type Index, matchEntry, recordKeyOf } from '../indexes/entries.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
 import { costs } from '../limits.ts'
 import { spendRead } from '../size.ts'
@@ -83,7 +83,7 @@ export function recordOf(
   if (key === undefined) return undefined
   state.spend(costs.get)
   const value = state.peek(key)
-  const { entries, count } = entriesIn(index, key, value, entry)
+  const { isMatch, count } = matchEntry(index, key, value, entry)
   state.spend(costs.entry + 2 * costs.step * count)
-  return entries.has(entry) ? [key, value] : undefined
+  return isMatch ? [key, value] : undefined
 }

@@ -399,7 +399,7 @@ export class Transaction {
     // the value's size from the cost.
     if (before !== undefined && this.#mayRead(key)) {
       const value = spendRead(before.value, this.#meter.spend)
-      if (value !== before.value) before = { ...before, value }
+      if (value !== before.value) before = withValue(before, value)
     }
     const found: KnownKey = { before, isRead: false }
     this.#keys.set(key, found)
@@ -509,6 +509,11 @@ const CASCADE_KEYS_TOTAL_MAX = 1_000
 const GAPS_MAX = 5
 
 const READS_TOO_MUCH = `: the program reads too much; read fewer entries at a time, with scan prefix after key limit n; see ${PAGING_RECIPE}`
+
+/** Spreading is slow here, because entries have many shapes. */
+function withValue({ version, revision, expiresMs, owner, created }: ViewEntry, value: Value): ViewEntry {
+  return { value, version, revision, expiresMs, owner, created } as ViewEntry
+}
 
 function recreatedTooSoon(owner: string, at: number): TokenError {
   const problem = `${JSON.stringify(owner)} cannot be written again, because this transaction deletes too many owned keys`

@@ -6,7 +6,7 @@ import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
 import { LevelReader, type Parent } from './level.ts'
-import { type FieldSource, findFields, lengthIfAll } from './record-fields.ts'
+import { type FieldSource, findFields, lengthIfAll, type RecordFields } from './record-fields.ts'
 import { asBuffer } from './records.ts'
 import { ValueReader } from './value-reader.ts'
 import { writeValue } from './value-writer.ts'
@@ -25,7 +25,7 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
   #opened: Container | undefined
-  #fields: EncodedFields | undefined
+  #fields: RecordFields | undefined
 
   constructor(source: Buffer, start = 0, end = source.length, depth = 0, onOpen?: (bytes: number) => void) {
     super()
@@ -99,7 +99,7 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
   }
 
   fitsAt(depth: number): boolean {
-    if (depth <= this.#depth) return true
+    if (depth <= this.#depth || (this.#fields?.isFlat && depth < limits.valueNestingMax)) return true
     if (isDeeperThan(limits.valueNestingMax - depth, this.#source, this.#start, this.#end)) return false
     this.#depth = depth
     return true
@@ -156,7 +156,8 @@ export function readUntrusted(
  */
 export function readTrusted(reader: WireReader, end: number): Value {
   if (!isContainer(reader, end)) return readScalar(reader, end)
-  const copy = Buffer.from(reader.source.subarray(reader.pos, end))
+  const copy = Buffer.allocUnsafe(end - reader.pos)
+  copy.set(reader.source.subarray(reader.pos, end))
   reader.pos = end
   return new EncodedValue(copy)
 }

@@ -3,7 +3,7 @@
 import { type Value, valueBytes } from '../../lang/index.ts'
 import { isInGroups } from '../../lang/indexes/checksums.ts'
 import { recordPrefix } from '../../lang/indexes/definition.ts'
-import { entriesIn, entryValue, type Index, recordKeyOf } from '../../lang/indexes/entries.ts'
+import { entriesIn, entryValue, type Index, matchEntry, recordKeyOf } from '../../lang/indexes/entries.ts'
 import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../lang/keys.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
 import { DamagedRowError, StoreError } from '../store/index.ts'
@@ -71,7 +71,7 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     const [found = null, value] = [stored.get(entry), entryValue(index, key)]
     if (found === value) continue
     const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
-    if (holder !== undefined && entriesIn(index, holder, layers.get(holder)?.value ?? null, entry).entries.has(entry)) {
+    if (holder !== undefined && matchEntry(index, holder, layers.get(holder)?.value ?? null, entry).isMatch) {
       differences.push({ key, problem: `${JSON.stringify(holder)} and ${JSON.stringify(key)} have the same value` })
     } else {
       differences.push({ key, problem: 'the index misses this record', write: [entry, value] })
