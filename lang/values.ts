@@ -39,12 +39,12 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
-  // `<` is much faster for long strings. It can get the order wrong only if both strings contain a code unit of U+D800
+  // `<` is much faster for all but the shortest strings. It can get the order wrong only if both strings contain a code unit of U+D800
   // or above.
-  if (length > SHORT_UNITS && (!HIGH_CODE_UNIT.test(a) || !HIGH_CODE_UNIT.test(b))) return a < b ? -1 : 1
+  if (length > SHORT_UNITS && sortsByCodeUnit(a.length === length ? a : b)) return a < b ? -1 : 1
   // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
   let [from, to] = [0, length]
-  while (to - from > SHORT_UNITS) {
+  while (to - from > BISECTED_UNITS_MIN) {
     const middle = (from + to) >>> 1
     if (a.slice(from, middle) === b.slice(from, middle)) from = middle
     else to = middle
@@ -55,6 +55,11 @@ export function compareKeys(a: string, b: string): number {
     if (unitA !== unitB) return rank(unitA) - rank(unitB)
   }
   return a.length - b.length
+}
+
+/** Whether `<` agrees with `compareKeys` for this string and any other. */
+export function sortsByCodeUnit(text: string): boolean {
+  return !HIGH_CODE_UNIT.test(text)
 }
 
 /**
@@ -161,6 +166,7 @@ export function spendBytes(bytes: number, spend: Spend): void {
 function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
-const SHORT_UNITS = 64
+const SHORT_UNITS = 12
+const BISECTED_UNITS_MIN = 64
 /** Matches code units from U+D800 upwards. For a Latin-1 string, V8 rules out a match in constant time. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

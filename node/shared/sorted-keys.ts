@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys, sortsByCodeUnit } from '../../lang/values.ts'
 
 export { FIRST_USER_KEY } from '../../lang/keys.ts'
 
@@ -130,7 +130,9 @@ export class SortedKeys {
 
   /** Index of the last chunk whose first key is not greater than `key`; 0 if there is none. */
   #chunkOf(key: string): number {
-    return Math.max(0, partitionPoint(this.#chunks, (chunk) => compareKeys(chunk[0] ?? '', key) <= 0) - 1)
+    const isPlain = sortsByCodeUnit(key)
+    const isAtMost = (first = '') => (isPlain ? first <= key : compareKeys(first, key) <= 0)
+    return Math.max(0, partitionPoint(this.#chunks, (chunk) => isAtMost(chunk[0])) - 1)
   }
 }
 
@@ -155,5 +157,6 @@ export function partitionPoint<T>(items: ArrayLike<T>, isBefore: (item: T) => bo
 
 /** Returns the index of the first element that is greater than or equal to `key`. `keys` must be sorted. */
 function lowerBound(keys: readonly string[], key: string): number {
-  return partitionPoint(keys, (each) => compareKeys(each, key) < 0)
+  const isPlain = sortsByCodeUnit(key)
+  return partitionPoint(keys, (each) => (isPlain ? each < key : compareKeys(each, key) < 0))
 }
