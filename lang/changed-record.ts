@@ -1,3 +1,4 @@
+import { firstIndex } from './runtime/own-keys.ts'
 import {
   Encoded,
   type EncodedFields,
@@ -9,7 +10,7 @@ import {
   type TypeName,
   type Value,
 } from './value.ts'
-import { compareKeys, typeName } from './values.ts'
+import { typeName } from './values.ts'
 
 /** The origin of a field that the program has set. */
 export const CHANGED = -1
@@ -50,7 +51,8 @@ export class ChangedRecord extends Lazy implements Fields {
     let position = names.indexOf(name)
     if (position < 0) {
       if (names.length >= RECORD_FIELDS_MAX || name.length > RECORD_NAME_LENGTH_MAX) return false
-      for (position = names.length; position > 0 && compareKeys(names[position - 1] ?? '', name) > 0; position--) {
+      const place = firstIndex(names, name)
+      for (position = names.length; position > place; position--) {
         this.origins[position] = this.origins[position - 1] ?? CHANGED
         this.#values[position] = this.#values[position - 1] ?? null
       }

@@ -32,7 +32,7 @@ export abstract class Lazy {
 
 /** A map counts as a record up to these bounds, within which a linear search is faster than building a `Map`. */
 export const RECORD_FIELDS_MAX = 64
-export const RECORD_NAME_LENGTH_MAX = 64
+export const RECORD_NAME_LENGTH_MAX = 32
 
 /** The fields of a record, by position. */
 export interface Fields {

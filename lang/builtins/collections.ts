@@ -82,14 +82,18 @@ const remove = define(
   },
 )
 
+/** Each field that `merge` sets in a record needs a search, so a larger second map is merged as a whole. */
+const PATCH_FIELDS_MAX = 8
+
 const merge = define(
   'merge(a, b)',
   'map, map -> *',
   'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
     const record = ChangedRecord.copyOf(a)
-    if (record?.trySetAll(call.map(b, 'b'))) {
-      call.weigh(entriesWeight(record.names.length + call.map(b, 'b').size))
+    const patch = record && call.map(b, 'b')
+    if (record && patch && patch.size <= PATCH_FIELDS_MAX && record.trySetAll(patch)) {
+      call.weigh(entriesWeight(record.names.length + patch.size))
       return record
     }
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]

@@ -172,6 +172,14 @@ describe('an encoded value', () => {
     )
   })
 
+  it('does not read its bytes again for a depth at which it did not fit', () => {
+    const bytes = encodeValue(nested(limits.valueNestingMax))
+    const value = trustedValue(bytes) as Encoded
+    expect(value.fitsAt(1)).toBe(false)
+    bytes.fill(0)
+    expect([0, 1, 2].map((depth) => value.fitsAt(depth))).toEqual([true, false, false])
+  })
+
   it('can be checked against a maximum nesting depth', () => {
     fc.assert(
       fc.property(anyValue(), fc.nat(4), fc.nat(9), (inner, around, levels) => {

@@ -22,6 +22,8 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
   readonly #end: number
   /** The greatest depth at which we know that this value can be embedded without exceeding the nesting limit. */
   #depth: number
+  /** The least depth at which it is known not to fit. A program is not charged for asking again. */
+  #failingDepth: number = limits.valueNestingMax
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
   #opened: Container | undefined
@@ -100,9 +102,10 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
 
   fitsAt(depth: number): boolean {
     if (depth <= this.#depth || (this.#fields?.isFlat && depth < limits.valueNestingMax)) return true
-    if (isDeeperThan(limits.valueNestingMax - depth, this.#source, this.#start, this.#end)) return false
-    this.#depth = depth
-    return true
+    if (depth >= this.#failingDepth) return false
+    if (isDeeperThan(limits.valueNestingMax - depth, this.#source, this.#start, this.#end)) this.#failingDepth = depth
+    else this.#depth = depth
+    return depth <= this.#depth
   }
 
   /**
