@@ -20,29 +20,33 @@ export class ChangedRecord extends Lazy implements Fields {
   readonly type = 'map'
   readonly base: EncodedFields
   names: readonly string[]
+  readonly types: TypeName[]
   /** Each field's position in `base`, or `CHANGED`. */
   readonly origins: number[]
   /** The values of the changed fields, by position. */
   readonly #values: Value[]
   #opened: ReadonlyMap<string, Value> | undefined = undefined
 
-  private constructor(base: EncodedFields, names: readonly string[], origins: number[], values: Value[]) {
+  private constructor(
+    base: EncodedFields,
+    { names, types }: Fields,
+    origins: readonly number[],
+    values: readonly Value[],
+  ) {
     super()
     this.base = base
     this.names = names
-    this.origins = origins
-    this.#values = values
+    this.types = types.slice()
+    this.origins = origins.slice(0, names.length)
+    this.#values = values.slice(0, names.length)
   }
 
   /** Returns a copy that the caller may change. Undefined unless the value is a record that is still encoded. */
   static copyOf(value: Value): ChangedRecord | undefined {
     if (value instanceof ChangedRecord)
-      return value.fields() && new ChangedRecord(value.base, value.names, value.origins.slice(), value.#values.slice())
+      return value.fields() && new ChangedRecord(value.base, value, value.origins, value.#values)
     const base = value instanceof Encoded ? value.fields() : undefined
-    return (
-      base &&
-      new ChangedRecord(base, base.names, POSITIONS.slice(0, base.names.length), NULLS.slice(0, base.names.length))
-    )
+    return base && new ChangedRecord(base, base, POSITIONS, NULLS)
   }
 
   /** Sets a field in place. Returns false, and changes nothing, if the map would no longer count as a record. */
@@ -53,11 +57,13 @@ export class ChangedRecord extends Lazy implements Fields {
       if (names.length >= RECORD_FIELDS_MAX || name.length > RECORD_NAME_LENGTH_MAX) return false
       const place = firstIndex(names, name)
       for (position = names.length; position > place; position--) {
+        this.types[position] = this.types[position - 1] ?? 'null'
         this.origins[position] = this.origins[position - 1] ?? CHANGED
         this.#values[position] = this.#values[position - 1] ?? null
       }
       this.names = names.toSpliced(position, 0, name)
     }
+    this.types[position] = typeName(value)
     this.origins[position] = CHANGED
     this.#values[position] = value
     return true
@@ -67,11 +73,6 @@ export class ChangedRecord extends Lazy implements Fields {
   trySetAll(entries: Iterable<readonly [string, Value]>): boolean {
     for (const [name, value] of entries) if (!this.trySet(name, value)) return false
     return true
-  }
-
-  typeAt(position: number): TypeName {
-    const origin = this.origins[position] ?? CHANGED
-    return origin === CHANGED ? typeName(this.valueAt(position)) : this.base.typeAt(origin)
   }
 
   valueAt(position: number): Value {

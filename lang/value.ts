@@ -38,7 +38,7 @@ export const RECORD_NAME_LENGTH_MAX = 32
 export interface Fields {
   /** In key order. */
   readonly names: readonly string[]
-  typeAt(position: number): TypeName
+  readonly types: readonly TypeName[]
   valueAt(position: number): Value
 }
 

@@ -91,9 +91,11 @@ const merge = define(
   'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
     const record = ChangedRecord.copyOf(a)
+    const before = record?.names
     const patch = record && call.map(b, 'b')
     if (record && patch && patch.size <= PATCH_FIELDS_MAX && record.trySetAll(patch)) {
-      call.weigh(entriesWeight(record.names.length + patch.size))
+      call.weigh(2 * entriesWeight(record.names.length))
+      if (record.names !== before) call.weigh((record.names.length - 1) * weights.comparison)
       return record
     }
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]

@@ -25,8 +25,6 @@ export const weights = {
   sortedInt: 3,
   /** The cost of inspecting one element's type or value. */
   visit: 16,
-  /** The cost of comparing one field of a record with its declaration. */
-  field: 16,
   /** The cost of creating a substring or an int. */
   piece: 24,
   /** The overhead of calling a native function, such as `Buffer.compare`. */

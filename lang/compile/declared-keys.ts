@@ -40,12 +40,9 @@ export function compileKeyCall({ args, at }: CallExpression, declared: DeclaredK
     // The converted value is not used, because a large int would lose digits as a float.
     expectations.forEach((expectation, index) => void conform(values[index] ?? null, expectation, frame.spend))
     const call = new BuiltinCall(signature, frame, at)
-    let text = ''
-    for (let index = 0; index < layout.length; index++) {
-      const part = layout[index] ?? ''
-      text +=
-        (index === 0 ? '' : '/') + (typeof part === 'string' ? part : checkedPart(values[part] ?? null, index, call))
-    }
+    const text = layout
+      .map((part, index) => (typeof part === 'string' ? part : checkedPart(values[part] ?? null, index, call)))
+      .join('/')
     return isWhole ? remember(call.key(text), value, frame) : layout.length === 0 ? '' : call.key(`${text}/`)
   }
 }
@@ -57,7 +54,7 @@ export function checkingEntries({ prefix, at }: Scan, scan: Evaluate, { keys }: 
   return (frame) =>
     (scan(frame) as readonly (readonly [string, Value])[]).map(([name, value]) => [
       name,
-      checkedValue(remember(name, type, frame), value, frame, at),
+      checkedAs(type, remember(name, type, frame), value, frame, at),
     ])
 }
 
@@ -68,7 +65,11 @@ export function mayBeDeclared(operand: Expression | undefined, { keys, routines 
 
 /** Checks a value that is read from or written to the key `name`, if that key came from a declaration. */
 export function checkedValue(name: string, value: Value, frame: Frame, at: number): Value {
-  const type = frame.keyTypes?.get(name)
+  return checkedAs(frame.keyTypes?.get(name), name, value, frame, at)
+}
+
+/** Like `checkedValue`, for a caller that knows the declaration. */
+export function checkedAs(type: Type | undefined, name: string, value: Value, frame: Frame, at: number): Value {
   if (type === undefined || value === null) return value
   try {
     return conform(value, { type, subject: 'the value', at, undeclared: 'keep' }, frame.spend)

@@ -9,7 +9,7 @@ import type { Row } from '../runtime/index-reader.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
 import { spendBytes, typeName } from '../values.ts'
-import { checkedValue, remember } from './declared-keys.ts'
+import { checkedAs, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
 import { checkedLimit, compileRange, rangeOf, readWithin } from './scan.ts'
 
@@ -37,7 +37,7 @@ export function compileSelection(scan: Scan, select: Select, compile: Compile, {
   const { name } = scan.prefix as CallExpression
   const type = (indexes?.get(name)?.key ?? keys?.get(name))?.value
   if (type === undefined) throw new Error(`the checker accepted the unknown key or index ${name}`)
-  const checked = ({ key, value }: Row, frame: Frame) => checkedValue(remember(key, type, frame), value, frame, at)
+  const checked = ({ key, value }: Row, frame: Frame) => checkedAs(type, remember(key, type, frame), value, frame, at)
   const after = scan.after && compile(scan.after)
   const limit = compileLimit(scan, compile)
   return (frame) => {

@@ -94,7 +94,7 @@ export function matchEntry(
   const offset = index.prefix.length + before.length
   for (const element of elements) {
     const middle = element === NO_LIST ? '' : encodeValue(element)
-    if (middle !== undefined && entry.startsWith(middle, offset))
+    if (middle !== undefined && (middle === '' || entry.startsWith(middle, offset)))
       return { isMatch: entryKey(index, before + middle + after, key) === entry, count: elements.length }
   }
   return { isMatch: false, count: elements.length }

@@ -84,7 +84,7 @@ class TypeCheck {
     }
     if (!(value instanceof Encoded)) return this.#contents(value, type) ?? value
     if (value.checkedType === type && this.#expectation.undeclared === 'keep') return value
-    this.#meter.add(weights.call)
+    this.#meter.add(weights.jsonMap)
     const copy = this.#contents(value, type)
     if (copy === undefined) value.checkedType = type
     return copy ?? value
@@ -134,12 +134,13 @@ class TypeCheck {
     const { undeclared } = this.#expectation
     const fields =
       (record instanceof Lazy && record.fields()) || new MapFields(opened(record) as ReadonlyMap<string, Value>)
-    const { names } = fields
+    const { names, types } = fields
     let missing = requiredCount
     let next = 0
+    let scalars = 0
     let dropsFields = false
     let converted: Map<string, Value> | undefined
-    this.#meter.add(names.length * weights.field)
+    this.#meter.add(entriesWeight(names.length))
     for (let position = 0; position < names.length; position++) {
       const name = names[position] ?? ''
       const field = next < sorted.length && sorted[next]?.name === name ? sorted[next] : byName.get(name)
@@ -156,17 +157,20 @@ class TypeCheck {
       }
       next = field.rank + 1
       if (field.isRequired) missing -= 1
-      if (field.scalar === 'any' || field.scalar === fields.typeAt(position)) continue
+      if (field.kind === types[position] || field.kind === 'any') {
+        scalars += 1
+        continue
+      }
       const value = fields.valueAt(position)
       const checked = this.#part(name, value, field.type)
       if (checked !== value) converted = (converted ?? new Map()).set(name, checked)
     }
+    this.#meter.add(scalars * weights.visit)
     if (missing > 0) {
       const present = new Set(names)
       for (const { name, type } of declared) if (!present.has(name)) this.#part(name, null, type)
     }
     if (converted === undefined && !dropsFields) return undefined
-    this.#meter.add(entriesWeight(names.length) - names.length * weights.field)
     if (converted !== undefined && fields instanceof MapFields) this.#meter.add(2 * collisionWeight(fields.map))
     const changed = dropsFields ? undefined : ChangedRecord.copyOf(record)
     if (changed?.trySetAll(converted ?? [])) return changed
@@ -201,16 +205,14 @@ export function formatStep(step: number | string): string {
 class MapFields implements Fields {
   readonly map: ReadonlyMap<string, Value>
   readonly names: readonly string[]
+  readonly types: readonly TypeName[]
   readonly #values: readonly Value[]
 
   constructor(map: ReadonlyMap<string, Value>) {
     this.map = map
     this.names = [...map.keys()]
     this.#values = [...map.values()]
-  }
-
-  typeAt(position: number): TypeName {
-    return typeName(this.valueAt(position))
+    this.types = this.#values.map(typeName)
   }
 
   valueAt(position: number): Value {
@@ -218,7 +220,7 @@ class MapFields implements Fields {
   }
 }
 
-/** What the check of a record can know in advance. A field whose type is `scalar` need not be decoded. */
+/** What the check of a record can know in advance. A scalar of the declared kind need not be decoded. */
 const planOf = memoize((fields: readonly Field[]) => {
   const sorted = fields
     .toSorted((a, b) => compareKeys(a.name, b.name))
@@ -227,7 +229,7 @@ const planOf = memoize((fields: readonly Field[]) => {
       rank,
       type,
       isRequired: type.kind !== 'optional' && type.kind !== 'any',
-      scalar: SCALARS.find((kind) => kind === required(type).kind),
+      kind: SCALARS.find((kind) => kind === required(type).kind) ?? 'other',
     }))
   return {
     sorted,

@@ -146,7 +146,7 @@ describe('an encoded value', () => {
           if (record === undefined) return
           records += 1
           expect(record.names.map((each, at) => [each, record.valueAt(at)])).toEqual([...map])
-          expect(record.names.map((_, at) => record.typeAt(at))).toEqual(types)
+          expect(record.types).toEqual(types)
           record.trySet(name, value)
           expect(hex(encodeValue(record))).toBe(hex(encodeValue(map.set(name, value))))
         },
@@ -163,7 +163,7 @@ describe('an encoded value', () => {
           const value = trustedValue(bytes)
           if (value instanceof Encoded) value.lengthIfAll('int')
           const record = ChangedRecord.copyOf(value)
-          for (const at of record?.names.keys() ?? []) expect(typeName(record!.valueAt(at))).toBe(record!.typeAt(at))
+          for (const at of record?.names.keys() ?? []) expect(typeName(record!.valueAt(at))).toBe(record!.types[at])
         } catch {
           expect(canonicalSize(bytes)).toBeNaN()
         }
@@ -178,6 +178,12 @@ describe('an encoded value', () => {
     expect(value.fitsAt(1)).toBe(false)
     bytes.fill(0)
     expect([0, 1, 2].map((depth) => value.fitsAt(depth))).toEqual([true, false, false])
+  })
+
+  it('distinguishes records whose layouts have the same hash', () => {
+    for (const name of ['ax', 'bx', 'ax'])
+      for (let use = 0; use < 10; use += 1)
+        expect((toEncoded(new Map([[name, 1n]])) as Encoded).fields()?.names).toEqual([name])
   })
 
   it('can be checked against a maximum nesting depth', () => {

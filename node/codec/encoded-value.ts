@@ -1,4 +1,5 @@
 import { limits } from '../../lang/limits.ts'
+import { FIELD_BYTES } from '../../lang/size.ts'
 import { type Container, Encoded, type EncodedFields, Lazy, mapOfFields, type Value } from '../../lang/value.ts'
 import { isEmpty } from '../../lang/values.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
@@ -75,7 +76,7 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
   decodeAt(offset: number): Value {
     const reader = new LevelReader(this.#source, this)
     const value = reader.value(offset, this.#end)
-    this.charge(reader.size)
+    this.charge(reader.size - FIELD_BYTES)
     return value
   }
 

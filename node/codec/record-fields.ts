@@ -12,7 +12,7 @@ import {
   type Value,
 } from '../../lang/value.ts'
 import { ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { decodeKey, equalsAscii } from '../../proto/wire/wire-text.ts'
+import { decodeKey } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 
 /** An encoded value that decodes its parts, and charges the program for them. */
@@ -25,9 +25,8 @@ export interface FieldSource extends Encoded {
 /** Locates the fields of the map in a range of `source`. Returns undefined if the map does not count as a record. */
 export function findFields(whole: FieldSource, source: Buffer, start: number, end: number): RecordFields | undefined {
   let count = 0
-  let hash = 0
   let nameBytes = 0
-  let isFlat = true
+  let hash = 0
   for (let pair = contentOf(source, start); pair < end; count++) {
     const key = contentOf(source, pair)
     const length = source[key + 1] ?? 0
@@ -36,40 +35,73 @@ export function findFields(whole: FieldSource, source: Buffer, start: number, en
     if (source[key] !== ValuePairTag.key || length > RECORD_NAME_LENGTH_MAX || count === RECORD_FIELDS_MAX)
       return undefined
     const value = key + 2 + length
-    NAME_STARTS[count] = key + 2
-    NAME_ENDS[count] = value
-    hash = (Math.imul(hash, 31) + length + (source[value - 1] ?? 0)) | 0
+    const tag = source[contentOf(source, value)] ?? 0
+    OFFSETS[count] = value
+    KEYS[count] = key
     nameBytes += length
-    const tag = source[contentOf(source, value)]
-    if (tag === ValueTag.list || tag === ValueTag.map) isFlat = false
+    hash = (Math.imul(hash, 31) + length + tag + (source[value - 1] ?? 0)) | 0
   }
-  const fields = new RecordFields(whole, source, start, namesOf(source, count, hash), NAME_ENDS.slice(0, count), isFlat)
-  whole.charge(2 * FIELD_BYTES * count + nameBytes)
+  const fields = new RecordFields(whole, source, start, layoutOf(source, count, hash), OFFSETS.slice(0, count))
+  whole.charge(FIELD_BYTES + 3 * FIELD_BYTES * count + nameBytes)
   return fields
 }
 
-/** Where `findFields` has found each name. */
-const NAME_STARTS = Array.from({ length: RECORD_FIELDS_MAX }, () => 0)
-const NAME_ENDS = NAME_STARTS.slice()
-/** The names of recent records, by hash. The records of one type share their names instead of decoding them. */
-const RECENT = Array.from({ length: 256 }, () => ({ names: [] as readonly string[], uses: 0 }))
+/** Where `findFields` has found the protobuf fields with each name and each value. */
+const KEYS = Array.from({ length: RECORD_FIELDS_MAX }, () => 0)
+const OFFSETS = KEYS.slice()
+
+/** What the records with the same names and types share, instead of decoding it. */
+interface Layout {
+  /** For each field, the tag of its type, the length of its name, and the bytes of the name. */
+  readonly signature: readonly number[]
+  names: readonly string[]
+  readonly types: readonly TypeName[]
+  readonly isFlat: boolean
+  uses: number
+}
+
+/** The layouts of recent records, by hash. */
+const LAYOUTS = Array.from({ length: 256 }, (): Layout | undefined => undefined)
 /** Interning does not pay for a map whose keys are data. */
 const USES_BEFORE_INTERNING = 8
 
-function namesOf(source: Buffer, count: number, hash: number): readonly string[] {
-  const recent = RECENT[hash & (RECENT.length - 1)] as (typeof RECENT)[number]
-  let isSame = recent.names.length === count
-  for (let at = 0; isSame && at < count; at++)
-    isSame = equalsAscii(recent.names[at] ?? '', source, NAME_STARTS[at] ?? 0, NAME_ENDS[at] ?? 0)
-  recent.uses = isSame ? recent.uses + 1 : 0
-  if (!isSame) recent.names = NAME_STARTS.slice(0, count).map((from, at) => decodeKey(source, from, NAME_ENDS[at] ?? 0))
-  else if (recent.uses === USES_BEFORE_INTERNING) recent.names = recent.names.map(interned)
-  return recent.names
+function layoutOf(source: Buffer, count: number, hash: number): Layout {
+  const slot = hash & (LAYOUTS.length - 1)
+  const known = LAYOUTS[slot]
+  if (known?.names.length === count && hasSignature(source, count, known.signature)) {
+    if (++known.uses === USES_BEFORE_INTERNING) known.names = known.names.map(interned)
+    return known
+  }
+  const signature: number[] = []
+  const names: string[] = []
+  const types: TypeName[] = []
+  for (let field = 0; field < count; field++) {
+    const key = KEYS[field] ?? 0
+    const value = OFFSETS[field] ?? 0
+    const tag = source[contentOf(source, value)] ?? 0
+    signature.push(tag)
+    for (let at = key + 1; at < value; at++) signature.push(source[at] ?? 0)
+    names.push(decodeKey(source, key + 2, value))
+    types.push(typeOfTag(tag))
+  }
+  const layout = { signature, names, types, isFlat: !types.includes('list') && !types.includes('map'), uses: 0 }
+  LAYOUTS[slot] = layout
+  return layout
+}
+
+function hasSignature(source: Buffer, count: number, signature: readonly number[]): boolean {
+  for (let field = 0, next = 0; field < count; field++) {
+    const value = OFFSETS[field] ?? 0
+    if (signature[next++] !== source[contentOf(source, value)]) return false
+    for (let at = (KEYS[field] ?? 0) + 1; at < value; at++) if (signature[next++] !== source[at]) return false
+  }
+  return true
 }
 
 export class RecordFields implements EncodedFields {
   readonly whole: FieldSource
   readonly names: readonly string[]
+  readonly types: readonly TypeName[]
   /** Whether the record contains no list or map. */
   readonly isFlat: boolean
   readonly #source: Buffer
@@ -78,25 +110,15 @@ export class RecordFields implements EncodedFields {
   readonly #offsets: readonly number[]
   readonly #values: (Value | undefined)[]
 
-  constructor(
-    whole: FieldSource,
-    source: Buffer,
-    start: number,
-    names: readonly string[],
-    offsets: readonly number[],
-    isFlat: boolean,
-  ) {
-    this.isFlat = isFlat
+  constructor(whole: FieldSource, source: Buffer, start: number, layout: Layout, offsets: readonly number[]) {
     this.whole = whole
-    this.names = names
+    this.names = layout.names
+    this.types = layout.types
+    this.isFlat = layout.isFlat
     this.#source = source
     this.#start = start
     this.#offsets = offsets
-    this.#values = new Array(names.length)
-  }
-
-  typeAt(position: number): TypeName {
-    return typeAt(this.#source, this.#offsets[position] ?? 0)
+    this.#values = new Array(offsets.length)
   }
 
   valueAt(position: number): Value {
@@ -119,12 +141,12 @@ export class RecordFields implements EncodedFields {
 export function lengthIfAll(type: string, source: Buffer, start: number, end: number): number | undefined {
   let length = 0
   for (let item = contentOf(source, start); item < end; item = endOf(source, item), length++)
-    if (typeAt(source, item) !== type) return undefined
+    if (typeOfTag(source[contentOf(source, item)]) !== type) return undefined
   return length
 }
 
-function typeAt(source: Buffer, offset: number): TypeName {
-  const type = TYPES[source[contentOf(source, offset)] ?? 0]
+function typeOfTag(tag = 0): TypeName {
+  const type = TYPES[tag]
   if (type === undefined) throw new Error('a stored value has no kind')
   return type
 }

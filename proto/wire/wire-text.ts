@@ -30,8 +30,7 @@ export function decodeKey(bytes: Buffer, start: number, end: number): string {
   return key
 }
 
-/** Whether the text is ASCII, and equals the bytes. */
-export function equalsAscii(text: string, bytes: Buffer, start: number, end: number): boolean {
+function equalsAscii(text: string, bytes: Buffer, start: number, end: number): boolean {
   if (text.length !== end - start) return false
   for (let at = start; at < end; at++) {
     const code = text.charCodeAt(at - start)
