@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import type { DeclaredIndex, Expression } from '../ast.ts'
 import { joinKey, type KeyPart } from '../key-parts.ts'
 import { limits } from '../limits.ts'
@@ -30,11 +29,6 @@ export const definitionOf = memoize(({ key, columns, isUnique }: DeclaredIndex):
   }
   return JSON.stringify(definition)
 })
-
-/** A short form of `definitionOf`, which identifies an index in errors. Generated clients contain it, so it must never change. */
-export function hashDefinition(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 12)
-}
 
 /** The inverse of `definitionOf`. Throws an Error if no declaration has this definition. */
 export function parseDefinition(text: string): IndexDefinition {

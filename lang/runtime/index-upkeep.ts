@@ -1,7 +1,7 @@
 import { TokenError } from '../errors.ts'
-import { hashDefinition } from '../indexes/definition.ts'
 import { type Derived, entryValue, type Index, matchEntry, recordKeyOf } from '../indexes/entries.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
+import { hashDefinition } from '../indexes/hash.ts'
 import { costs } from '../limits.ts'
 import { spendRead } from '../size.ts'
 import type { Value } from '../value.ts'

@@ -1,5 +1,5 @@
-import { hashDefinition } from '../../lang/indexes/definition.ts'
 import type { IndexGap } from '../../lang/indexes/gaps.ts'
+import { hashDefinition } from '../../lang/indexes/hash.ts'
 import type { RecentIndexGap } from '../../proto/gen/decree/v1/store.ts'
 
 const KEPT_MS = 3_600_000

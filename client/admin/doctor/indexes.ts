@@ -1,4 +1,4 @@
-import { hashDefinition } from '../../../lang/indexes/definition.ts'
+import { hashDefinition } from '../../../lang/indexes/hash.ts'
 import { clientLine } from '../command-lines.ts'
 import { durationText } from '../words.ts'
 import { addressesOf, type FindingDraft, type Rule, runningMembers } from './view.ts'

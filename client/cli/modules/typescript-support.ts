@@ -1,5 +1,6 @@
 import type { DeclaredIndex } from '../../../lang/ast.ts'
-import { definitionOf, hashDefinition } from '../../../lang/indexes/definition.ts'
+import { definitionOf } from '../../../lang/indexes/definition.ts'
+import { hashDefinition } from '../../../lang/indexes/hash.ts'
 import { DRY_RUN_NAME } from '../../arguments.ts'
 
 // The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the

@@ -1,4 +1,4 @@
-import { hashDefinition } from '../../../../lang/indexes/definition.ts'
+import { hashDefinition } from '../../../../lang/indexes/hash.ts'
 import { type Case, D, WITH_TOMBSTONES } from './case.ts'
 import { A, B, C, healthy, settings } from './statuses.ts'
 
