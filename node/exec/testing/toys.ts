@@ -1,5 +1,6 @@
 import {
   type CacheStats,
+  compile,
   LanguageError,
   type ParseJob,
   type ParseOutcome,
@@ -124,7 +125,7 @@ function runToy(
         value = 'x'.repeat(Number(key))
         break
       case 'deep':
-        for (let depth = 0; depth < 40; depth++) value = [value]
+        value = compile('x = 1; for _ in range(40) { x = [x]; } return x;').run(view, new Map()).value
         break
       case 'abort':
         return { status: 'aborted', value: key, reads, writes: new Map() }
