@@ -48,6 +48,12 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     'index?.definition.isUnique === false',
     'index !== undefined',
   ),
+  mutant(
+    'a changed record loses an unchanged field',
+    'node/codec/value-writer.ts',
+    'base.offsetOf(end) - start',
+    'base.offsetOf(end - 1) - start',
+  ),
   mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
 ]
 

@@ -3,6 +3,7 @@ import { compileModule, type Value } from '../../lang/index.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
 import { opened } from '../../lang/value.ts'
 import { callerWith } from '../../node/access/index.ts'
+import { toEncoded } from '../../node/codec/encoded-value.ts'
 import type { Response } from '../../node/exec/index.ts'
 import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
@@ -203,7 +204,9 @@ export class IndexUsers {
   ): void {
     const { witness, truth, network, machines } = this.#world
     const text = STOCK.programs.find((program) => program.name === name)?.text ?? ''
-    const kind = { type: 'program', text, parameters: new Map(Object.entries(parameters)) } as const
+    // A node keeps the records in a request encoded.
+    const encoded = new Map(Object.entries(parameters).map(([parameter, value]) => [parameter, toEncoded(value)]))
+    const kind = { type: 'program', text, parameters: encoded } as const
     const request = { session: `xstock ${++this.#requests}`, number: 1, acked: 1, deadlineMs: 0, caller, kind }
     const sentAt = truth.decrees.indexes.revision
     // A failure has no revision, so any state between the request and its response can justify it.
@@ -229,6 +232,7 @@ export class IndexUsers {
         if (!EXPECTED_ERRORS.includes(code)) throw new Failure('indexes', `${name} failed with ${code}: ${message}`)
       }
       if (response.type !== 'committed') return
+      if (name === 'succeed') witness.record('indexed record changed without being decoded')
       if (caller === WRITER) witness.record('indexed record written without read access')
       const items = check === undefined ? null : truth.decrees.indexes.itemsAt(response.revision)
       if (items === null) return

@@ -132,6 +132,7 @@ export const WITNESSES = [
   'index build met a duplicate',
   'index build resumed under another leader',
   'duplicate rejected',
+  'indexed record changed without being decoded',
   'duplicate justified by the records',
   'indexed record expired',
   'indexed owner deleted in several decrees',
