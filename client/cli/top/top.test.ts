@@ -33,6 +33,7 @@ function simulateLoad(servers: readonly FakeServer[], addresses: readonly string
           durations,
           programs,
           heavy: [],
+          indexGaps: [],
         }
         return { ...found.status, load, peers: silent(...addresses.slice(servers.length)) }
       },
