@@ -12,11 +12,11 @@ async function start() {
   return node
 }
 
-/** Runs a command, and returns a function that sends the command's last request again. */
-async function retryOf(command: () => Promise<unknown>) {
+/** Runs a command, and returns a function that sends one of its requests again, by default the last. */
+async function retryOf(command: () => Promise<unknown>, position = -1) {
   const spy = vi.spyOn(LeaderClient.prototype, 'attempt')
   await command()
-  const [leader, [call]] = [spy.mock.contexts.at(-1) as LeaderClient, spy.mock.lastCall!]
+  const [leader, [call]] = [spy.mock.contexts.at(position) as LeaderClient, spy.mock.calls.at(position)!]
   spy.mockRestore()
   return () => leader.attempt(call).finally(() => leader.close())
 }
@@ -38,7 +38,8 @@ it('a retried token change succeeds without undoing a later one', async () => {
 it('a retried first deployment does not undo the removal', async () => {
   const { modules } = (await start()).admin
   const source = 'module m; export program f() {}'
-  const deploy = await retryOf(() => modules.deploy(source))
+  // The last request lists the indexes.
+  const deploy = await retryOf(() => modules.deploy(source), -2)
   await modules.remove('m')
   expect(await modules.list()).toEqual([])
   expect(await deploy()).toMatchObject({ error: { message: expect.stringContaining('in the meantime') } })
