@@ -45,12 +45,15 @@ export interface KeyDeclaration extends Node {
   readonly end: number
 }
 
-/** An index, `unique index name of key(part, field);`. */
+/** An index, `unique index name of key(part, field);` or `index name of key(part, field) count(part) sum(field);`. */
 export interface IndexDeclaration extends Node {
   readonly name: string
   readonly isUnique: boolean
   readonly of: Variable
-  readonly columns: readonly Omit<FieldNode, 'type'>[]
+  readonly columns: readonly Label[]
+  /** The leading columns whose values form a group. Absent if the index has no counters. */
+  readonly count?: readonly Label[]
+  readonly sum?: Label
   /** The token index of the semicolon. */
   readonly end: number
 }
@@ -75,6 +78,8 @@ export interface FieldNode extends Node {
   readonly quoted?: Literal
   readonly type: TypeNode
 }
+
+export type Label = Omit<FieldNode, 'type'>
 
 /**
  * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, `T?` is
@@ -321,7 +326,7 @@ export interface Get extends Node {
 }
 
 /**
- * A `scan` expression, which reads up to `limit` entries whose keys start with `prefix`. Omitted clauses are null.
+ * A `scan` expression, which reads up to `limit` entries whose keys start with `prefix`. Omitted clauses are null or absent.
  *
  * The bounds `from` (inclusive) and `to` (exclusive) are relative to the prefix: with the prefix "user/", the bound "m"
  * means "user/m". In contrast, `after` is a full key, usually the last key of the previous page.
@@ -333,10 +338,13 @@ export interface Scan extends Node {
   /** Set for a `page` expression. Its `prefix` is a call, and its `after` is a cursor. */
   readonly isPage?: true
   readonly prefix: Expression
+  /** What the scan yields instead of records. */
+  readonly yields?: 'groups' | 'columns'
   readonly from: Expression | null
   readonly to: Expression | null
   readonly after: Expression | null
   readonly isReverse: boolean
+  readonly offset?: Expression
   readonly limit: Expression | null
 }
 

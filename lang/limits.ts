@@ -33,7 +33,7 @@ export const limits = {
   indexDefinitionBytesMax: 4 * KiB,
   /** Maximum size of the encoded values in one index entry. With the record's key, they must fit into a stored key. */
   indexedBytesMax: 768,
-  /** Maximum number of entries that one record has in all indexes together, counting each element of a list. One decree must be able to delete them. */
+  /** Maximum number of entries that one record has in all indexes together, counting each element of a list, and an entry with a counter twice. One decree must be able to delete them. */
   indexEntriesMax: 1_000,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
@@ -121,6 +121,12 @@ export const costs = {
   entry: 4,
   /** The cost of a write for each index entry of the old value, and for each of the new value. */
   indexEntry: 10,
+  /** The additional cost of writing or deleting an entry that has a counter. */
+  counter: 50,
+  /** The cost of an entry that `offset` skips, on top of `entry`. An entry of a unique index costs `untouched` instead. */
+  skipped: 2,
+  /** The cost of each field that `columns` or `groups` yields. */
+  column: 3,
   /** The number of bytes that can be built, written or compared for one cost unit. */
   bytesPerUnit: 64,
   /** Reading this many bytes of a stored value costs one unit. */

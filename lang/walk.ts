@@ -52,7 +52,7 @@ export function childrenOf(node: TreeNode): readonly (TreeNode | null)[] {
     case 'expires':
       return [node.key]
     case 'scan':
-      return [node.prefix, node.from, node.to, node.after, node.limit]
+      return [node.prefix, node.from, node.to, node.after, node.offset ?? null, node.limit]
     case 'template':
       return node.values
     case 'list':

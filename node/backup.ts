@@ -135,7 +135,10 @@ function* readableChunks(
     warnings.push(
       'The indexes were skipped. Deploy their modules again before you allow writes, which could create duplicates.',
     )
-  }
+  } else if (indexEntries > 0 && [...skipped].some((key) => !key.startsWith('\0')))
+    warnings.push(
+      'Indexes still count the skipped keys. After the restore, run verify with --rebuild for each index of these keys.',
+    )
   const isSaved = (key: string) => !skipped.has(key) && !(dropsIndexes && isIndexKey(key))
   const keys = [...skipped]
   for (const key of keys.filter((each) => owners.has(each))) {

@@ -8,6 +8,7 @@ import type {
   Expression,
   Get,
   MapNode,
+  Path,
   Scan,
   Statement,
   Step,
@@ -24,6 +25,7 @@ import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { formatIndex, formatKey, shortestPrefix } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
+import { checkClauses, checkDeletable, checkIndexRange, isTotal } from './check-reads.ts'
 import { isInPlaceUpdate } from './in-place.ts'
 
 /**
@@ -190,8 +192,7 @@ class Checker {
       case 'delete':
         this.#facts.canWrite = true
         if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
-        if (statement.key.isPage)
-          throw new TokenError('syntax_error', 'a page cannot be deleted; use delete scan', statement.key.at)
+        checkDeletable(statement.key)
         this.#facts.computedKeys.add('write')
         if (statement.key.prefix.type === 'call') this.#recordKeyUse(statement.key.prefix, 'write')
         this.#facts.deletesRanges = !this.#facts.isStrict
@@ -283,8 +284,7 @@ class Checker {
         for (const { operand } of expression.terms) this.#expression(operand)
         return
       case 'path':
-        this.#expression(expression.target)
-        return this.#steps(expression.steps)
+        return this.#path(expression)
       default:
         return expression satisfies never
     }
@@ -356,30 +356,38 @@ class Checker {
     this.#recordKeyUse(call, 'scan')
   }
 
-  #indexScan(index: DeclaredIndex, call: CallExpression, { from, to, after, limit, isPage }: Scan): void {
-    this.#indexCall(index, call)
-    const bounds = [from, to].map((bound) =>
-      bound ? boundValues(bound, (name) => this.#module?.programs.has(name) === true) : [],
-    )
-    const [given, most] = [call.args.length + Math.max(...bounds.map(({ length }) => length)), index.columns.length]
-    if (given > most) {
-      const problem = `takes at most ${most} value${most === 1 ? '' : 's'}, not ${given}${given > call.args.length ? ', including those of from and to' : ''}`
-      throw new TokenError('syntax_error', `${formatIndex(index)} ${problem}`, call.at)
-    }
-    if (after !== null && !isPage)
-      throw new TokenError('syntax_error', 'a scan of an index cannot continue after a key; use page', after.at)
-    this.#all([...bounds.flat(), ...[after, limit].filter((clause) => clause !== null)])
+  #path({ target, steps }: Path): void {
+    const index = calledIndex(target, this.#module ?? {})
+    if (index !== undefined && target.type === 'call' && isTotal(index, target, steps))
+      return this.#indexCall(index, target)
+    this.#expression(target)
+    this.#steps(steps)
   }
 
   #scan(scan: Scan): void {
-    const { prefix, from, to, after, limit, isPage, at } = scan
+    const { prefix, yields, from, to, after, offset = null, limit, isPage } = scan
     const index = calledIndex(prefix, this.#module ?? {})
-    if (isPage && index === undefined && !(prefix.type === 'call' && this.#module?.keys.has(prefix.name))) {
+    if (
+      (isPage || yields === 'columns') &&
+      index === undefined &&
+      !(prefix.type === 'call' && this.#module?.keys.has(prefix.name))
+    ) {
       const near = prefix.type === 'call' ? this.#suggestProgram(prefix.name) : ''
-      throw new TokenError('syntax_error', `page needs an index or a declared key of a module${near}`, prefix.at)
+      throw new TokenError(
+        'syntax_error',
+        `${isPage ? 'page' : yields} needs an index or a declared key of a module${near}`,
+        prefix.at,
+      )
     }
-    if (isPage && limit === null) throw new TokenError('syntax_error', 'page needs a limit, as in limit 50', at)
-    if (index !== undefined && prefix.type === 'call') return this.#indexScan(index, prefix, scan)
+    checkClauses(scan, index)
+    if (index !== undefined && prefix.type === 'call') {
+      this.#indexCall(index, prefix)
+      const bounds = [from, to].map((bound) =>
+        bound ? boundValues(bound, (name) => this.#module?.programs.has(name) === true) : [],
+      )
+      checkIndexRange(index, prefix, scan, Math.max(...bounds.map(({ length }) => length)))
+      return this.#all([...bounds.flat(), ...[after, offset, limit].filter((clause) => clause !== null)])
+    }
     if (prefix.type === 'call') this.#call(prefix, true)
     else this.#expression(prefix)
     this.#recordKeyUse(prefix, 'scan')
@@ -409,7 +417,11 @@ class Checker {
     const key = this.#module?.keys.get(name)
     if (key !== undefined) return this.#keyCall(key, args.length, isPrefix, at)
     if (this.#module?.indexes.has(name))
-      throw new TokenError('syntax_error', `${name} is an index, which only get, exists, scan and page can read`, at)
+      throw new TokenError(
+        'syntax_error',
+        `${name} is an index, which only get, exists, scan, page, .count and .sum can read`,
+        at,
+      )
     const program = this.#module?.programs.get(name)
     if (program !== undefined) return this.#programCall(program, args.length, at)
     const builtin = builtins.get(name)

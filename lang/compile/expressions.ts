@@ -11,7 +11,7 @@ import { compileSharingRead } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
 import { checkedEntry, checkedValue, checkingEntries, compileKeyCall, mayBeDeclared } from './declared-keys.ts'
 import type { Evaluate, EvaluateBool, EvaluateKey, Scope } from './evaluate.ts'
-import { compileIndexRange, compileLookUp } from './index-reads.ts'
+import { compileIndexRange, compileLookUp, compileTotal } from './index-reads.ts'
 import { compileComprehension } from './loops.ts'
 import { choose, coalesce, compare, compileChain, minus, not, shortCircuit } from './operators.ts'
 import { compileKeyRange, compileSelection } from './page.ts'
@@ -83,8 +83,13 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
     case 'sum':
     case 'product':
       return compileChain(expression, compile)
-    case 'path':
-      return compilePath(expression, compileBorrowed(expression.target, scope), compile)
+    case 'path': {
+      const { target, steps } = expression
+      const index = calledIndex(target, scope)
+      if (index !== undefined && target.type === 'call' && steps[0]?.type === 'member')
+        return compileTotal(steps[0].name, target, index, compile)
+      return compilePath(expression, compileBorrowed(target, scope), compile)
+    }
     default:
       return expression satisfies never
   }
@@ -184,7 +189,7 @@ function compileScanOrPage(scan: Scan, scope: Scope): Evaluate {
   const compile = (part: Expression): Evaluate => compileExpression(part, scope)
   const index = calledIndex(scan.prefix, scope)
   if (index !== undefined) return compileSelection(scan, compileIndexRange(scan, index, compile, scope), compile, scope)
-  if (scan.isPage) return compileSelection(scan, compileKeyRange(scan, compile), compile, scope)
+  if (scan.isPage || scan.yields) return compileSelection(scan, compileKeyRange(scan, compile), compile, scope)
   return checkingEntries(scan, compileScan(scan, compile), scope)
 }
 

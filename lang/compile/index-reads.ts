@@ -1,15 +1,16 @@
-// Compiles `get`, `exists` and the range of a `scan` or `page` whose operand is an index.
+// Compiles `get`, `exists`, `.count`, `.sum` and the range of a `scan` or `page` whose operand is an index.
 import type { CallExpression, Declaration, DeclaredIndex, Expression, Scan } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { AMBIGUOUS_BOUND, boundValues } from '../indexes/definition.ts'
-import { encodeValue, fitsInEntry, type Index, valuesTooLarge } from '../indexes/entries.ts'
+import { encodeValue, fitsInEntry } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
-import { costs } from '../limits.ts'
+import { costs, limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import { typeProblem } from '../module/stored-records.ts'
 import type { Frame } from '../runtime/frame.ts'
+import { valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { spendBytes } from '../values.ts'
 import { assignedNames } from '../walk.ts'
@@ -30,36 +31,48 @@ export function compileLookUp(type: string, call: CallExpression, declared: Decl
   }
 }
 
+/** Compiles `index(…).count` or `index(…).sum`. */
+export function compileTotal(name: string, call: CallExpression, declared: DeclaredIndex, compile: Compile): Evaluate {
+  const open = compileOpening(call, declared, compile)
+  return (frame) => {
+    const { reader, leading } = open(frame)
+    frame.step(call.at, costs.get)
+    return reader.total(leading, name)
+  }
+}
+
 /** Compiles the operand and the bounds of a scan. With `needsBounds`, a bound must not be null. */
 export function compileIndexRange(
-  { prefix, from, to, isReverse, at }: Scan,
+  scan: Scan,
   declared: DeclaredIndex,
   compile: Compile,
   scope: Scope,
   needsBounds = false,
 ): Select {
+  const { prefix, yields, from, to, isReverse } = scan
   const call = prefix as CallExpression
   const open = compileOpening(call, declared, compile)
   const compileBound = (bound: Expression | null) => {
     const nodes = bound === null ? [] : boundValues(bound, (name) => scope.routines?.has(name) === true)
     const evaluate = compileColumns(nodes, declared, call.args.length, compile, !needsBounds && nodes[0] === bound)
     const mayBeBuilt = nodes[0] === bound && !isInput(bound, scope)
-    return (frame: Frame, index: Index, leading: string) => {
+    return (frame: Frame, start: string, leading: string) => {
       const values = evaluate(frame)
       const [first = null] = values
       if (mayBeBuilt && isAmbiguous(first, declared.columns.slice(call.args.length), frame))
         throw new TokenError('invalid_argument', AMBIGUOUS_BOUND, bound?.at)
-      return first === null ? '' : index.prefix + encodeAll(leading, values, declared, frame, at)
+      return first === null ? '' : start + encodeAll(leading, values, frame)
     }
   }
   const [lower, upper] = [compileBound(from), compileBound(to)]
   return (frame) => {
     const { reader, leading } = open(frame)
     const { index } = reader
+    const start = yields === 'groups' ? index.counterPrefix : index.prefix
     return {
-      range: [index.prefix + leading, lower(frame, index, leading), upper(frame, index, leading), isReverse],
-      identity: index.text + leading,
-      read: (range, most) => reader.scan(range, most, at),
+      range: [start + leading, lower(frame, start, leading), upper(frame, start, leading), isReverse],
+      identity: (yields === 'groups' ? yields : '') + index.text + leading,
+      read: (range, most, offset) => reader.scan(range, most, offset, scan),
     }
   }
 }
@@ -98,11 +111,11 @@ function compileOpening({ args, at }: CallExpression, declared: DeclaredIndex, c
   return (frame: Frame) => {
     const values = evaluate(frame)
     frame.step(at, costs.call)
-    const leading = encodeAll('', values, declared, frame, at)
+    const leading = encodeAll('', values, frame)
     const given = sources.map((source) => values[source])
     const unknown = given.findIndex((value) => keyPartProblem(value) !== undefined)
     const fixed = fillParts(parts, (unknown < 0 ? given : given.slice(0, unknown)) as KeyPart[])
-    const start = joinKey(unknown < 0 ? fixed : [...fixed, ''])
+    const start = joinKey(unknown < 0 ? fixed : [...fixed, '']).slice(0, limits.keyBytesMax + 1)
     return { reader: frame.transaction.openIndex(declared, start, unknown < 0, at), leading }
   }
 }
@@ -135,10 +148,12 @@ function compileColumns(
     })
 }
 
-function encodeAll(start: string, values: readonly Value[], { name }: DeclaredIndex, frame: Frame, at: number): string {
+function encodeAll(start: string, values: readonly Value[], frame: Frame): string {
   const encoded = start + values.map(encodeValue).join('')
   frame.spend(costs.entry * values.length)
   spendBytes(encoded.length, frame.spend)
-  if (!fitsInEntry(encoded)) throw valuesTooLarge(`the values for the index ${name}`, encoded, at)
-  return encoded
+  if (fitsInEntry(encoded)) return encoded
+  spendBytes(valueBytes(values), frame.spend)
+  // Every entry differs from these values within `indexedBytesMax` bytes, so the rest affects no comparison.
+  return Buffer.from(encoded).toString('utf8', 0, limits.indexedBytesMax + 4)
 }

@@ -1,6 +1,6 @@
-// Compiles `page` for an index or a declared key, and `scan` and `delete scan` for an index.
+// Compiles `page` and `columns` for an index or a declared key, and `scan` and `delete scan` for an index.
 import { createHash } from 'node:crypto'
-import type { CallExpression, Scan } from '../ast.ts'
+import type { Scan } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import { ENTRY_KEY_BYTES_MAX } from '../indexes/entries.ts'
 import { costs } from '../limits.ts'
@@ -9,8 +9,8 @@ import type { Row } from '../runtime/index-reader.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
 import { spendBytes, typeName } from '../values.ts'
-import { checkedAs, remember } from './declared-keys.ts'
 import type { Compile, Evaluate, Scope } from './evaluate.ts'
+import { compilePair } from './rows.ts'
 import { checkedLimit, compileRange, rangeOf, readWithin } from './scan.ts'
 
 /** Evaluates the operand and the bounds of a scan. */
@@ -18,12 +18,12 @@ export type Select = (frame: Frame) => {
   readonly range: ScanRange
   /** Identifies the operand in cursors. It survives a rebuild of the index. */
   readonly identity: string
-  read(range: ScanRange, most: number): readonly Row[]
+  read(range: ScanRange, most: number, offset: number): readonly Row[]
 }
 
 /** Like `compileIndexRange`, for a declared key. */
 export function compileKeyRange(scan: Scan, compile: Compile): Select {
-  const evaluate = compileRange({ ...scan, after: null, limit: null }, compile)
+  const evaluate = compileRange({ ...scan, after: scan.isPage ? null : scan.after, limit: null }, compile)
   return (frame) => {
     const [range, bound] = evaluate(frame)
     const read = (part: ScanRange, most: number) =>
@@ -32,35 +32,32 @@ export function compileKeyRange(scan: Scan, compile: Compile): Select {
   }
 }
 
-export function compileSelection(scan: Scan, select: Select, compile: Compile, { indexes, keys }: Scope): Evaluate {
+export function compileSelection(scan: Scan, select: Select, compile: Compile, scope: Scope): Evaluate {
   const { at } = scan
-  const { name } = scan.prefix as CallExpression
-  const type = (indexes?.get(name)?.key ?? keys?.get(name))?.value
-  if (type === undefined) throw new Error(`the checker accepted the unknown key or index ${name}`)
-  const checked = ({ key, value }: Row, frame: Frame) => checkedAs(type, remember(key, type, frame), value, frame, at)
-  const after = scan.after && compile(scan.after)
-  const limit = compileLimit(scan, compile)
+  const pairOf = compilePair(scan, scope)
+  const after = scan.isPage && scan.after && compile(scan.after)
+  const [offset, limit] = [compileCount(scan, 'offset', compile), compileCount(scan, 'limit', compile)]
   return (frame) => {
     const { range, identity, read } = select(frame)
     const [prefix, from, to = '', isReverse = false] = range
     const signed = `${isReverse} ${identity}`
     const cursor = after?.(frame) ?? ''
     const last = cursor === '' ? '' : prefix + decodeCursor(cursor, signed, prefix, frame, scan.after?.at ?? at)
-    const count = limit(frame)
+    const [skipped, count] = [offset(frame) ?? 0, limit(frame)]
     if (scan.isPage === undefined)
-      return readWithin(frame, scan, count, (most) => read(range, most)).map((row) => [row.key, checked(row, frame)])
+      return readWithin(frame, scan, count, (most) => read(range, most, skipped)).map((row) => pairOf(row, frame))
     if (count === null || count === 0)
       throw new TokenError('invalid_argument', 'the limit of a page must be at least 1', scan.limit?.at ?? at)
     let next: Value = null
     const rows = readWithin(frame, scan, count, () => {
       // One more row shows whether anything follows.
-      const found = read(rangeOf(prefix, from, to, last, isReverse), count + 1)
+      const found = read(rangeOf(prefix, from, to, last, isReverse), count + 1, skipped)
       const end = found.length > count ? found[count - 1] : undefined
       if (end !== undefined) next = encodeCursor(Buffer.from(end.position.slice(prefix.length)), signed, frame)
       return found.slice(0, count)
     })
     return new Map<string, Value>([
-      ['items', rows.map((row) => checked(row, frame))],
+      ['items', rows.map((row) => (scan.yields === 'groups' ? pairOf(row, frame) : pairOf(row, frame)[1]))],
       ['next', next],
     ])
   }
@@ -68,18 +65,19 @@ export function compileSelection(scan: Scan, select: Select, compile: Compile, {
 
 /** Compiles `delete scan` for an index. */
 export function compileIndexDeletion(scan: Scan, select: Select, compile: Compile): (frame: Frame) => void {
-  const limit = compileLimit(scan, compile)
+  const limit = compileCount(scan, 'limit', compile)
   return (frame) => {
     const { range, read } = select(frame)
-    for (const { key } of read(range, limit(frame) ?? Number.POSITIVE_INFINITY))
+    for (const { key } of read(range, limit(frame) ?? Number.POSITIVE_INFINITY, 0))
       frame.transaction.put(key, null, scan.at)
   }
 }
 
-function compileLimit({ limit }: Scan, compile: Compile): (frame: Frame) => number | null {
-  if (limit === null) return () => null
-  const evaluate = compile(limit)
-  return (frame) => checkedLimit(evaluate(frame), limit.at)
+function compileCount(scan: Scan, clause: 'offset' | 'limit', compile: Compile): (frame: Frame) => number | null {
+  const node = scan[clause]
+  if (!node) return () => null
+  const evaluate = compile(node)
+  return (frame) => checkedLimit(evaluate(frame), node.at, clause)
 }
 
 const CHECKSUM_BYTES = 6

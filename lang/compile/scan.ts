@@ -95,13 +95,13 @@ export function rangeOf(prefix: string, from: string, to: string, after: string,
   return [prefix, from, to === '' || compareKeys(after, to) < 0 ? after : to, isReverse]
 }
 
-/** Validates the `limit` of a scan and converts it to a number. */
-export function checkedLimit(value: Value, at: number): number {
+/** Validates the `limit` or `offset` of a scan and converts it to a number. */
+export function checkedLimit(value: Value, at: number, clause = 'limit'): number {
   if (typeof value !== 'bigint') {
-    throw new TokenError('type_error', `the limit of a scan must be an int, not ${typeName(value)}`, at)
+    throw new TokenError('type_error', `the ${clause} of a scan must be an int, not ${typeName(value)}`, at)
   }
   if (value < 0n)
-    throw new TokenError('invalid_argument', `the limit of a scan must not be negative, but is ${value}`, at)
+    throw new TokenError('invalid_argument', `the ${clause} of a scan must not be negative, but is ${value}`, at)
   return Number(value)
 }
 

@@ -7,9 +7,22 @@ import { type Derived, deriveEntries, type Index } from './entries.ts'
 /** The hidden key of the catalog, and the prefix of all keys that belong to indexes. It is short because they are many. */
 export const CATALOG_KEY = '\0x'
 
-/** Whether the key is an entry of an index, or records the progress of a build. */
+/** Whether the key is an entry or a counter of an index, or records the progress of a build. */
 export function isIndexEntry(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(`${CATALOG_KEY}/`)
+}
+
+export function isCounter(key: string): boolean {
+  return isIndexEntry(key) && /^..\/\d+#/.test(key)
+}
+
+/** Splits the key of an entry or a counter into its encoded values, and whatever follows them. */
+export function encodedColumns(key: string): readonly string[] {
+  return key.replace(/^..\/\d+./, '').split('\0')
+}
+
+export function prefixesOf(id: number): Pick<Index, 'prefix' | 'counterPrefix'> {
+  return { prefix: `${CATALOG_KEY}/${id}/`, counterPrefix: `${CATALOG_KEY}/${id}#` }
 }
 
 export type StoredIndex = Pick<Index, 'id' | 'name' | 'state' | 'text'>
@@ -30,7 +43,7 @@ export class Catalog {
   /** Throws an Error if a definition is invalid. */
   constructor(indexes: readonly StoredIndex[]) {
     this.all = indexes.map(({ id, name, state, text }) => {
-      return { id, name, state, text, definition: parseDefinition(text), prefix: `${CATALOG_KEY}/${id}/` }
+      return { id, name, state, text, definition: parseDefinition(text), ...prefixesOf(id) }
     })
     this.#byText = new Map(this.all.map((index) => [index.text, index]))
     for (const index of this.all.filter(({ state }) => state !== 'removing')) {

@@ -11,10 +11,14 @@ export interface IndexDefinition {
   /** A number is the position of a part, a string names a field, and a name in a list names a field that is a list. */
   readonly columns: readonly (number | string | readonly [string])[]
   readonly isUnique: boolean
+  /** The number of leading columns that form a group, if the index has counters. */
+  readonly count?: number | undefined
+  /** The field that the counters add up. */
+  readonly sum?: string | undefined
 }
 
 /** Returns the text that identifies a declaration's definition. Stores keep this text, so its form must never change. */
-export const definitionOf = memoize(({ key, columns, isUnique }: DeclaredIndex): string => {
+export const definitionOf = memoize(({ key, columns, isUnique, count, sum }: DeclaredIndex): string => {
   const definition: IndexDefinition = {
     layout: key.parts.map((part) => {
       if (typeof part === 'string') return [part]
@@ -26,13 +30,15 @@ export const definitionOf = memoize(({ key, columns, isUnique }: DeclaredIndex):
     }),
     columns: columns.map(({ name, part, isList }) => part ?? (isList ? [name] : name)),
     isUnique,
+    count: count?.length,
+    sum: sum?.name,
   }
   return JSON.stringify(definition)
 })
 
 /** The inverse of `definitionOf`. Throws an Error if no declaration has this definition. */
 export function parseDefinition(text: string): IndexDefinition {
-  const { layout, columns, isUnique } =
+  const { layout, columns, isUnique, count, sum } =
     Buffer.byteLength(text) > limits.indexDefinitionBytesMax ? NOTHING : JSON.parse(text)
   const isTexts = (list: unknown): list is string[] =>
     Array.isArray(list) && list.length > 0 && list.every((each) => typeof each === 'string' && isWellFormed(each))
@@ -47,12 +53,19 @@ export function parseDefinition(text: string): IndexDefinition {
       typeof each === 'number' ? each in layout : typeof each === 'string' || (isTexts(each) && each.length === 1),
     ) &&
     typeof isUnique === 'boolean' &&
-    JSON.stringify({ layout, columns, isUnique }) === text
+    (count === undefined || (!isUnique && Number.isInteger(count) && count >= 0 && count <= columns.length)) &&
+    (sum === undefined || (count !== undefined && isTexts([sum]))) &&
+    JSON.stringify({ layout, columns, isUnique, count, sum }) === text
   if (!isValid) throw new Error('the definition of the index is invalid')
-  return { layout, columns, isUnique }
+  return { layout, columns, isUnique, count, sum }
 }
 
 const NOTHING = {}
+
+/** The feature that every node needs before an index is added (see `FEATURES`). `text` need not be valid. */
+export function featureOf(text: string): 'indexes' | 'counts' {
+  return /"isUnique":(true|false)\}$/.test(text) ? 'indexes' : 'counts'
+}
 
 /** Returns the prefix of all keys in an index, or the only key if all parts are fixed. */
 export function recordPrefix({ layout }: IndexDefinition): string {

@@ -17,13 +17,14 @@ export interface Index {
   readonly text: string
   /** The prefix of the index's entries. */
   readonly prefix: string
+  readonly counterPrefix: string
 }
 
 /** The entries of one record. */
 export interface Derived {
   /** The entries' keys, each with its index. */
   readonly entries: Map<string, Index>
-  /** The number of entries, if a list's repeated and invalid elements counted too. The work depends on this number. */
+  /** The number of entries, if a list's repeated and invalid elements counted too. An entry with a counter counts twice. The work depends on this number. */
   count: number
   /** Set if the record exceeds a limit. It cannot be written then, and `entries` omits those that cannot exist. */
   excess?: (at: number | undefined) => TokenError
@@ -59,7 +60,7 @@ export function deriveEntries(
       derived.excess = tooMany(elements.length)
       continue
     }
-    derived.count += elements.length
+    derived.count += elements.length * (index.definition.count === undefined ? 1 : 2)
     for (const element of elements) {
       const middle = element === NO_LIST ? '' : encodeValue(element)
       if (middle === undefined && element !== null) derived.misfit = index
@@ -138,8 +139,10 @@ function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
 }
 
 /** The value that is stored under an entry's key. */
-export function entryValue({ definition }: Index, recordKey: string): Value {
-  return definition.isUnique ? recordKey : true
+export function entryValue({ definition }: Index, recordKey: string, record: Value): Value {
+  if (definition.sum === undefined) return definition.isUnique ? recordKey : true
+  const addend = fieldOf(record, definition.sum)
+  return typeof addend === 'bigint' ? addend : 0n
 }
 
 /** Returns the key of the record that a stored entry stands for, or undefined if the entry is malformed. */
@@ -169,6 +172,33 @@ export function encodeValue(value: Value): string | undefined {
   }
 }
 
+/** The inverse of `encodeValue`, without the final U+0000. A number becomes an int if it can be one. */
+export function decodeValue(encoded: string): Value {
+  const text = encoded.slice(1)
+  switch (encoded[0]) {
+    case 's':
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: see `encodeValue`.
+      return text.replace(/\u0001./g, (found) => (found[1] === '\u0001' ? '\0' : '\u0001'))
+    case 'b':
+      return text === '1'
+    case 'n':
+      return decodeNumber(text)
+    default:
+      return new Uint8Array(Buffer.from(text, 'hex'))
+  }
+}
+
+function decodeNumber(digits: string): bigint | number {
+  const bits = (from: number) => Number.parseInt(digits.slice(from, from + 8), 16)
+  const mask = digits < '8' ? -1 : 0
+  FLOAT.setInt32(0, bits(0) ^ (mask | 0x8000_0000))
+  FLOAT.setInt32(4, bits(8) ^ mask)
+  const nearest = FLOAT.getFloat64(0)
+  if (!Number.isInteger(nearest)) return nearest
+  const int = BigInt(nearest) + BigInt(bits(16) - 0x800)
+  return BigInt.asIntN(64, int) === int ? int : nearest
+}
+
 const FLOAT = new DataView(new ArrayBuffer(8))
 
 /** Ints and floats sort together: first by the nearest float, and then by a large int's distance from that float. */
@@ -191,7 +221,7 @@ export function fitsInEntry(values: string): boolean {
   return values.length * 3 <= limits.indexedBytesMax || Buffer.byteLength(values) <= limits.indexedBytesMax
 }
 
-export function valuesTooLarge(what: string, values: string, at: number | undefined): TokenError {
+function valuesTooLarge(what: string, values: string, at: number | undefined): TokenError {
   const bytes = Buffer.byteLength(values)
   return exceeded('indexedBytesMax', `the size of ${what}, ${bytes} bytes or more,`, bytes, at)
 }

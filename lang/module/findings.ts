@@ -57,6 +57,7 @@ export function findingsOf(
 }
 
 /** The first release that accepts the module's syntax. */
-function firstRelease({ usesIndexSyntax, keys, usesTypeSyntax }: ResolvedModule): Release {
+function firstRelease({ usesCountSyntax, usesIndexSyntax, keys, usesTypeSyntax }: ResolvedModule): Release {
+  if (usesCountSyntax) return '0.6.0'
   return usesIndexSyntax ? '0.5.0' : keys.size > 0 ? '0.4.0' : usesTypeSyntax ? '0.3.0' : '0.2.0'
 }

@@ -24,7 +24,7 @@ export interface Module extends Findings {
   /** The lint notes, in source order. They prevent a deployment. */
   readonly notes: readonly Note[]
   /** The newest feature that a node needs in order to run the module (see `FEATURES`). Undefined if 0.2.0 can run it. */
-  readonly syntax: 'types' | 'declaredKeys' | 'indexes' | undefined
+  readonly syntax: 'types' | 'declaredKeys' | 'indexes' | 'counts' | undefined
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
@@ -90,7 +90,14 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
   })
 }
 
-function syntaxOf({ usesIndexSyntax, keys, usesTypeSyntax, programs }: ResolvedModule): Module['syntax'] {
+function syntaxOf({
+  usesCountSyntax,
+  usesIndexSyntax,
+  keys,
+  usesTypeSyntax,
+  programs,
+}: ResolvedModule): Module['syntax'] {
+  if (usesCountSyntax) return 'counts'
   if (usesIndexSyntax) return 'indexes'
   if (keys.size > 0) return 'declaredKeys'
   const usesCaller =

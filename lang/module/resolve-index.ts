@@ -1,4 +1,4 @@
-import type { DeclaredIndex, DeclaredKey, IndexColumn, IndexDeclaration, Type } from '../ast.ts'
+import type { DeclaredIndex, DeclaredKey, Field, IndexColumn, IndexDeclaration, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
@@ -16,7 +16,8 @@ export function resolveIndex(
   keys: ReadonlyMap<string, DeclaredKey>,
   lacksLiterals: boolean,
 ): DeclaredIndex {
-  const { name, isUnique, of, at, end } = node
+  const { of, ...rest } = node
+  const { name, at } = node
   const key = keys.get(of.name)
   if (key === undefined)
     throw syntaxError(`there is no key ${abbreviate(of.name)}${suggestion(of.name, keys.keys())}`, of.at)
@@ -40,11 +41,28 @@ export function resolveIndex(
   })
   const [, secondList] = columns.filter(({ isList }) => isList)
   if (secondList !== undefined) throw syntaxError('an index can contain only one list', secondList.at)
-  const index = { name, isUnique, key, columns, at, end }
+  const index = { ...rest, key, columns }
+  if (!lacksLiterals) checkCounters(index, fields)
   const bytes = Buffer.byteLength(definitionOf(index))
   if (bytes > limits.indexDefinitionBytesMax)
     throw exceeded('indexDefinitionBytesMax', `the definition of ${name}, ${bytes} bytes,`, bytes, at)
   return index
+}
+
+function checkCounters({ isUnique, key, columns, count, sum, at }: DeclaredIndex, fields: readonly Field[]): void {
+  if (count === undefined) return
+  if (isUnique) throw syntaxError('a unique index cannot count; declare a second index without unique', at)
+  const misplaced = count.find(({ name }, position) => name !== columns[position]?.name)
+  if (misplaced) throw syntaxError('count must name the leading columns of the index, in their order', misplaced.at)
+  const list = columns.slice(count.length).find(({ isList }) => isList)
+  if (list)
+    throw syntaxError(
+      `count must include the list ${abbreviate(list.name)}, or a record would count once per element`,
+      list.at,
+    )
+  const summed = fields.find(({ name }) => name === sum?.name)?.type
+  if (sum !== undefined && (summed === undefined || required(summed).kind !== 'int'))
+    throw syntaxError(`sum needs an int field of ${key.name}, and ${abbreviate(sum.name)} is not one`, sum.at)
 }
 
 const SCALARS: readonly Type['kind'][] = ['string', 'union', 'int', 'float', 'bool', 'bytes']

@@ -7,6 +7,7 @@ import type {
   FieldNode,
   IndexDeclaration,
   KeyDeclaration,
+  Label,
   Literal,
   ModuleNode,
   Type,
@@ -85,6 +86,15 @@ export class ResolvedModule {
     return this.indexes.size > 0 || this.programs.some(({ body }) => flatten(body).some(isPage))
   }
 
+  /** Whether the module uses syntax that 0.5.0 rejects. */
+  get usesCountSyntax(): boolean {
+    const isNew = (node: TreeNode) => node.type === 'scan' && (node.yields ?? node.offset) !== undefined
+    return (
+      [...this.indexes.values()].some(({ count }) => count) ||
+      this.programs.some(({ body }) => flatten(body).some(isNew))
+    )
+  }
+
   /** Returns the named types that appear in the declaration that starts at the token `at`. */
   typesMentionedAt(at: number): readonly TypeDeclaration[] {
     return [...(this.#mentions.get(at) ?? [])]
@@ -121,9 +131,11 @@ export class ResolvedModule {
     checkName(node)
     if (RESERVED_NAMES.includes(name)) throw syntaxError(`an index cannot be named ${name}`, at)
     if (this.keys.has(name)) throw syntaxError(`a key and an index are both named ${name}`, at)
-    const columns = node.columns.map((each) => (each.quoted ? { ...each, name: this.#text(each.quoted) } : each))
+    const named = (label: Label) => (label.quoted ? { ...label, name: this.#text(label.quoted) } : label)
+    const columns = node.columns.map(named)
+    const counters = { ...(node.count && { count: node.count.map(named) }), ...(node.sum && { sum: named(node.sum) }) }
     checkDistinct(columns, 'column')
-    return resolveIndex({ ...node, columns }, this.keys, this.hasLiterals && this.#literals === undefined)
+    return resolveIndex({ ...node, columns, ...counters }, this.keys, this.hasLiterals && this.#literals === undefined)
   }
 
   #program(node: DeclarationNode): Declaration {

@@ -12,6 +12,7 @@ import type {
   Get,
   IndexDeclaration,
   KeyDeclaration,
+  Label,
   Literal,
   Logic,
   MapEntry,
@@ -95,12 +96,13 @@ semantics.addOperation<Built>('tree', {
       at: tokenOf(word),
       end: tokenOf(end),
     }),
-  IndexDeclaration: (unique, word, name, _of, key, _open, columns, _comma, _close, end) =>
+  IndexDeclaration: (unique, word, name, _of, key, _open, columns, _comma, _close, counted, end) =>
     Object.freeze({
       name: name.sourceString,
       isUnique: unique.numChildren > 0,
       of: key.tree(),
       columns: Object.freeze(columns.asIteration().children.map(labelOf)),
+      ...counted.children.map(countersOf)[0],
       at: tokenOf(word) - unique.numChildren,
       end: tokenOf(end),
     }),
@@ -234,11 +236,11 @@ semantics.addOperation<Built>('tree', {
   Read: readOf,
   Expires: readOf,
   Scan: scanOf,
-  Page: (word, call, from, to, after, reverse, limit) =>
-    Object.freeze({ ...scanOf(word, call, from, to, after, reverse, limit), isPage: true }),
+  Page: (word, call, clauses) => Object.freeze({ ...scanOf(word, call, clauses), isPage: true }),
   From: (_word, text) => text.tree(),
   To: (_word, text) => text.tree(),
   After: (_word, key) => key.tree(),
+  Offset: (_word, count) => count.tree(),
   Limit: (_word, count) => count.tree(),
   Parentheses: (_open, expression, _close) => expression.tree(),
 
@@ -258,29 +260,30 @@ function optional(node: ohm.Node): Expression | null {
   return node.children[0]?.tree() ?? null
 }
 
-function labelOf(name: ohm.Node): Omit<FieldNode, 'type'> {
+function labelOf(name: ohm.Node): Label {
   const label: Expression = name.tree()
   const named = label.type === 'literal' ? { name: '', quoted: label } : { name: name.sourceString }
   return Object.freeze({ ...named, at: label.at })
 }
 
-function scanOf(
-  word: ohm.Node,
-  prefix: ohm.Node,
-  from: ohm.Node,
-  to: ohm.Node,
-  after: ohm.Node,
-  reverse: ohm.Node,
-  limit: ohm.Node,
-): Scan {
+function countersOf(counted: ohm.Node): Pick<IndexDeclaration, 'count' | 'sum'> {
+  const [summed] = counted.child(4).children
+  const count = Object.freeze(counted.child(2).asIteration().children.map(labelOf))
+  return summed === undefined ? { count } : { count, sum: labelOf(summed.child(2)) }
+}
+
+function scanOf(word: ohm.Node, prefix: ohm.Node, clauses: ohm.Node): Scan {
+  const [yields, from, to, after, reverse, offset, limit] = clauses.children.map(({ children }) => children[0])
   return Object.freeze({
     type: 'scan',
     prefix: prefix.tree(),
-    from: optional(from),
-    to: optional(to),
-    after: optional(after),
-    isReverse: reverse.numChildren > 0,
-    limit: optional(limit),
+    ...(yields && { yields: yields.sourceString as 'groups' | 'columns' }),
+    from: from?.tree() ?? null,
+    to: to?.tree() ?? null,
+    after: after?.tree() ?? null,
+    isReverse: reverse !== undefined,
+    ...(offset && { offset: offset.tree() }),
+    limit: limit?.tree() ?? null,
     at: tokenOf(word),
   })
 }

@@ -24,7 +24,16 @@ export const wordsBeforeKey: ReadonlySet<string> = new Set([
 ])
 
 /** The clause keywords that can follow a scan's prefix, in order. */
-export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
+export const scanWords: ReadonlySet<string> = new Set([
+  'groups',
+  'columns',
+  'from',
+  'to',
+  'after',
+  'reverse',
+  'offset',
+  'limit',
+])
 
 /** The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere. */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])

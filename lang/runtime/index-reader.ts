@@ -1,26 +1,30 @@
-import type { DeclaredIndex } from '../ast.ts'
+import type { DeclaredIndex, Scan } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import type { Catalog } from '../indexes/catalog.ts'
+import { decodeCounter, type Totals } from '../indexes/counters.ts'
 import { definitionOf } from '../indexes/definition.ts'
-import type { Index } from '../indexes/entries.ts'
+import { type Index, recordKeyOf } from '../indexes/entries.ts'
+import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { type IndexedState, recordOf } from './index-upkeep.ts'
 import type { ScanRange } from './run.ts'
 
-/** A record, and its place in the order of a scan: its entry in the index, or else its key. */
+/** A record, and its place in the order of a scan: its entry in the index, or else its key. For a group, the value contains the totals. */
 export interface Row {
   readonly position: string
   readonly key: string
   readonly value: Value
 }
 
-/** Reads records through an index. See `Transaction.openIndex`. */
+/** Reads records and totals through an index. See `Transaction.openIndex`. */
 export class IndexReader {
   readonly index: Index
   readonly #state: IndexedState
+  readonly #recordPrefix: string
+  readonly #at: number
 
   /** Throws a TokenError unless the index is ready. */
-  constructor(state: IndexedState, catalog: Catalog, declared: DeclaredIndex, at: number) {
+  constructor(state: IndexedState, catalog: Catalog, declared: DeclaredIndex, recordPrefix: string, at: number) {
     const index = catalog.find(definitionOf(declared))
     if (index?.state !== 'ready') {
       const problem = index?.state === 'building' ? 'is not completely built' : 'is not deployed'
@@ -32,6 +36,8 @@ export class IndexReader {
     }
     this.index = index
     this.#state = state
+    this.#recordPrefix = recordPrefix
+    this.#at = at
   }
 
   /** Returns the record that has these encoded values in a unique index. */
@@ -40,15 +46,58 @@ export class IndexReader {
     return recordOf(this.#state, this.index, entry, this.#state.peek(entry))
   }
 
-  /** Returns up to `most` records from the start of a range of entries. */
-  scan(range: ScanRange, most: number, at: number): readonly Row[] {
+  /** Returns the count or the sum of the group with these encoded values. */
+  total(group: string, name: string): bigint {
+    this.#state.checkDeletions(this.#recordPrefix, this.#at)
+    const { count, sum } = this.#totalsIn(this.#state.peek(this.index.counterPrefix + group))
+    return name === 'count' ? BigInt(count) : this.#checkedSum(sum)
+  }
+
+  /** Returns up to `most` rows from a range of entries or counters, after the first `offset`. */
+  scan(range: ScanRange, most: number, offset: number, { yields, at }: Scan): readonly Row[] {
+    const state = this.#state
+    if (yields !== undefined || offset > 0) state.checkDeletions(this.#recordPrefix, at)
     const rows: Row[] = []
-    let skippable = this.#state.readAhead ?? Number.POSITIVE_INFINITY
-    this.#state.forEachEntry(range, most, at, (position, stored) => {
-      const record = recordOf(this.#state, this.index, position, stored)
+    let [skipped, skippable] = [0, state.readAhead ?? Number.POSITIVE_INFINITY]
+    state.forEachEntry(range, most, at, (position, stored) => {
+      if (yields === 'groups') {
+        state.spend(costs.get)
+        const totals = this.#totalsIn(stored)
+        return totals.count > 0 && skipped++ >= offset && rows.push(this.#groupAt(position, totals)) > 0
+      }
+      if (skipped++ < offset) {
+        state.spend(this.index.definition.isUnique ? costs.untouched : costs.skipped)
+        return false
+      }
+      const record =
+        yields === 'columns' ? this.#keyAt(position, stored) : recordOf(state, this.index, position, stored)
       if (record !== undefined) rows.push({ position, key: record[0], value: record[1] })
       return record !== undefined || skippable-- <= 0
     })
     return rows
+  }
+
+  #keyAt(entry: string, stored: Value): readonly [key: string, value: null] | undefined {
+    if (this.index.definition.isUnique) this.#state.spend(costs.untouched)
+    const key = recordKeyOf(this.index, entry, stored)
+    return key === undefined || this.#state.isExpired(key) ? undefined : [key, null]
+  }
+
+  #groupAt(position: string, { count, sum }: Totals): Row {
+    const value = new Map([['count', BigInt(count)]])
+    if (this.index.definition.sum !== undefined) value.set('sum', this.#checkedSum(sum))
+    return { position, key: '', value }
+  }
+
+  #totalsIn(stored: Value): Totals {
+    const { totals } = decodeCounter(stored)
+    if (totals !== undefined) return totals
+    const problem = `a counter of the index ${this.index.name} is damaged; run decree-client verify with --rebuild`
+    throw new TokenError('unknown_index', problem, this.#at)
+  }
+
+  #checkedSum(sum: bigint): bigint {
+    if (BigInt.asIntN(64, sum) === sum) return sum
+    throw new TokenError('overflow', `a sum of the index ${this.index.name} does not fit into 64 bits`, this.#at)
   }
 }

@@ -23,6 +23,12 @@ export interface IndexedState {
    * `isSecret` is true, the write is kept even if it restores the stored value.
    */
   writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void
+  /** Writes an entry of an index with counters. */
+  writeCounted(index: Index, entry: string, value: Value, isSecret: boolean): void
+  /** Whether the record has expired although its entries remain. Cheaper than `peek`. */
+  isExpired(key: string): boolean
+  /** Throws if the deletion of an owner has removed only some of the records with this prefix. */
+  checkDeletions(prefix: string, at: number): void
   /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
   finishDeletion(key: string, at: number): void
   reportGap(gap: IndexGap): void
@@ -44,14 +50,17 @@ export function maintainIndexes(
   state.spend(costs.indexEntry * (oldCount + count))
   for (const [entry, index] of old) {
     if (isReadable && entries.has(entry)) continue
-    const own = entryValue(index, key)
+    const own = entryValue(index, key, null)
+    if (index.definition.count !== undefined) state.writeCounted(index, entry, null, !isReadable)
     // Until the build has reached this record, its entry is absent, or belongs to a duplicate.
-    if (index.state === 'ready' || state.peek(entry) === own) state.writeEntry(entry, own, null, !isReadable)
+    else if (index.state === 'ready' || state.peek(entry) === own) state.writeEntry(entry, own, null, !isReadable)
   }
   for (const [entry, index] of entries) {
-    if (isReadable && old.has(entry)) continue
+    const value = entryValue(index, key, after)
+    if (isReadable && old.has(entry) && value === entryValue(index, key, before)) continue
     if (index.definition.isUnique) checkUnique(state, index, entry, key, at)
-    state.writeEntry(entry, null, entryValue(index, key), !isReadable)
+    if (index.definition.count === undefined) state.writeEntry(entry, null, value, !isReadable)
+    else state.writeCounted(index, entry, value, !isReadable)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { OwnedPage } from '../builtins/builtin.ts'
 import { TokenError } from '../errors.ts'
-import { endOfScan } from '../keys.ts'
+import { endOfScan, prefixProblem } from '../keys.ts'
 import { compareKeys } from '../values.ts'
 import type { ProgramView, Written } from './run.ts'
 
@@ -91,3 +91,9 @@ export class Ownership {
 }
 
 const DURATION_PATTERN = /^\d+(ms|s|m|h|d)?$/
+
+/** Returns false only if `owner` owns no key with the prefix. */
+export function mayOwnUnder(view: ProgramView, owner: string, prefix: string): boolean {
+  const [first] = (prefixProblem(prefix) === undefined && view.owned?.(owner, prefix)) || []
+  return first?.startsWith(prefix) === true
+}

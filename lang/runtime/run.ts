@@ -120,6 +120,10 @@ export interface Guard {
 export interface RunOptions {
   /** The store's indexes, which the program's writes maintain. The view must return the real values of indexed keys. Default: none. */
   readonly indexes?: Catalog
+  /** Whether a record that the view's indexes contain has expired. Default: the record is looked up in the view. */
+  readonly isExpired?: (key: string) => boolean
+  /** Called before the program reads an index without its records, with their prefix. Throws if the program must wait. */
+  readonly awaitDeletions?: (prefix: string) => void
   /** Called when the program deletes a key that it has created itself, so that neither write is recorded. */
   readonly onDiscarded?: (key: string) => void
   /** Restricts which keys the program may access. Default: no restrictions. */

@@ -2,6 +2,8 @@ import type { DeclaredIndex } from '../ast.ts'
 import type { OwnedPage } from '../builtins/builtin.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { Catalog } from '../indexes/catalog.ts'
+import { COUNTER_BYTES_MAX, writeCounted } from '../indexes/counters.ts'
+import type { Index } from '../indexes/entries.ts'
 import { type IndexGap, intendedIndex } from '../indexes/gaps.ts'
 import { endOfScan, FIRST_USER_KEY, HIDDEN_OWNER, maxKey } from '../keys.ts'
 import { costs, limits, PAGING_RECIPE } from '../limits.ts'
@@ -13,7 +15,7 @@ import { IndexReader } from './index-reader.ts'
 import { type IndexedState, maintainIndexes } from './index-upkeep.ts'
 import { LOST, orLost } from './lost.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
-import { Ownership } from './ownership.ts'
+import { mayOwnUnder, Ownership } from './ownership.ts'
 import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
 import type { Lifetime } from './ttl.ts'
 
@@ -46,7 +48,7 @@ export class Transaction {
   readonly #meter: Meter
   readonly #nowMs: number
   readonly #view: ProgramView
-  readonly #onDiscarded: RunOptions['onDiscarded']
+  readonly #options: RunOptions
   readonly #guard: Guard | undefined
   /** Caches the entries read from the view, so that each key is looked up only once. */
   readonly #keys = new Map<string, KnownKey>()
@@ -74,7 +76,7 @@ export class Transaction {
     this.indexes = options.indexes ?? Catalog.EMPTY
     this.#meter = meter
     this.#nowMs = options.nowMs ?? 0
-    this.#onDiscarded = options.onDiscarded
+    this.#options = options
     this.#guard = options.guard
   }
 
@@ -245,7 +247,8 @@ export class Transaction {
     const guard = this.#guard
     if (guard !== undefined) checkWrite(guard, key, at)
     if (guard?.isSharedOwner?.(key) === true) this.#checkOwnedWritable(key, guard, at)
-    if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
+    if (value !== null && this.deferred?.has(key) === true)
+      throw deferredError(`${JSON.stringify(key)} cannot be written again`, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
       if (guard?.isSharedOwner?.(lifetime.owner) === true) this.#checkOwnedWritable(lifetime.owner, guard, lifetime.at)
       // Attaching a key to an owner requires write access to that owner, because each attached key makes the owner more
@@ -302,7 +305,7 @@ export class Transaction {
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
     if (value === null && replaced === undefined) {
-      if (this.writes.delete(key)) this.#onDiscarded?.(key)
+      if (this.writes.delete(key)) this.#options.onDiscarded?.(key)
       return
     }
     const bytes = valueBytes(value, limits.valueBytesMax)
@@ -345,7 +348,7 @@ export class Transaction {
    */
   openIndex(declared: DeclaredIndex, start: string, isKey: boolean, at: number): IndexReader {
     if (this.#guard !== undefined) (isKey ? checkRead : checkScan)(this.#guard, start, at)
-    return new IndexReader(this.#unchecked(), this.indexes, declared, at)
+    return new IndexReader(this.#unchecked(), this.indexes, declared, start, at)
   }
 
   /** The methods that skip access checks. Only the code that maintains and reads indexes receives them. */
@@ -357,21 +360,50 @@ export class Transaction {
       peek: (key) => this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)?.value ?? null,
       forEachEntry: (range, most, at, take) => this.#forEachInRange(range, most, at, take, undefined),
       writeEntry: (entry, assumed, value, isSecret) => this.#writeEntry(entry, assumed, value, isSecret),
+      writeCounted: (index, entry, value, isSecret) => this.#writeCounted(index, entry, value, isSecret),
+      isExpired: (key) => !this.writes.has(key) && (this.#options.isExpired?.(key) ?? this.#isAbsent(key)),
+      checkDeletions: (prefix, at) => this.#checkDeletions(prefix, at),
       finishDeletion: (key, at) => this.#finishDeletion(key, at),
       reportGap: (gap) => this.reportGap(gap),
     }
     return this.#indexedState
   }
 
-  #writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void {
+  #writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean, bytes = valueBytes(value)): void {
     this.#hasWrittenEntries = true
     let known = this.#keys.get(entry)
     if (known === undefined) {
       known = { before: assumed === null ? undefined : { value: assumed, version: 0, revision: 0 }, isRead: false }
       this.#keys.set(entry, known)
     }
-    this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, valueBytes(value), this.#meter.at)
+    this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, bytes, this.#meter.at)
     if (!isSecret && value === (known.before?.value ?? null)) this.writes.delete(entry)
+  }
+
+  /** The cost and the size are fixed, because the counter also summarizes records that the caller may not read. */
+  #writeCounted(index: Index, entry: string, value: Value, isSecret: boolean): void {
+    this.#meter.charge(costs.counter)
+    const read = (key: string) => orLost(() => this.#unchecked().peek(key))
+    // Only a lost row is still unknown after `read`. It must be replaced, so its assumed value equals no other.
+    const write = (key: string, written: Value) => this.#writeEntry(key, false, written, isSecret, COUNTER_BYTES_MAX)
+    writeCounted({ read, write }, index, entry, value)
+  }
+
+  /** The value is fetched but not decoded, so it costs a fraction of the usual price. */
+  #isAbsent(key: string): boolean {
+    const value = this.#view.get(key)?.value ?? null
+    this.#meter.charge(Math.floor(valueBytes(value) / costs.bytesReadPerUnit / 4))
+    return value === null
+  }
+
+  #checkDeletions(prefix: string, at: number): void {
+    this.#options.awaitDeletions?.(prefix)
+    for (const owner of this.deferred ?? NONE) {
+      this.#meter.charge(costs.scan + costs.step * this.writes.size)
+      const hasAttached = [...this.writes].some(([key, written]) => written.owner === owner && key.startsWith(prefix))
+      if (hasAttached || mayOwnUnder(this.#view, owner, prefix))
+        throw deferredError(`the keys of ${JSON.stringify(owner)} cannot be counted or listed`, at)
+    }
   }
 
   #finishDeletion(key: string, at: number): void {
@@ -515,8 +547,8 @@ function withValue({ version, revision, expiresMs, owner, created }: ViewEntry, 
   return { value, version, revision, expiresMs, owner, created } as ViewEntry
 }
 
-function recreatedTooSoon(owner: string, at: number): TokenError {
-  const problem = `${JSON.stringify(owner)} cannot be written again, because this transaction deletes too many owned keys`
+function deferredError(what: string, at: number): TokenError {
+  const problem = `${what}, because this transaction deletes too many owned keys`
   return new TokenError('limit_exceeded', `${problem}; use two transactions`, at)
 }
 

@@ -18,6 +18,7 @@ import type {
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { columnsType, groupType, totalsType } from '../indexes/columns.ts'
 import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
@@ -276,7 +277,7 @@ export class Expressions {
     return mapOf(fields, this.#relations.joinAll(others))
   }
 
-  scan({ prefix, from, to, after, limit, isPage }: Scan, scope: Scope, isDeleted: boolean): Inferred {
+  scan({ prefix, yields, from, to, after, offset, limit, isPage }: Scan, scope: Scope, isDeleted: boolean): Inferred {
     this.expect(prefix, ['string'], 'the prefix of a scan', scope)
     const index = this.#indexOf(prefix)
     let hazard: number | undefined
@@ -300,11 +301,15 @@ export class Expressions {
       // It is normal for `after` to be null on the first page.
       if (bound !== after && caseOf(type, 'null') !== undefined) hazard = bound.at
     }
+    if (offset !== undefined) this.expect(offset, ['int'], 'the offset of a scan', scope)
     if (limit !== null) this.expect(limit, ['int'], 'the limit of a scan', scope)
     const key: Inferred = [{ kind: 'string', hazard, keys: caseOf(this.typeOf(prefix), 'string')?.keys }]
-    const value = this.#storedAt(key, fromDeclared)
-    if (isPage) return this.#storedAt(key, pageOf)
-    return listOf(listOf(this.#relations.joinAll([key, value]), [key, value]))
+    const pairOf = (...pair: Inferred[]) => listOf(this.#relations.joinAll(pair), pair)
+    if (yields === 'groups' && index !== undefined)
+      return (isPage ? pageOf : listOf)(pairOf(fromDeclared(groupType(index)), fromDeclared(totalsType(index))))
+    const source = yields && (index ?? declarationsOf(key)[0])
+    const value = source ? fromDeclared(columnsType(source)) : this.#storedAt(key, fromDeclared)
+    return isPage ? pageOf(value) : listOf(pairOf(key, value))
   }
 
   #indexOf(operand: Expression): DeclaredIndex | undefined {
@@ -394,6 +399,8 @@ export class Expressions {
 
   #path({ target, steps }: Path, scope: Scope): Inferred {
     let [type, place, skipped] = [this.infer(target, scope), this.facts.placeOf(target), NEVER]
+    const index = this.#indexOf(target)
+    if (index !== undefined) type = fromDeclared(totalsType(index))
     for (const step of steps) {
       this.#observe(step.at - 1, type)
       if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
@@ -640,11 +647,11 @@ const entryOf = memoize((value: Type): Inferred => {
 })
 
 /** The result of `page`. */
-const pageOf = memoize((value: Type): Inferred => {
+const pageOf = memoize((item: Inferred): Inferred => {
   const next = fromDeclared({ kind: 'optional', of: { kind: 'string' } })
   return mapOf(
     new Map([
-      ['items', listOf(fromDeclared(value))],
+      ['items', listOf(item)],
       ['next', next],
     ]),
     NEVER,

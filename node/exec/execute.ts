@@ -1,4 +1,5 @@
 import type { Guard, Program, RunOptions, Value, Written } from '../../lang/index.ts'
+import { isCounter } from '../../lang/indexes/catalog.ts'
 import type { Usage } from '../../proto/gen/decree/v1/store.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
@@ -17,7 +18,7 @@ import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
 import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
-import { blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
+import { awaitDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { tryRespondFromRecord } from './recorded.ts'
 import { overloadedFailure } from './rejections.ts'
@@ -438,8 +439,12 @@ function runCall(
     given.guard = guard
     layers.metadata.resetBudget(options.metadataBytesMax)
   }
+  if (layers.markedOwners.size > 0)
+    given.awaitDeletions = (prefix) => awaitDeletions(layers.markedOwners, layers, prefix)
   const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
     usage = undefined
+    // An SQL store notices that a record has expired only by fetching it.
+    if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
     return run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
   })
@@ -563,7 +568,8 @@ const SESSION_FULL = failed(
 const EXEMPT_RESULT_BYTES = 256
 
 /**
- * Whether a transaction's writes and recorded result need more space than the transaction frees. Ignores tombstones.
+ * Whether a transaction's writes and recorded result need more space than the transaction frees. Ignores tombstones, and
+ * counters, which must not prevent a deletion.
  *
  * If the caller may not read a value, we pretend that overwriting it frees nothing. Otherwise the caller could learn
  * the value's size by testing which overwrites succeed when storage is full.
@@ -576,6 +582,7 @@ function increasesStoredSize(
 ): boolean {
   let more = Math.max(0, resultBytes - EXEMPT_RESULT_BYTES)
   for (const [key, { value }] of writes) {
+    if (isCounter(key)) continue
     const before = guard?.mayRead(key) === false ? null : (layers.replacedEntry(key)?.value ?? null)
     more += storedBytes(key, value) - storedBytes(key, before)
   }

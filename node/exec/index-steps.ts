@@ -6,7 +6,8 @@ import { recordPrefix } from '../../lang/indexes/definition.ts'
 import { entriesIn, entryValue, type Index, matchEntry, recordKeyOf } from '../../lang/indexes/entries.ts'
 import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../lang/keys.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
-import { DamagedRowError, StoreError } from '../store/index.ts'
+import { DamagedRowError } from '../store/index.ts'
+import { readAll } from './index-writes.ts'
 import type { Layers } from './layers.ts'
 
 /** A step ends once it has handled this many bytes of values, or this many entries. */
@@ -38,6 +39,7 @@ export interface Step {
 export function compareRecords(layers: Layers, index: Index, after: string, limit: number): Step {
   const differences: Difference[] = []
   const expected: (readonly [entry: string, key: string])[] = []
+  const values = new Map<string, Value>()
   let [count, bytes] = [0, 0]
   let last: string | null = null
   const from = maxKey(successorKey(after), FIRST_USER_KEY)
@@ -47,9 +49,11 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     // The limit on entries applies to all of a record's indexes together.
     const { entries, count: derived = 0, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
     if (excess !== undefined) differences.push({ key, problem: excess(undefined).message })
+    const own = entryValue(index, key, value)
+    values.set(key, own)
     for (const [entry, owner] of entries ?? []) {
       if (owner === index) expected.push([entry, key])
-      bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (owner === index ? valueBytes(entryValue(index, key)) : 0)
+      bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (owner === index ? valueBytes(own) : 0)
     }
     count += 1
     bytes += valueBytes(record.value) + ENTRY_BYTES * (derived - (entries?.size ?? 0))
@@ -62,13 +66,13 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     (entry) => layers.replacedEntry(entry)?.value ?? null,
   )
   // Otherwise an SQL store would need a round trip for each duplicate.
-  const holders = expected.flatMap(([entry, key]) => {
+  const holders = (index.definition.isUnique ? expected : []).flatMap(([entry, key]) => {
     const holder = recordKeyOf(index, entry, stored.get(entry) ?? null) ?? key
     return holder === key ? [] : holder
   })
   readAll(holders, (holder) => void layers.get(holder))
   for (const [entry, key] of expected) {
-    const [found = null, value] = [stored.get(entry), entryValue(index, key)]
+    const [found = null, value = null] = [stored.get(entry), values.get(key)]
     if (found === value) continue
     const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
     if (holder !== undefined && matchEntry(index, holder, layers.get(holder)?.value ?? null, entry).isMatch) {
@@ -86,7 +90,7 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
  * With `groups`, the entries of all other records count as correct.
  */
 export function compareEntries(layers: Layers, index: Index, after: string, limit: number, groups?: Uint8Array): Step {
-  const { entries, isLast } = scanEntries(layers, index, after, limit)
+  const { entries, isLast } = scanEntries(layers, index.prefix, successorKey(after), limit)
   const keys = entries.map(([entry, value]) => recordKeyOf(index, entry, value) ?? '')
   let bytes = 0
   const records = readAll(keys, (key) => {
@@ -117,12 +121,12 @@ export function compareEntries(layers: Layers, index: Index, after: string, limi
   }
 }
 
-/** Lists up to `limit` entries. A lost entry has the value null, and ends the list. */
-export function scanEntries(layers: Layers, { prefix }: Index, after: string, limit: number) {
+/** Lists up to `limit` entries or counters. `from` is relative to `prefix`. A lost row has the value null, and ends the list. */
+export function scanEntries(layers: Layers, prefix: string, from: string, limit: number) {
   const entries: (readonly [entry: string, value: Value])[] = []
   let bytes = 0
   try {
-    for (const [entry, { value }] of layers.scan(prefix, successorKey(prefix + after))) {
+    for (const [entry, { value }] of layers.scan(prefix, prefix + from)) {
       bytes += ENTRY_BYTES + Buffer.byteLength(entry)
       if (entries.push([entry, value]) >= limit || bytes >= STEP_BYTES) return { entries, isLast: false }
     }
@@ -131,33 +135,4 @@ export function scanEntries(layers: Layers, { prefix }: Index, after: string, li
     return { entries: [...entries, [error.key, null] as const], isLast: false }
   }
   return { entries, isLast: true }
-}
-
-/** Returns the entries to delete together with each of the keys. The entries of a lost record are unknown. */
-export function entriesOfRecords(layers: Layers, keys: readonly string[]): ReadonlyMap<string, readonly string[]> {
-  return readAll(keys, (key) => {
-    const derive = layers.indexes.deriverFor(key)
-    const entries = derive?.(layers.replacedEntry(key)?.value ?? null).entries ?? []
-    // A build may not have reached the record. And the unique value of an owner that is being deleted may have been reused.
-    const isOwn = ([entry, index]: readonly [string, Index]) =>
-      (index.state === 'ready' && !index.definition.isUnique) ||
-      layers.replacedEntry(entry)?.value === entryValue(index, key)
-    return [...entries].filter(isOwn).map(([entry]) => entry)
-  })
-}
-
-/** Calls `read` for every key before it throws a StoreError, so that an SQL store fetches the keys together. */
-function readAll<T>(keys: readonly string[], read: (key: string) => T): Map<string, T> {
-  const found = new Map<string, T>()
-  let failure: StoreError | undefined
-  for (const key of new Set(keys)) {
-    try {
-      found.set(key, read(key))
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error
-      failure ??= error
-    }
-  }
-  if (failure !== undefined) throw failure
-  return found
 }

@@ -1,7 +1,7 @@
-import { orLost, valueBytes } from '../../lang/index.ts'
+import { orLost, type Value, valueBytes } from '../../lang/index.ts'
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
-import { entriesOfRecords } from './index-steps.ts'
+import { IndexWrites } from './index-writes.ts'
 import type { Layers } from './layers.ts'
 import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
@@ -101,8 +101,7 @@ function deleteExpired(
       () => null,
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
-    if (toDelete === null) continue
-    const count = deleteWithOwned(key, toDelete, layers, revision, options)
+    const count = toDelete === null ? 0 : deleteWithOwned(key, toDelete, layers, revision, options)
     if (count === null) return
     left -= count
     if (left <= 0 || budget.charge()) return
@@ -131,8 +130,8 @@ export function deleteKeys(keys: Iterable<string>, layers: Layers, options: Exec
   }
 }
 
-/** The keys to delete, each with its index entries and their total size in a patch. */
-type Deletions = Map<string, { readonly entries: readonly string[]; readonly bytes: number }>
+/** The keys to delete, in order, each with its writes to indexes and their total size in a patch. */
+type Deletions = Map<string, { readonly upkeep: readonly (readonly [string, Value])[]; readonly bytes: number }>
 
 /**
  * Lists the keys that `key` owns, followed by `key`. An expired key, such as a lease, may own more keys than one decree can
@@ -141,14 +140,15 @@ type Deletions = Map<string, { readonly entries: readonly string[]; readonly byt
 function deletionsFor(key: string, layers: Layers, { ownedMax, batchBytesMax }: ExecutorOptions): Deletions {
   const owned = ownedBy(key, layers, ownedMax)
   const deletions: Deletions = new Map()
+  const indexes = new IndexWrites(layers)
   let upkeepBytes = 0
   for (const gone of owned.size <= ownedMax ? owned.add(key) : owned) {
     if (upkeepBytes > batchBytesMax / 4) break
     const isIndexed = layers.indexes.deriverFor(gone) !== undefined
-    const entries = (isIndexed ? entriesOfRecords(layers, [gone]).get(gone) : undefined) ?? []
-    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry, null), 0)
+    const upkeep = isIndexed ? [...indexes.deleteRecords([gone])] : []
+    const bytes = upkeep.reduce((sum, write) => sum + entryBytes(...write), 0)
     if (isIndexed) upkeepBytes += bytes + valueBytes(layers.replacedEntry(gone)?.value ?? null)
-    deletions.set(gone, { entries, bytes: bytes + entryBytes(gone, null) })
+    deletions.set(gone, { upkeep, bytes: bytes + entryBytes(gone, null) })
   }
   return deletions
 }
@@ -166,10 +166,10 @@ function deleteWithOwned(
   for (const { bytes } of toDelete.values()) allBytes += bytes
   const mayPart = !toDelete.has(key) || (toDelete.size > 1 && allBytes > batchBytesMax / 2)
   if (mayPart && !layers.markedOwners.has(key) && !markOwner(key, layers, revision, batchBytesMax)) return null
-  for (const [gone, { entries, bytes }] of toDelete) {
+  for (const [gone, { upkeep, bytes }] of toDelete) {
     if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return null
     layers.put(gone, { revision, version: 0, value: null })
-    for (const entry of entries) layers.put(entry, { revision, version: 0, value: null })
+    for (const [hidden, value] of upkeep) layers.put(hidden, { revision, version: 0, value })
     building.bytes += bytes
     allBytes -= bytes
     building.revision = revision

@@ -1,17 +1,20 @@
 import { limits, orLost, type Value, type Written } from '../../lang/index.ts'
-import { CATALOG_KEY, Catalog, type StoredIndex } from '../../lang/indexes/catalog.ts'
+import { CATALOG_KEY, Catalog, prefixesOf, type StoredIndex } from '../../lang/indexes/catalog.ts'
 import { encodeChecksums } from '../../lang/indexes/checksums.ts'
-import { parseDefinition } from '../../lang/indexes/definition.ts'
+import { featureOf, parseDefinition } from '../../lang/indexes/definition.ts'
 import { ENTRY_KEY_BYTES_MAX, type Index } from '../../lang/indexes/entries.ts'
 import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { isName } from '../access/index.ts'
 import { decodeModule, SUMMARY_PREFIX } from '../codec/modules.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import { compareEntries, compareRecords, type Step, scanEntries } from './index-steps.ts'
+import { IndexWrites } from './index-writes.ts'
 import type { Layers } from './layers.ts'
+import { compareCounters } from './recount.ts'
 import { type Failure, failed } from './requests.ts'
 
 /** The number of differences that one response names. */
@@ -40,18 +43,27 @@ export function manageIndexes(layers: Layers, request: IndexRequest, context: Ch
   if (action === 'remove') return index === undefined ? report({}) : remove(layers, index, limit)
   if (index === undefined || index.state === 'removing') return invalid('another command has removed the index.')
   if (action === 'build') return index.state === 'ready' ? report({}) : build(layers, index, limit)
-  if (action !== 'compareRecords' && action !== 'compareEntries') return invalid('the action is unknown.')
   if (Buffer.byteLength(index.prefix + after) > ENTRY_KEY_BYTES_MAX) return invalid('the position is too long.')
+  if (action === 'compareCounters' && index.definition.count !== undefined) {
+    const step = compareCounters(layers, index, after, limit)
+    const writes = new Map([...step.progress, ...(repairs ? repairsOf(step) : [])])
+    return { ...report(outcomeOf(step, request), [...writes]), needsSpace: repairs }
+  }
+  if (action !== 'compareRecords' && action !== 'compareEntries') return invalid('the action is unknown.')
   const step = (action === 'compareRecords' ? compareRecords : compareEntries)(layers, index, after, limit, groups)
+  return report(outcomeOf(step, request), repairs ? repairEntries(layers, index, step) : [])
+}
+
+function outcomeOf(step: Step, { repairs, groups }: IndexRequest): Partial<IndexReport> {
   const checksums = groups && encodeChecksums(step.entries)
   const unrepaired = repairs ? step.differences.filter(({ write }) => write === undefined) : step.differences
-  const fields = {
+  return {
     ...progressOf(step),
     checksums,
     faults: unrepaired.length,
     examples: unrepaired.slice(0, EXAMPLES_MAX),
+    repaired: step.differences.length - unrepaired.length,
   }
-  return report({ ...fields, repaired: step.differences.length - unrepaired.length }, repairs ? repairsOf(step) : [])
 }
 
 function add(
@@ -64,6 +76,7 @@ function add(
   const { all } = layers.indexes
   if (name.split('.').length !== 2 || !name.split('.').every(isName))
     return invalid('the name of the index is invalid.')
+  if (known?.state === 'removing') return report({ faults: 1 })
   if (known !== undefined) return report({}, known.name === name ? [] : [catalogWith(layers, { ...known, name })])
   try {
     parseDefinition(text)
@@ -74,12 +87,16 @@ function add(
     return failed('limit_exceeded', `the store has ${all.length} indexes, which is the limit; remove an unused one.`)
   let id = 1
   while (all.some((each) => each.id === id)) id += 1
+  const feature = featureOf(text)
+  // The rows of a lost catalog's index would be counted. The client removes them, and adds the index again.
+  const hasLeftovers =
+    feature === 'counts' && Object.values(prefixesOf(id)).some((prefix) => !scanEntries(layers, prefix, '', 1).isLast)
   const writes: Writes = [
-    [FEATURES.indexes.marker, true],
-    catalogWith(layers, { id, name, text, state: 'building' }),
+    [FEATURES[feature].marker, true],
+    catalogWith(layers, { id, name, text, state: hasLeftovers ? 'removing' : 'building' }),
     [progressKey(id), ''],
   ]
-  return checkFeature('indexes', layers.view, context.memberBelow) ?? report({}, writes)
+  return checkFeature(feature, layers.view, context.memberBelow) ?? report({ faults: Number(hasLeftovers) }, writes)
 }
 
 /** The leader records the progress, so that only a complete pass can make an index ready. */
@@ -89,7 +106,11 @@ function build(layers: Layers, index: Index, limit: number): Change {
   const obstacle = step.differences.find(({ write }) => write === undefined)
   if (obstacle !== undefined) return report({ faults: 1, examples: [obstacle] })
   const finish = step.after === null ? [catalogWith(layers, { ...index, state: 'ready' })] : []
-  return report(progressOf(step), [...repairsOf(step), [progressKey(index.id), step.after], ...finish])
+  return report(progressOf(step), [
+    ...repairEntries(layers, index, step),
+    [progressKey(index.id), step.after],
+    ...finish,
+  ])
 }
 
 function remove(layers: Layers, index: Index, limit: number): Change | Failure {
@@ -98,8 +119,8 @@ function remove(layers: Layers, index: Index, limit: number): Change | Failure {
     return invalid(`the deployed module ${users[0]} declares this index; deploy a version without it first.`)
   // Each step continues after the previous one, because passing the deleted entries is slow in an SQL store.
   const saved = index.state === 'removing' ? layers.replacedEntry(progressKey(index.id))?.value : ''
-  const { entries, isLast } = scanEntries(layers, index, typeof saved === 'string' ? saved : '', limit)
-  const after = isLast ? null : (entries.at(-1)?.[0].slice(index.prefix.length) ?? '')
+  const { entries, after } = nextToRemove(layers, index, typeof saved === 'string' ? saved : '', limit)
+  const isLast = after === null
   const writes = [...entries.map(([entry]) => [entry, null] as const), [progressKey(index.id), after] as const]
   const catalog: Writes = isLast
     ? [[CATALOG_KEY, Catalog.encode(layers.indexes.all.filter((each) => each !== index))]]
@@ -107,6 +128,15 @@ function remove(layers: Layers, index: Index, limit: number): Change | Failure {
       ? []
       : [catalogWith(layers, { ...index, state: 'removing' })]
   return { ...report({ count: entries.length, after: after ?? undefined }, [...writes, ...catalog]), needsSpace: false }
+}
+
+/** The counters come first. Their positions begin with `#`, which sorts before every entry. */
+function nextToRemove(layers: Layers, { prefix, counterPrefix }: Index, after: string, limit: number) {
+  const counters = after < '$' ? scanEntries(layers, counterPrefix, after.slice(1), limit).entries : []
+  const [last] = counters.at(-1) ?? []
+  if (last !== undefined) return { entries: counters, after: `#${last.slice(counterPrefix.length)}` }
+  const { entries, isLast } = scanEntries(layers, prefix, successorKey(after), limit)
+  return { entries, after: isLast ? null : (entries.at(-1)?.[0].slice(prefix.length) ?? '') }
 }
 
 export const LOST_CATALOG = failed(
@@ -151,6 +181,10 @@ function progressOf({ count, after }: Step): Partial<IndexReport> {
 
 function repairsOf({ differences }: Step): Writes {
   return differences.flatMap(({ write }) => (write === undefined ? [] : [write]))
+}
+
+function repairEntries(layers: Layers, index: Index, step: Step): Writes {
+  return [...new IndexWrites(layers).change(repairsOf(step).map((write) => [index, ...write]))]
 }
 
 function report(fields: Partial<IndexReport>, writes: Writes = []): Change {

@@ -83,6 +83,7 @@ export class OverdueKeys {
   /** The number and size of the skipped entries, which do not count toward a program's cost. */
   #count = 0
   #bytes = 0
+  #mayExist: boolean | undefined
 
   constructor(layers: Layers, dueMs: number, context: Context) {
     this.#layers = layers
@@ -106,6 +107,13 @@ export class OverdueKeys {
   /** Yields the entries that are not overdue. */
   *skip<T extends ViewEntry>(entries: Iterable<Keyed<T>>): Iterable<Keyed<T>> {
     for (const found of entries) if (!this.#collect(found[0], found[1])) yield found
+  }
+
+  /** Like a read of the key, but returns only whether it is overdue. */
+  includes(key: string): boolean {
+    this.#mayExist ??= mayHaveOverdue(this.#layers, this.#dueMs + OVERDUE_MS, this.#context)
+    const entry = this.#mayExist ? orLost(() => this.#layers.head(key)) : undefined
+    return entry !== undefined && entry !== LOST && this.#collect(key, entry)
   }
 
   /** Deletes the collected keys, or as many as one step allows. */

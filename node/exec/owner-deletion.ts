@@ -6,6 +6,7 @@ import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 // marked owner or its keys waits for the deletion to finish, and then runs again.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
+import { mayOwnUnder } from '../../lang/runtime/ownership.ts'
 import { Interrupted } from './metadata-cache.ts'
 
 /**
@@ -27,6 +28,12 @@ export function markedForDeletion({ value, version, revision, created }: ViewEnt
  * effect, and must run again once the deletion is complete.
  */
 export class OwnerBeingDeleted extends Interrupted {}
+
+/** Throws `OwnerBeingDeleted` if one of the `owners`, or one of their keys, may have the prefix. */
+export function awaitDeletions(owners: ReadonlySet<string>, view: ProgramView, prefix: string): void {
+  for (const owner of owners)
+    if (owner.startsWith(prefix) || mayOwnUnder(view, owner, prefix)) throw new OwnerBeingDeleted()
+}
 
 /** Wraps `view` so that reading a key in `owners`, or a key owned by one of them, throws `OwnerBeingDeleted`. */
 export function blockingOnOwners(owners: ReadonlySet<string>, view: ProgramView): ProgramView {

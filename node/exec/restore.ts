@@ -95,7 +95,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
       return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
     if (hasEntries(layers, SUMMARY_PREFIX)) return respondWhenChosen(HAS_MODULES)
-    if (layers.indexes.all.length > 0) return respondWhenChosen(HAS_INDEXES)
+    if (layers.indexes.all.length > 0 || hasEntries(layers, `${CATALOG_KEY}/`)) return respondWhenChosen(HAS_INDEXES)
     if (from > 0 || hasTakenPart(chunk, latest))
       return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }

@@ -1,3 +1,4 @@
+import { featureOf } from '../../lang/indexes/definition.ts'
 import { markedSyntax } from '../../proto/wire/entries-format.ts'
 import { type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
@@ -48,7 +49,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
     keys: [],
     // A scan looks one row ahead.
     pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
-    syntax: request.type === 'deploy' ? syntaxOf(request) : addsIndex ? 'indexes' : undefined,
+    syntax: request.type === 'deploy' ? syntaxOf(request) : addsIndex ? featureOf(request.definition) : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,

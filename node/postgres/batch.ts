@@ -8,10 +8,10 @@ import {
   auditUnknownOutcome,
   DEFAULT_EXECUTOR_OPTIONS,
   type ExecutionContext,
-  entriesOfRecords,
   entryBytes,
   execute,
   type HeldResponse,
+  IndexWrites,
   isRead,
   isRestoreInProgress,
   LeaderState,
@@ -377,14 +377,14 @@ class Batch {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
     if (expired.length === 0) return
     if (!this.#options.mayWrite) throw new WriteRequired('expired keys must be deleted')
-    const entries = await this.#fetching(() => entriesOfRecords(layers, expired))
+    const upkeep = await this.#fetching(() => new IndexWrites(layers).deleteRecords(expired))
     const { building } = layers
     building.revision += 1
     building.count += 1
     for (const key of expired) deleted.add(key)
-    for (const key of [...expired, ...[...entries.values()].flat()]) {
-      layers.put(key, { revision: building.revision, version: 0, value: null })
-      building.bytes += entryBytes(key, null)
+    for (const [key, value] of [...expired.map((key) => [key, null] as const), ...upkeep]) {
+      layers.put(key, { revision: building.revision, version: 0, value })
+      building.bytes += entryBytes(key, value)
       this.#expiredRows += 1
     }
   }

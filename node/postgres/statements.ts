@@ -24,15 +24,15 @@ export const STRIPED_PREFIX = 'striped '
  * versions ignore it.
  */
 const FORMAT_SUFFIX = ', format '
-/** Precedes the id of a store that has had an index. It locks out connected servers that would not maintain indexes. */
-const INDEXED_PREFIX = 'indexed '
+/** Precedes the id of a store that has used the feature. It locks out connected servers that would not maintain indexes or counters. */
+const FEATURE_PREFIXES: Readonly<Record<string, string>> = { indexes: 'indexed ', counts: 'counted ' }
 
 /** Names our connections, so that `findOutdated` can recognize older versions. Version 0.2.0 uses the name `decree`. */
 export const APPLICATION_NAME = `decree level ${LATEST.level}`
 
 function raiseFormat(meta: string, baseFormat: number, feature: SyntaxFeature | 'modules'): string {
   const format = baseFormat + FEATURES[feature].postgres
-  const store = `'${feature === 'indexes' ? INDEXED_PREFIX : ''}' || store || '${FORMAT_SUFFIX}${format}'`
+  const store = `'${FEATURE_PREFIXES[feature] ?? ''}' || store || '${FORMAT_SUFFIX}${format}'`
   return `UPDATE ${meta} SET format = ${format}, store = ${store} WHERE id = 1 AND format < ${format}`
 }
 
@@ -46,7 +46,8 @@ function findOutdated(meta: string, feature: SyntaxFeature): string {
 
 /** The id of a store, from the column `meta.store`. */
 export function storeIdOf(column: unknown): string {
-  return String(column).replace(INDEXED_PREFIX, '').replace(STRIPED_PREFIX, '').split(FORMAT_SUFFIX)[0] ?? ''
+  const prefixes = [...Object.values(FEATURE_PREFIXES), STRIPED_PREFIX]
+  return prefixes.reduce((id, prefix) => id.replace(prefix, ''), String(column)).split(FORMAT_SUFFIX)[0] ?? ''
 }
 
 /** Each database transaction reserves this many revisions, and assigns them to the client requests that it executes. */

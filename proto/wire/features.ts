@@ -35,12 +35,21 @@ export const FEATURES = {
   declaredKeys: { level: 6, entries: 7, disk: 10, postgres: 4, marker: '\0module keys', name: 'declared keys' },
   /** The same, and write records without maintaining their indexes. Disk format 11 is `PADDED_FORMAT`. */
   indexes: { level: 7, entries: 8, disk: 12, postgres: 5, marker: '\0module indexes', name: 'indexes and page' },
+  /** The same, and fail to read the list of indexes. */
+  counts: {
+    level: 8,
+    entries: 9,
+    disk: 13,
+    postgres: 6,
+    marker: '\0module counts',
+    name: 'counts and the other syntax of 0.6.0',
+  },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.indexes
+export const LATEST = FEATURES.counts
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
 

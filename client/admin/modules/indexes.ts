@@ -110,14 +110,15 @@ export class Indexes {
 
   async list(): Promise<readonly (StoredIndex & { readonly definition: string })[]> {
     return (await this.#request({ action: 'list' })).indexes.map((index) => {
-      const { layout, columns, isUnique } = parseDefinition(index.definition)
+      const { layout, columns, isUnique, count, sum } = parseDefinition(index.definition)
       const keys = layout.map((part) => (typeof part === 'string' ? '*' : part.join('|'))).join('/')
       const names = columns.map((column) => (typeof column === 'number' ? `part ${column + 1}` : String(column)))
+      const counted = count === undefined ? '' : ` count(${names.slice(0, count).join(', ')})`
       return {
         ...index,
         state: index.state as StoredIndex['state'],
         isUnique,
-        description: `${keys}: ${names.join(', ')}`,
+        description: `${keys}: ${names.join(', ')}${counted}${sum === undefined ? '' : ` sum(${sum})`}`,
       }
     })
   }
@@ -130,7 +131,7 @@ export class Indexes {
     for (const [done, index] of missing.entries()) {
       const [name, definition] = [nameOf(index), definitionOf(index)]
       if (before.get(definition)?.state === 'removing') await this.#remove(name, definition)
-      await this.#request({ action: 'add', name, definition })
+      while ((await this.#request({ action: 'add', name, definition })).faults > 0) await this.#remove(name, definition)
       const [obstacle] = (await this.#repeat('building', { action: 'build', name, definition })).examples
       if (obstacle === undefined) continue
       for (const added of missing.slice(0, done + 1)) await this.#remove(nameOf(added), definitionOf(added))
@@ -164,7 +165,7 @@ export class Indexes {
     await this.#repeat('removing', { action: 'remove', name, definition })
   }
 
-  /** Compares indexes with their records. In the index named `rebuild`, also corrects the entries. */
+  /** Compares indexes with their records. In the index named `rebuild`, also corrects the entries and counters. */
   async verify(
     indexes: readonly DeclaredIndex[],
     rebuild: string | undefined,
@@ -191,10 +192,12 @@ export class Indexes {
     const checksums = new GroupChecksums()
     const pass = (action: string, groups: Buffer | undefined) =>
       this.#repeat('comparing', { action, name, definition, repairs, groups }, checksums)
-    const noGroups = parseDefinition(definition).columns.some(Array.isArray) ? Buffer.alloc(0) : undefined
+    const { columns, count } = parseDefinition(definition)
+    const noGroups = columns.some(Array.isArray) ? Buffer.alloc(0) : undefined
     const passes = [await pass('compareRecords', noGroups), await pass('compareEntries', noGroups)]
     const { differing } = checksums
     if (differing.some(Boolean)) passes.push(await pass('compareEntries', differing))
+    if (count !== undefined) passes.push(await pass('compareCounters', undefined))
     return {
       entries: passes[1]?.count ?? 0,
       faults: passes.reduce((sum, { faults }) => sum + faults, 0),
