@@ -1,4 +1,4 @@
-// Measures the building of an index, paging, and updates with maintained and with hand-written indexes.
+// Measures the building of an index, paging, counting, and writes with maintained and with hand-written indexes and counters.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect, key } from '../../client/index.ts'
@@ -16,7 +16,9 @@ const ISSUE = 'type Issue = {number: int, title: string, status: string, assigne
 const keyOf = (name: string) => `key issue("${name}", org: string, number: int): Issue;`
 
 const paging = (name: string, more = '') => `module ${name}; ${ISSUE} ${keyOf(name)}
-index byTime of issue(org, updatedAt); ${more}
+index byTime of issue(org, updatedAt) count(); ${more}
+export program total() { return byTime().count; }
+export program deep() { return page byTime() offset 10000 limit 20; }
 export program list(org: string, since: int) { return page byTime(org) from since limit 50; }`
 
 const MAINTAINED = `module maintained; ${ISSUE} ${keyOf('maintained')}
@@ -37,6 +39,14 @@ export program touch(org: string, number: int, at: int) {
   put byTime(org, at, number) true;
   put issue(org, number) merge(old, {updatedAt: at});
 }`
+
+const inserting = (name: string, count: string, upkeep: string) => `module ${name}; ${ISSUE} ${keyOf(name)}
+key total("${name}Total", org: string): int; index byTime of issue(org, updatedAt) ${count};
+export program add(org: string, number: int) {
+  put issue(org, number) {number: number, title: "New", status: "open", assignee: "ann", updatedAt: number}; ${upkeep}
+}`
+const COUNTED = inserting('counted', 'count(org)', '')
+const TALLIED = inserting('tallied', '', 'put total(org) (get total(org) ?? 0) + 1;')
 
 export async function measureIndexes(trial: Trial, store: DecreeStore, underLoad: () => Promise<Observe>) {
   const count = trial.options.indexKeys
@@ -81,14 +91,28 @@ export async function measureIndexes(trial: Trial, store: DecreeStore, underLoad
       rate(count / ORGS, () => store.command('migrate', 'large/org0/', fileOf(migration))),
     )
     await trial.measure(`building an index on ${count} records`, () => rate(count, () => deploy(paging('large'))))
-    for (const source of [paging('small'), MAINTAINED, BY_HAND]) await deploy(source)
+    for (const source of [paging('small'), MAINTAINED, BY_HAND, COUNTED, TALLIED]) await deploy(source)
 
     const list = (name: string, size: number) => () =>
       db.call(`${name}.list`, { org: orgOf(random.below(ORGS)), since: random.below(size / 2) })
     await trial.measure(`pages of 50 from ${count} and ${SMALL_KEYS} records, one caller`, () =>
       alternate(1, list('large', count), list('small', SMALL_KEYS)),
     )
+    await trial.measure(`counts of ${count} and ${SMALL_KEYS} records, one caller`, () =>
+      alternate(
+        1,
+        () => db.call('large.total'),
+        () => db.call('small.total'),
+      ),
+    )
+    await trial.measure('pages at offset 10,000 and without an offset, one caller', () =>
+      alternate(1, () => db.call('large.deep', {}, { noteWarnings: false }), list('large', count)),
+    )
     let at = count
+    const add = (name: string) => () => db.call(`${name}.add`, { org: orgOf(at), number: at++ })
+    await trial.measure(`inserts with a maintained and a hand-kept counter, ${CALLERS} callers`, () =>
+      alternate(CALLERS, add('counted'), add('tallied')),
+    )
     const touch = (name: string) => () => {
       const number = random.below(UPDATED_KEYS)
       return db.call(`${name}.touch`, { org: orgOf(number), number, at: at++ })

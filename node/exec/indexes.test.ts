@@ -1,19 +1,32 @@
-import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { compileModule, limits, type Value } from '../../lang/index.ts'
 import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
-import { IndexReport, type IndexRequest, Rows } from '../../proto/gen/decree/v1/store.ts'
+import { Rows } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
-import { deploymentOf, type ModuleRequest } from '../../proto/wire/modules.ts'
-import { callerWith, type Token } from '../access/index.ts'
-import { DamagedRowError, encodePatch } from '../store/index.ts'
-import type { AdminRequest } from './administer.ts'
-import type { Respond, Response } from './requests.ts'
-import { createTestLeader, type TestLeader } from './testing/lead.ts'
+import { deploymentOf } from '../../proto/wire/modules.ts'
+import type { Token } from '../access/index.ts'
+import { encodePatch } from '../store/index.ts'
+import type { Response } from './requests.ts'
+import {
+  ADMIN,
+  addTokens,
+  administer,
+  audit,
+  COMMITTED,
+  finish,
+  indexRequest,
+  keysUnder,
+  leader,
+  lose,
+  manage,
+  run,
+  SERVICE,
+  step,
+  useDeclarations,
+} from './testing/indexed-leader.ts'
 import { storedModule } from './testing/stored-module.ts'
-
-const [ADMIN, SERVICE] = [callerWith('admin secret'), callerWith('service secret')]
 
 const DECLARATIONS = `module app;
 type User = {mail: string?, tags: [string]?};
@@ -21,45 +34,8 @@ key user("user", org: string, id: string): User;
 index byTag of user(org, tags);
 unique index byMail of user(mail);`
 const [BY_TAG = '', BY_MAIL = ''] = compileModule(DECLARATIONS).indexes.map(definitionOf)
-const COMMITTED = { type: 'committed' }
 
-let leader: TestLeader
-let requests = 0
-const audit = vi.fn()
-
-beforeEach(async () => {
-  audit.mockClear()
-  leader = await createTestLeader({ audit })
-  return leader.close
-})
-
-async function responseTo(send: (respond: Respond) => void): Promise<Response> {
-  const responses: Response[] = []
-  send((response) => responses.push(response))
-  while (leader.jobs.length > 0) leader.parse()
-  await leader.decree()
-  expect(responses).toHaveLength(1)
-  return responses[0] as Response
-}
-
-const administer = (request: AdminRequest) => responseTo((respond) => leader.executor.administer(request, respond, 0))
-const manage = (request: ModuleRequest) => administer({ type: 'modules', request, caller: ADMIN })
-
-function indexRequest(action: string, definition: string, more: Partial<IndexRequest> = {}): ModuleRequest {
-  const name = definition === BY_MAIL ? 'app.byMail' : 'app.byTag'
-  return { type: 'index', action, definition, name, limit: 1_000, after: '', repairs: false, ...more }
-}
-
-async function step(...args: Parameters<typeof indexRequest>): Promise<IndexReport> {
-  const response = await manage(indexRequest(...args))
-  expect(response).toMatchObject(COMMITTED)
-  return IndexReport.decode((response as { value: Uint8Array }).value)
-}
-
-async function finish(action: 'build' | 'remove', definition: string): Promise<void> {
-  for (let steps = 0; steps < 10; steps += 1) if ((await step(action, definition)).after === undefined) return
-  throw new Error(`${action} did not finish`)
-}
+useDeclarations(DECLARATIONS)
 
 async function build(definitions = [BY_TAG, BY_MAIL]): Promise<void> {
   for (const definition of definitions) {
@@ -71,17 +47,8 @@ async function build(definitions = [BY_TAG, BY_MAIL]): Promise<void> {
 const deployment = () => deploymentOf(storedModule(DECLARATIONS), 'indexes', [BY_TAG, BY_MAIL])
 const deploy = () => manage({ type: 'deploy', ...deployment() })
 
-/** Runs statements that can use `DECLARATIONS`. */
-function run(body: string, caller = ADMIN, isDryRun = false): Promise<Response> {
-  const text = `${DECLARATIONS} export program run() { ${body} }`
-  const kind = { type: 'program', text, parameters: new Map(), ...(isDryRun && { isDryRun }) } as const
-  const request = { session: `xrequest ${++requests}`, number: 1, acked: 0, deadlineMs: 1_000, caller, kind }
-  return responseTo((respond) => leader.executor.submit(request, respond, 0))
-}
-
 const ANN = 'put user("a", "ann") {mail: "m", tags: ["x"]};'
 const TAGGED = 'return [k for k, _ in scan byTag("a", "x")];'
-const keysUnder = (prefix: string) => Array.from(leader.view.scan(prefix, ''), ([key]) => key)
 const tags = (count: number) => `[str(i) for i in range(0, ${count})]`
 
 describe('deployment', () => {
@@ -199,30 +166,6 @@ describe('a restore', () => {
 })
 
 describe('a lost row', () => {
-  /** Makes the stored row unreadable until it is written again. */
-  function lose(lost: string): void {
-    const { view } = leader
-    const [get, scan] = [view.get.bind(view), view.scan.bind(view)]
-    const revision = get(lost)?.revision
-    const check = (key: string): void => {
-      if (key === lost && get(key)?.revision === revision)
-        throw new DamagedRowError('memory', 'entries', Buffer.from(key), true)
-    }
-    const spies = [
-      vi.spyOn(view, 'get').mockImplementation((key) => {
-        check(key)
-        return get(key)
-      }),
-      vi.spyOn(view, 'scan').mockImplementation(function* (...range) {
-        for (const found of scan(...range)) {
-          check(found[0])
-          yield found
-        }
-      }),
-    ]
-    for (const spy of spies) onTestFinished(() => spy.mockRestore())
-  }
-
   const ENTRY = `${CATALOG_KEY}/1/sa\0sx\0user/a/ann`
 
   beforeEach(async () => {
@@ -381,14 +324,7 @@ describe('a token', () => {
   async function grant(rights: Partial<Token>): Promise<void> {
     await build()
     await run(`${ANN} put user("b", "bob") {mail: "n", tags: ["x"]};`)
-    const tokens = [
-      { name: 'admin', hash: ADMIN.hash, isAdmin: true },
-      { name: 'service', hash: SERVICE.hash, isAdmin: false, ...rights },
-    ]
-    for (const each of tokens) {
-      const token = { read: [], write: [], expiresMs: null, ...each }
-      await administer({ type: 'tokens', request: { type: 'add', token }, caller: ADMIN })
-    }
+    await addTokens(rights)
   }
 
   it('reads an index only if the leading values fix a prefix that it may read', async () => {

@@ -38,7 +38,10 @@ export function manageIndexes(layers: Layers, request: IndexRequest, context: Ch
   const { action, definition, after, repairs, groups } = request
   const limit = Math.min(Math.max(1, request.limit), STEP_ROWS_MAX)
   const index = layers.indexes.find(definition)
-  if (action === 'list') return report({ indexes: listIndexes(layers) })
+  if (action === 'list')
+    return report({
+      indexes: listIndexes(layers).filter((each) => request.knowsCounts || featureOf(each.definition) !== 'counts'),
+    })
   if (action === 'add') return add(layers, index, request, context)
   if (action === 'remove') return index === undefined ? report({}) : remove(layers, index, limit)
   if (index === undefined || index.state === 'removing') return invalid('another command has removed the index.')

@@ -1,7 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { connect, type Database, type Input, type Result, type Value } from '../../client/index.ts'
+import { administer } from '../../client/admin.ts'
+import { connect, type Database, type Input, key, type Result, type Value } from '../../client/index.ts'
 import { startCluster } from '../../client/local.ts'
 import { LEAD, LOCK, RENEW, RESIGN, UNLOCK } from '../../client/lock/programs.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -63,6 +64,18 @@ async function stored(key: string): Promise<Value> {
 async function put(key: string, value: Input): Promise<void> {
   await callers[0]?.put(key, value)
 }
+
+it.each(['owned', 'swept'])('the module %s deletes an article and its comments', async (name) => {
+  testedRecipes.add(`${name}.decree`)
+  await administer(cluster.addresses).modules.deploy(RECIPES.get(`${name}.decree`)!)
+  const db = callers[0]!
+  await db.put(key('article', 1), 'text')
+  await concurrently(450, (id) => db.call(`${name}.addComment`, { articleId: 1, id, text: 'hello' }))
+  expect(await db.count('comment/')).toBe(450)
+  await db.call(`${name}.remove`, { id: 1 })
+  if (name === 'swept') await waitFor('the last sweep', async () => (await db.call('swept.sweep')).value === false)
+  expect([await db.count('comment/'), await db.count('removed/')]).toEqual([0, 0])
+})
 
 describe('the counter', () => {
   it('reaches 50 after 50 concurrent increments, each of which returns a distinct number', async () => {

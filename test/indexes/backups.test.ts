@@ -18,6 +18,7 @@ import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 import { AGES, checkEntries, checkQueries, indexKeys, LARGEST, READY, rowsOf, SHOP, tags, user, users } from './shop.ts'
 import { interruptDeployment } from './suite.ts'
+import { checkTally, hasNoExpiringTask, TALLY, tasks } from './tally.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'decree-indexes-'))
 const newDirectory = () => mkdtempSync(join(root, 'd-'))
@@ -148,6 +149,23 @@ it('indexes and a build survive a copy to PostgreSQL and back', async () => {
   }
   expect(await runClient(['copy', postgres.url(), target.address])).toMatchObject({ status: 0 })
   await target.check({ ...READY, 'ages.byAge': 'ready' })
+})
+
+it('counters and their build survive a copy to PostgreSQL and back', async () => {
+  await using postgres = await PostgresServer.start('fsync = off')
+  const [source, target] = [await start(), await start()]
+  await source.db.load(tasks(500))
+  await interruptDeployment(source.admin.modules, TALLY)
+  expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('6')
+  {
+    await using db = await connectPostgres(postgres.url())
+    await Promise.all(tasks(40).map((task, n) => db.put(...task, { ttlMs: 5 * (n + 1) })))
+    await db.modules.deploy(TALLY)
+    await waitFor('the records to expire', () => hasNoExpiringTask(db))
+  }
+  expect(await runClient(['copy', postgres.url(), target.address])).toMatchObject({ status: 0 })
+  await checkTally(await rowsOf([target.address]), target.db)
 })
 
 it('a copy is wrong if it lacks an index entry, unless a record has expired', async () => {

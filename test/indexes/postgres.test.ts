@@ -9,6 +9,7 @@ import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 import { call, SHOP, tags, user, users } from './shop.ts'
 import { PATIENT } from './suite.ts'
+import { TALLY, tasks } from './tally.ts'
 
 let server: PostgresServer
 beforeAll(async () => {
@@ -184,4 +185,30 @@ it('the first index locks out a running server of 0.4.0 that cannot be recognize
   await db.modules.deploy(SHOP)
   await expect(outdated.put('user/o/twin', user('a'))).rejects.toThrow('now contains a different store')
   expect(await db.has('user/o/twin')).toBe(false)
+})
+
+it('counters cost an update one more round trip, and an insert none', async () => {
+  await using db = await connectPostgres(server.url(), { schema: 'counted' })
+  await db.load(tasks(200))
+  await db.modules.deploy(TALLY)
+  await db.call('tally.summary')
+  expect(await countRoundTrips(() => db.put('task/new', { labels: tags(20), points: 1 }))).toBe(2)
+  expect(await countRoundTrips(() => db.put('task/new', { labels: ['other'], points: 2 }))).toBe(3)
+  expect(await countRoundTrips(() => db.call('tally.summary'))).toBe(3)
+})
+
+it.each(['recognized', 'pooled'])('a %s server of 0.5.0 cannot write past a counter', async (how) => {
+  const [[address = ''], url] = [await freeAddresses(1), server.url(`counted_${how}`)]
+  server.query(`CREATE DATABASE counted_${how}`)
+  const store = how === 'pooled' ? `${url}?application_name=pooler` : url
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
+  await using db = await connectPostgres(url)
+  await db.modules.deploy(SHOP)
+  old.start(address, { server: unpackServer('0.5.0', old.directory) })
+  await using outdated = await connect({ servers: address, ...PATIENT })
+  await outdated.load(tasks(1), PATIENT)
+  await expect(db.modules.deploy(TALLY).then(() => outdated.delete('task/0'))).rejects.toThrow(
+    how === 'pooled' ? 'now contains a different store' : 'runs a version without counts',
+  )
+  expect(await db.has('task/0')).toBe(true)
 })

@@ -2,6 +2,7 @@ import { afterEach, beforeAll, expect, it, vi } from 'vitest'
 import { type Admin, type AdminModules, administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { Random } from '../support/random.ts'
 import { waitFor } from '../support/wait.ts'
 import {
   AGES,
@@ -19,6 +20,7 @@ import {
   user,
   users,
 } from './shop.ts'
+import { checkTally, hasNoExpiringTask, TALLY, tasks, writeRandomly } from './tally.ts'
 
 export const PATIENT = { timeoutMs: 60_000 }
 
@@ -53,7 +55,7 @@ export function describeIndexes(open: () => Promise<Store>): void {
   afterEach(async () => {
     for (const { name } of await store.modules.list(PATIENT)) await store.modules.remove(name, PATIENT)
     for (const { id } of await store.modules.listIndexes(PATIENT)) await store.modules.removeIndex(id, PATIENT)
-    await store.db.run('delete scan "user/";')
+    await store.db.run('delete scan "user/"; delete scan "task/";')
   })
   const deploy = (source = SHOP) => store.modules.deploy(source, PATIENT)
   const check = async () => {
@@ -61,6 +63,46 @@ export function describeIndexes(open: () => Promise<Store>): void {
     expect(checkEntries(rows)).toEqual(READY)
     await checkQueries(store.db, rows)
   }
+
+  it('keeps counters equal to a recount through writes, expiry, a build and a verification', async () => {
+    await store.db.load(tasks(200))
+    const write = async (db: Database, seed: number) => {
+      const random = new Random(seed)
+      for (let n = 0; n < 30; n += 1) await writeRandomly(db, random)
+    }
+    await Promise.all([deploy(TALLY), write(store.db, 1), write(store.other, 2)])
+    const [{ indexes }] = await Promise.all([
+      store.modules.verify(TALLY, PATIENT),
+      write(store.db, 3),
+      write(store.other, 4),
+    ])
+    expect(indexes).toMatchObject([{ faults: 0 }, { faults: 0 }])
+    await waitFor('the records to expire', () => hasNoExpiringTask(store.db))
+    await checkTally(await store.rows(), store.db)
+  })
+
+  it('shows no expired record in columns', async () => {
+    await deploy(TALLY)
+    await store.db.load(tasks(4))
+    // No key expires immediately after a start.
+    await store.db.put('task/first', { labels: [], points: 0 }, { ttlMs: 1 })
+    await waitFor('expiry to begin', () => hasNoExpiringTask(store.db))
+    const { value: dueMs } = await store.db.run('put "task/2" {labels: [], points: 0} ttl 1ms; return now() + 101;')
+    await waitFor(
+      'the record to be overdue',
+      async () => Number((await store.other.run('return now();')).value) > Number(dueMs),
+    )
+    expect((await store.other.call('tally.summary')).value).toMatchObject({ count: 3, third: ['3'] })
+  })
+
+  it('finds nothing for a value that is too long for an index', async () => {
+    await deploy()
+    await store.db.put(...LARGEST)
+    for (const text of ['e'.repeat(767), '😀'.repeat(5_000)]) {
+      expect(await call(store.db, 'find', { email: text })).toBeNull()
+      expect(await pagesOf(store.db, text, text, 5)).toEqual([[]])
+    }
+  })
 
   it('builds indexes on existing records, pages through them, and removes them', async () => {
     await store.db.load(users(150))

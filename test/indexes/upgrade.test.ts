@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { expect, it, onTestFailed } from 'vitest'
 import { administer } from '../../client/admin.ts'
@@ -5,10 +6,12 @@ import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { Random } from '../support/random.ts'
 import { commonState, leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { call, checkEntries, checkQueries, LARGEST, READY, rowsOf, SHOP, user, users } from './shop.ts'
 import { PATIENT } from './suite.ts'
+import { checkTally, hasNoExpiringTask, TALLY, tasks, writeRandomly } from './tally.ts'
 
 it('indexes wait until no node runs 0.4.0, and then keep that release out', async () => {
   const servers = await freeAddresses(4)
@@ -108,3 +111,57 @@ it('the largest entry reaches a new node in a snapshot of the data file', async 
   expect([rows.has(LARGEST[0]), checkEntries(rows)]).toEqual([true, READY])
   await checkQueries(db, rows)
 })
+
+it('counters wait until no node runs 0.5.0, survive kills and a restore, and keep that release out', async () => {
+  const [spare = '', old = '', first = '', second = ''] = await freeAddresses(4)
+  const members = [old, first, second]
+  await using cluster = new ProcessCluster(members, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  const server = unpackServer('0.5.0', cluster.directory)
+  for (const node of members) cluster.start(node, node === old ? { server } : {})
+  await using db = await connect({ servers: members, callTimeoutMs: PATIENT.timeoutMs, ...PATIENT })
+  const admin = administer(members)
+  await db.load(tasks(500))
+  for (const to of [old, first]) {
+    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    await expect(administer(to).modules.deploy(TALLY)).rejects.toThrow(/without counts.*upgrade all nodes first/)
+  }
+  await cluster.kill(old, 'SIGTERM')
+  cluster.start(old)
+
+  let isWriting = true
+  const writers = [1, 2, 3].map(async (seed) => {
+    const random = new Random(seed)
+    while (isWriting) await writeRandomly(db, random, 'task/owner')
+  })
+  await waitFor('the deployment', () => admin.modules.deploy(TALLY, PATIENT), 60_000)
+  for (const to of members) {
+    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    const progress = new EventEmitter()
+    const killing = once(progress, 'step').then(() => cluster.kill(to, 'SIGKILL'))
+    const { indexes } = await admin.modules.verify(TALLY, { ...PATIENT, onIndexProgress: () => progress.emit('step') })
+    expect(indexes).toMatchObject([{ faults: 0 }, { faults: 0 }])
+    await killing
+    cluster.start(to)
+  }
+  isWriting = false
+  await Promise.all(writers)
+  await waitFor('the records to expire', () => hasNoExpiringTask(db))
+  await checkTally(await rowsOf(members), db)
+
+  const file = join(cluster.directory, 'backup.gz')
+  await admin.backup(file)
+  cluster.start(spare, { server, nodeIps: [spare] })
+  await leaderOf([spare])
+  await expect(administer(spare).restore(file)).rejects.toThrow(/format|newer/)
+  await cluster.kill(spare, 'SIGTERM')
+  cluster.start(spare, { nodeIps: [spare] })
+  await using restored = await connect({ servers: spare, ...PATIENT })
+  await administer(spare).restore(file)
+  await restored.delete('task/400')
+  await checkTally(await rowsOf([spare]), restored)
+
+  await cluster.kill(old, 'SIGTERM')
+  cluster.start(old, { server })
+  await waitFor('the old node to stop', () => cluster.strays.length > 0)
+  expect(cluster.output(old)).toContain('was written by a newer release, in format 13')
+}, 180_000)

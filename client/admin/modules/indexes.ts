@@ -109,7 +109,7 @@ export class Indexes {
   }
 
   async list(): Promise<readonly (StoredIndex & { readonly definition: string })[]> {
-    return (await this.#request({ action: 'list' })).indexes.map((index) => {
+    return (await this.#request({ action: 'list', knowsCounts: true })).indexes.map((index) => {
       const { layout, columns, isUnique, count, sum } = parseDefinition(index.definition)
       const keys = layout.map((part) => (typeof part === 'string' ? '*' : part.join('|'))).join('/')
       const names = columns.map((column) => (typeof column === 'number' ? `part ${column + 1}` : String(column)))
@@ -131,7 +131,8 @@ export class Indexes {
     for (const [done, index] of missing.entries()) {
       const [name, definition] = [nameOf(index), definitionOf(index)]
       if (before.get(definition)?.state === 'removing') await this.#remove(name, definition)
-      while ((await this.#request({ action: 'add', name, definition })).faults > 0) await this.#remove(name, definition)
+      while ((await this.#request({ action: 'add', name, definition }).catch(explainOlderLeader)).faults > 0)
+        await this.#remove(name, definition)
       const [obstacle] = (await this.#repeat('building', { action: 'build', name, definition })).examples
       if (obstacle === undefined) continue
       for (const added of missing.slice(0, done + 1)) await this.#remove(nameOf(added), definitionOf(added))
@@ -238,6 +239,14 @@ export class Indexes {
     if (report === undefined) throw unexpectedResponse('a request about indexes')
     return report
   }
+}
+
+/** A checked module has only valid definitions, but 0.5.0 does not know counters. */
+function explainOlderLeader(error: unknown): never {
+  if (!(error instanceof DecreeError && error.message.includes('the definition of the index is invalid'))) throw error
+  throw new DecreeError('version_mismatch', 'the leader runs a version without counts; upgrade all nodes first', {
+    cause: error,
+  })
 }
 
 /** Lists the indexes in one request. A leader that runs 0.4.0 or older has none. */
