@@ -2,20 +2,23 @@ import type { Mutant } from './mutants.ts'
 
 const UPKEEP = 'lang/runtime/index-upkeep.ts'
 const STEPS = 'node/exec/index-steps.ts'
+const WRITES = 'node/exec/index-writes.ts'
+const COUNTERS = 'lang/indexes/counters.ts'
+const READER = 'lang/runtime/index-reader.ts'
 
 /** Deliberate bugs in indexes. Run them with `--mutants index:`. */
 export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'expiry leaves the entries',
     'node/exec/key-expiry.ts',
-    'for (const entry of entries) layers.put(entry, { revision, version: 0, value: null })',
+    'for (const [hidden, value] of upkeep) layers.put(hidden, { revision, version: 0, value })',
     '',
   ),
   mutant(
     'writes ignore a build',
     UPKEEP,
     'state.writeEntry(entry, null, ',
-    "if (index.state === 'ready') state.writeEntry(entry, null, ",
+    "index.state === 'ready' && state.writeEntry(entry, null, ",
   ),
   mutant('the catalog stays cached', 'node/exec/layers.ts', 'if (key === CATALOG_KEY) this.#indexes = null', ''),
   mutant(
@@ -24,8 +27,18 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     "if (index.state === 'ready' || state.peek(entry) === own) ",
     '',
   ),
-  mutant("expiry during a build deletes a duplicate's entry", STEPS, '.filter(isOwn)', ''),
-  mutant("a deleted owner's reused value is deleted", STEPS, ' && !index.definition.isUnique) ||', ') ||'),
+  mutant(
+    "expiry during a build deletes a duplicate's entry",
+    WRITES,
+    '!index.definition.isUnique ||',
+    "!index.definition.isUnique || index.state === 'building' ||",
+  ),
+  mutant(
+    "a deleted owner's reused value is deleted",
+    WRITES,
+    '!index.definition.isUnique ||',
+    "!index.definition.isUnique || index.state === 'ready' ||",
+  ),
   mutant('writes accept duplicates', UPKEEP, 'if (index.definition.isUnique) checkUnique(', 'if (false) checkUnique('),
   mutant(
     'a free value is rejected as a duplicate',
@@ -55,6 +68,31 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     'base.offsetOf(end - 1) - start',
   ),
   mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
+  mutant(
+    'a deferred owner is subtracted twice',
+    COUNTERS,
+    'Number(before !== null)',
+    "Number(before !== null || (value === null && index.state === 'ready'))",
+  ),
+  mutant('a writer ignores the recount', COUNTERS, 'isRecounted ? adjust(recount) : recount', 'recount'),
+  mutant("a writer ignores the recount's last entry", COUNTERS, 'recount.position) <= 0', 'recount.position) < 0'),
+  mutant(
+    'a recount repeats an entry',
+    'node/exec/recount.ts',
+    'successorKey(first + saved.position)',
+    'first + saved.position',
+  ),
+  mutant('a changed addend is ignored', UPKEEP, ' && value === entryValue(index, key, before)', ''),
+  mutant('a step forgets its earlier changes to a counter', WRITES, 'this.#planned.set(key, value)', ''),
+  mutant('a removal leaves the counters', 'node/exec/manage-indexes.ts', "after < '$'", 'false'),
+  mutant(
+    "a count does not wait for an owner's deletion",
+    'node/exec/owner-deletion.ts',
+    ' || mayOwnUnder(view, owner, prefix)',
+    '',
+  ),
+  mutant('columns names overdue records', READER, ' || this.#state.isExpired(key)', ''),
+  mutant('an offset skips too few entries', READER, 'skipped++ < offset', '++skipped < offset'),
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

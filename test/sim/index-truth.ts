@@ -9,7 +9,10 @@ import type { WitnessName } from './witness.ts'
 
 /** The prefix of the indexed records and their owners. */
 export const ITEM_PREFIX = 'item'
+export const OWNERS = [`${ITEM_PREFIX} owner 1`, `${ITEM_PREFIX} owner 2`]
 export const CATALOG = '\0x'
+/** The index with counters. */
+export const COUNTED = 'stock.byTag'
 
 export interface Item {
   readonly key: string
@@ -19,6 +22,9 @@ export interface Item {
   readonly rank: string
   readonly tags: readonly string[]
   readonly mail: string | null
+  readonly points: bigint
+  /** When the record or its owner expires. Only `itemsAt` sets this field. */
+  readonly expiresMs?: number | undefined
 }
 
 export interface Listed {
@@ -28,17 +34,38 @@ export interface Listed {
 }
 
 /** Returns the entries that an item must have in an index. */
-export function entriesOf({ id, name }: Listed, { key, group, rank, tags, mail }: Item): [string, Value][] {
+export function entriesOf({ id, name }: Listed, { key, group, rank, tags, mail, points }: Item): [string, Value][] {
   const prefix = `${CATALOG}/${id}/`
   if (name === 'stock.byGroup') return [[`${prefix}s${group}\0s${rank}\0${key}`, true]]
-  if (name === 'stock.byTag') return tags.map((tag) => [`${prefix}s${tag}\0${key}`, true])
+  if (name === COUNTED) return tags.map((tag) => [`${prefix}s${tag}\0${key}`, points])
   return mail === null ? [] : [[`${prefix}s${mail}\0`, key]]
+}
+
+/** Returns the counters that the entries among `rows` must have. A counter in `rows` contributes only the position of its recount. */
+export function countersOf({ id, name }: Listed, rows: ReadonlyMap<string, Value>): [string, string][] {
+  const prefix = `${CATALOG}/${id}/`
+  const entries = name === COUNTED ? [...rows.keys()].filter((key) => key.startsWith(prefix)) : []
+  const totals = (keys: readonly string[]) =>
+    `${keys.length} ${keys.reduce((sum, key) => sum + (rows.get(key) as bigint), 0n)}`
+  const groups = new Set(entries.map((entry) => entry.slice(prefix.length, entry.lastIndexOf('\0') + 1)))
+  return Array.from(groups, (group) => {
+    const key = `${CATALOG}/${id}#${group}`
+    const all = entries.filter((entry) => entry.startsWith(prefix + group))
+    const { position } = recountIn(rows.get(key))
+    if (position === undefined) return [key, totals(all)]
+    return [key, `${totals(all)} ${totals(all.filter((entry) => entry <= prefix + group + position))} ${position}`]
+  })
+}
+
+function recountIn(counter: Value | undefined) {
+  const [, , count, sum, position] = String(counter).split(' ')
+  return { subtotals: `${count} ${sum}`, position }
 }
 
 /** Checks the indexes against their records after every chosen decree, and remembers the records of each revision. */
 export class IndexTruth {
   readonly #witness: (what: WitnessName) => void
-  /** The catalog, the positions and the entries. */
+  /** The catalog, the positions, the entries and the counters. */
   readonly #hidden = new Map<string, Value>()
   /** The records and their owners. */
   readonly #stored = new Map<string, PatchEntry>()
@@ -56,13 +83,16 @@ export class IndexTruth {
     const { entries, replaced = [], isWhole, revision } = patch
     const [listedBefore, storedBefore] = [this.#listed(), new Map(this.#stored)]
     for (const [key, entry] of [...replaced, ...entries]) {
-      if (!isRecord(key)) continue
-      this.#writes.set(key, [...(this.#writes.get(key) ?? []), entry])
+      if (!isRecord(key) && !OWNERS.includes(key)) continue
+      const writes = this.#writes.get(key) ?? []
+      writes.push(entry)
+      this.#writes.set(key, writes)
       if (isWhole !== true) this.#unknown.push([this.#revision, entry.revision])
     }
     this.#revision = revision
     for (const [key, entry] of entries) {
       const isHidden = key.startsWith(CATALOG)
+      if (isHidden) this.#witnessChange(key, entry.value)
       if (entry.value === null) (isHidden ? this.#hidden : this.#stored).delete(key)
       else if (isHidden) this.#hidden.set(key, entry.value)
       else if (key.startsWith(ITEM_PREFIX)) this.#stored.set(key, entry)
@@ -72,13 +102,21 @@ export class IndexTruth {
     this.#recordWitnesses(patch, listedBefore, storedBefore)
   }
 
-  /** Returns the records at a chosen revision in key order, or null if the decrees do not show them. */
+  /**
+   * Returns the records at a chosen revision in key order, or null if the decrees do not show them. An owner and all its
+   * records disappear when its deletion begins.
+   */
   itemsAt(revision: number): readonly Item[] | null {
     if (this.#unknown.some(([after, before]) => after < revision && revision < before)) return null
-    return [...this.#writes.keys()].sort().flatMap((key) => {
-      const { value = null, expiresMs } = this.#writes.get(key)?.findLast((write) => write.revision <= revision) ?? {}
-      return value === null || expiresMs === BEING_DELETED_EXPIRY ? [] : itemOf(key, value)
-    })
+    const entryOf = (key: string) => this.#writes.get(key)?.findLast((write) => write.revision <= revision)
+    return [...this.#writes.keys()]
+      .filter(isRecord)
+      .sort()
+      .flatMap((key) => {
+        const { value = null, owner = key } = entryOf(key) ?? {}
+        const expiresMs = entryOf(owner)?.expiresMs
+        return value === null || expiresMs === BEING_DELETED_EXPIRY ? [] : { ...itemOf(key, value), expiresMs }
+      })
   }
 
   /** The latest chosen revision. */
@@ -107,8 +145,14 @@ export class IndexTruth {
       const positionKey = `${CATALOG}/${id}`
       if (state !== 'ready' && !unexplained.delete(positionKey)) fail(`${name} has no position`, positionKey)
       if (state === 'removing') {
-        for (const key of unexplained) if (key.startsWith(`${positionKey}/`)) unexplained.delete(key)
+        for (const key of unexplained)
+          if (key.startsWith(`${positionKey}/`) || key.startsWith(`${positionKey}#`)) unexplained.delete(key)
         continue
+      }
+      for (const [key, expected] of countersOf(index, this.#hidden)) {
+        const found = this.#hidden.get(key)
+        if (found !== expected) fail(`a counter contains "${String(found)}" instead of "${expected}"`, key)
+        unexplained.delete(key)
       }
       for (const item of items) {
         // An owner that is being deleted may have lost its entries already.
@@ -118,11 +162,22 @@ export class IndexTruth {
           const found = this.#hidden.get(entry)
           if (found === value) unexplained.delete(entry)
           else if (isCovered && found === undefined) fail(`${name} is ${state} and lacks an entry`, entry)
+          else if (isCovered && name === COUNTED)
+            fail(`an entry adds ${String(found)} instead of ${item.points}`, entry)
           else if (isCovered) fail(`${item.key} repeats the unique value of ${String(found)}`, entry)
         }
       }
     }
     for (const key of unexplained) fail('a hidden key belongs to no record or no index', key)
+  }
+
+  #witnessChange(key: string, value: Value): void {
+    const before = this.#hidden.get(key)
+    if (typeof before === 'bigint' && value !== null && value !== before) this.#witness('addend of an entry changed')
+    if (!key.includes('#')) return
+    const [old, now] = [recountIn(before), recountIn(value)]
+    if (now.position !== undefined && now.position === old.position && now.subtotals !== old.subtotals)
+      this.#witness('write adjusted a recount')
   }
 
   #recordWitnesses(
@@ -142,6 +197,8 @@ export class IndexTruth {
       const { expiresMs = Number.POSITIVE_INFINITY, owner } = storedBefore.get(key) ?? {}
       if (expiresMs === BEING_DELETED_EXPIRY) this.#witness('indexed owner deleted in several decrees')
       else if (expiresMs <= timeMs) this.#witness('indexed record expired')
+      if (listed.some(({ name, state }) => name === COUNTED && state === 'ready') && expiresMs === BEING_DELETED_EXPIRY)
+        this.#witness('counted owner deleted in several decrees')
       if (owner === undefined) continue
       if (!this.#stored.has(owner)) this.#witness('indexed record deleted with its owner')
       if (this.#stored.get(owner)?.expiresMs === BEING_DELETED_EXPIRY)
@@ -155,6 +212,6 @@ function isRecord(key: string): boolean {
 }
 
 export function itemOf(key: string, value: Value): Item {
-  const { id, group, rank, tags, mail = null } = Object.fromEntries(opened(value) as ReadonlyMap<string, Value>)
-  return { key, id, group, rank, tags: opened(tags ?? null), mail } as Item
+  const { id, group, rank, tags, points, mail = null } = Object.fromEntries(opened(value) as ReadonlyMap<string, Value>)
+  return { key, id, group, rank, tags: opened(tags ?? null), mail, points } as Item
 }

@@ -1,24 +1,25 @@
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { compileModule, type Value } from '../../lang/index.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
 import { opened } from '../../lang/value.ts'
 import { callerWith } from '../../node/access/index.ts'
 import { toEncoded } from '../../node/codec/encoded-value.ts'
 import type { Response } from '../../node/exec/index.ts'
+import { OVERDUE_MS } from '../../node/exec/overdue-keys.ts'
 import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
-import { CATALOG, entriesOf, ITEM_PREFIX, type Item, itemOf } from './index-truth.ts'
+import { CATALOG, COUNTED, countersOf, entriesOf, ITEM_PREFIX, type Item, itemOf, OWNERS } from './index-truth.ts'
 import type { Machine } from './machine.ts'
 import { ADMIN, leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
 const STOCK = compileModule(`module stock;
-type Item = {id: string, group: string, rank: string, tags: [string], mail: string?};
+type Item = {id: string, group: string, rank: string, tags: [string], mail: string?, points: int};
 key item("${ITEM_PREFIX}", name: string): Item;
 index byGroup of item(group, rank);
-index byTag of item(tags);
+index byTag of item(tags) count(tags) sum(points);
 unique index byMail of item(mail);
 export program save(name: string, given: Item) { put item(name) given; }
 export program lend(name: string, given: Item, ms: int) { put item(name) given ttl ms; }
@@ -30,7 +31,7 @@ export program succeed(given: Item) {
   names = exists item("y") ? ["y", "z"] : ["z", "y"];
   old = get item(names[0]);
   delete item(names[0]);
-  put item(names[1]) merge(given, {mail: old?.mail ?? "r", tags: []});
+  put item(names[1]) merge(given, {mail: old?.mail ?? "r", tags: ["x"]});
   for n in range(0, 3) { put $"${ITEM_PREFIX} of {names[1]} {n}" 1 ttl item(names[1]); }
 }
 export program drop(target: string) { delete target; }
@@ -38,8 +39,13 @@ export program expire(target: string) { if exists target { put target (get targe
 export program clear(tag: string) { delete scan byTag(tag) limit 1; }
 export program retag(name: string, given: Item, tag: string) {
   put item(name) given;
-  return [found.id for _, found in scan byTag(tag)];
+  return [byTag(tag).count, byTag(tag).sum, [found.id for _, found in scan byTag(tag)]];
 }
+export program totals(tag: string) {
+  return [byTag(tag).count, byTag(tag).sum, [[g.tags, t.count, t.sum] for g, t in scan byTag() groups]];
+}
+export program skip(tag: string, n: int) { return [found.id for _, found in scan byTag(tag) reverse offset n limit 2]; }
+export program labels() { return [now(), [[c.tags, item(c.name)] for _, c in scan byTag() columns]]; }
 export program tagged(tag: string) { return [found.id for _, found in scan byTag(tag)]; }
 export program find(mail: string) { return get byMail(mail); }
 export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }`)
@@ -51,7 +57,6 @@ const NAMES = [...'abcdefgh']
 const GROUPS = ['g', 'gg']
 const TAGS = [...'xyz']
 const MAILS = [...'mnopq']
-const OWNERS = [`${ITEM_PREFIX} owner 1`, `${ITEM_PREFIX} owner 2`]
 const WRITER = callerWith('the secret of a writer that may not read')
 
 /** Errors that faults and the administrator can cause. `internal` means that the parser died or a session was lost. */
@@ -59,7 +64,7 @@ const EXPECTED_ERRORS = ['overloaded', 'timeout', 'internal', 'session_expired',
 
 /**
  * Simulates two users of indexes:
- * - An administrator adds, builds, repairs and removes each index in small steps. Some requests arrive again much later.
+ * - An administrator adds, builds, verifies, repairs and removes each index in small steps. Some requests arrive again much later.
  * - An application writes the records, and reads them through the indexes.
  *
  * This class checks the responses, and `IndexTruth` checks the stored entries.
@@ -70,11 +75,14 @@ export class IndexUsers {
   readonly #operator: Operator
   /** False if a clock may jump, which can expire a request's record before its retry arrives. */
   readonly #isTimely: boolean
+  /** Whether expiry is never paused, so that no read may return an overdue record. */
+  readonly #isExpiryBounded: boolean
   #leader: Machine | undefined
   #hasWriter = false
   #requests = 0
 
-  constructor(world: World, random: Random, isTimely: boolean) {
+  constructor(world: World, random: Random, isTimely: boolean, isExpiryBounded: boolean) {
+    this.#isExpiryBounded = isExpiryBounded
     this.#world = world
     this.#isTimely = isTimely
     this.#random = random
@@ -84,6 +92,7 @@ export class IndexUsers {
   /** Starts the administrator and the application. Both run until fault injection stops. */
   begin(): void {
     for (const index of INDEXES) this.#later(1_000, () => this.#add(index))
+    for (const index of INDEXES) if (index.name === COUNTED) this.#later(1_000, () => this.#recount(index))
     this.#use()
     if (this.#world.caller === undefined) return
     const token = { name: 'writer', hash: WRITER.hash, read: [], write: [ITEM_PREFIX], isAdmin: false, expiresMs: null }
@@ -123,6 +132,18 @@ export class IndexUsers {
     })
   }
 
+  /** Verifies the counters repeatedly, whatever the state of the index. Some passes are abandoned. */
+  #recount(index: Definition, after = ''): void {
+    const done = (report: IndexReport | null) => {
+      if (report !== null && report.faults + report.repaired > 0)
+        throw new Failure('indexes', `a recount from ${JSON.stringify(after)} disagrees with a counter`)
+      if (report !== null && after.startsWith('=')) this.#world.witness.record('group recounted in several steps')
+      const next = this.#random.chance(0.1) ? undefined : report?.after
+      this.#later(next === undefined ? 600 : 200, () => this.#recount(index, next))
+    }
+    this.#step(index, 'compareCounters', done, after)
+  }
+
   /** The unique index stays away for longer, so that duplicates can arise. */
   #remove(index: Definition): void {
     this.#step(index, 'remove', (report) => {
@@ -132,16 +153,22 @@ export class IndexUsers {
   }
 
   /** Repeats a request until it is answered. The report is null if a late request has removed the index. */
-  #step(index: Definition, action: string, done: (report: IndexReport | null, leader: Machine) => void): void {
+  #step(
+    index: Definition,
+    action: string,
+    done: (report: IndexReport | null, leader: Machine) => void,
+    after = '',
+  ): void {
     const random = this.#random
-    const request: IndexRequest = { ...index, action, limit: 1 + random.below(3), after: '', repairs: true }
+    const request: IndexRequest = { ...index, action, limit: 1 + random.below(3), after, repairs: true }
     const sendLate = (late: IndexRequest) =>
       this.#later(1_500, () => {
         for (const machine of this.#world.machines)
           machine.manageModules({ type: 'index', ...late }, ADMIN, () => undefined)
       })
     if (random.chance(0.08)) sendLate(request)
-    if (random.chance(0.08)) sendLate({ ...request, action: random.pick(['compareRecords', 'compareEntries']) })
+    if (random.chance(0.08))
+      sendLate({ ...request, after: '', action: random.pick(['compareRecords', 'compareEntries']) })
     this.#operator.manageModules({ type: 'index', ...request }, (response, leader) => {
       const report = response.type === 'committed' ? IndexReport.decode(response.value as Uint8Array) : null
       this.#later(1, () => done(report, leader))
@@ -155,11 +182,9 @@ export class IndexUsers {
     const [holder, ms] = [random.pick(OWNERS), random.pick([30n, 200n, 800n])]
     const given = randomValue(random, String(this.#requests))
     const caller = this.#hasWriter && random.chance(0.4) ? WRITER : this.#world.caller
-    const checkTagged = (value: Value, items: readonly Item[]) =>
-      expectEqual(
-        value,
-        items.flatMap(({ id, tags }) => (tags.includes(tag) ? id : [])),
-      )
+    const checkTagged = (value: Value, items: readonly Item[]) => expectEqual(value, idsWith(tag, items))
+    const checkRetagged = (value: Value, items: readonly Item[]) =>
+      expectEqual(value, [...totalsOf(tag, items), idsWith(tag, items)])
     const checkFound = (value: Value, items: readonly Item[]) =>
       expectEqual(value && itemOf('', value).id, items.find((item) => item.mail === mail)?.id ?? null)
     random.pick([
@@ -167,14 +192,53 @@ export class IndexUsers {
       () => this.#call('lend', { name, given, ms }, undefined, caller),
       () => this.#call('attach', { name, given, holder, ms }),
       () => this.#call('attach', { name, given, holder, ms }),
-      () => this.#call('drop', { target: random.chance(0.3) ? holder : `${ITEM_PREFIX}/${name}` }, undefined, caller),
+      () => {
+        const target = random.chance(0.3) ? holder : `${ITEM_PREFIX}/${name}`
+        this.#call('drop', { target }, undefined, caller)
+        if (target === holder) this.#later(5, () => this.#readTotals(tag))
+      },
       () => (random.chance(0.3) ? this.#call('clear', { tag }) : this.#call('tagged', { tag }, checkTagged)),
       // An indexed owner hands its unique value to another record while its own deletion is unfinished.
       () => this.#call('succeed', { given }),
-      () => this.#call('retag', { name, given, tag }, checkTagged),
+      () => this.#call('retag', { name, given, tag }, checkRetagged),
       () => this.#call('find', { mail }, checkFound),
       () => this.#list(random.pick(GROUPS), null, ''),
+      () => (random.chance(0.5) ? this.#readTotals(tag) : this.#readAtOffset(tag, 1 + random.below(2))),
+      () => this.#readColumns(),
     ])()
+  }
+
+  /** The program reads no records, because that would make it wait for their owners. */
+  #readTotals(tag: string): void {
+    this.#call('totals', { tag }, (value, items) => {
+      const groups = TAGS.map((each) => [each, ...totalsOf(each, items)]).filter(([, count]) => count !== 0n)
+      expectEqual(value, [...totalsOf(tag, items), groups])
+      if (groups.length > 1) this.#world.witness.record('totals and groups compared with the records')
+    })
+  }
+
+  #readAtOffset(tag: string, offset: number): void {
+    this.#call('skip', { tag, n: BigInt(offset) }, (value, items) => {
+      const rest = idsWith(tag, items).toReversed().slice(offset)
+      expectEqual(value, rest.slice(0, 2))
+      if (rest.length > 0) this.#world.witness.record('records found after an offset')
+    })
+  }
+
+  #readColumns(): void {
+    this.#call('labels', {}, (value, items) => {
+      const [nowMs, found] = value as readonly Value[]
+      expectEqual(
+        found,
+        TAGS.flatMap((tag) => itemsWith(tag, items).map(({ key }) => [tag, key])),
+      )
+      for (const { key, tags, expiresMs } of items) {
+        if (tags.length === 0 || expiresMs === undefined) continue
+        this.#world.witness.record('columns named an expiring record')
+        if (this.#isExpiryBounded && expiresMs <= Number(nowMs) - OVERDUE_MS)
+          throw new Failure('indexes', `columns named ${key} ${Number(nowMs) - expiresMs} ms after it expired`)
+      }
+    })
   }
 
   /** Reads the page that follows the position `after`, and later the next page. */
@@ -236,7 +300,7 @@ export class IndexUsers {
       if (caller === WRITER) witness.record('indexed record written without read access')
       const items = check === undefined ? null : truth.decrees.indexes.itemsAt(response.revision)
       if (items === null) return
-      check?.(opened(response.value), items)
+      check?.(withOpenedLists(response.value), items)
       witness.record('index read compared with the records')
     }
     const send = (machine: Machine, redirectsLeft: number): void => {
@@ -265,8 +329,9 @@ export function indexedBackup(random: Random): readonly (readonly [key: string, 
   const index = { id: 2, name, state: 'ready', text }
   const records = NAMES.slice(0, 3).map((each) => [`${ITEM_PREFIX}/${each}`, randomValue(random, each)] as const)
   const entries = new Map(records.flatMap(([key, value]) => entriesOf(index, itemOf(key, value))))
-  const hidden = [[FEATURES.indexes.marker, true] as const, [CATALOG, JSON.stringify([index])] as const]
-  return [...hidden, ...entries, ...records].sort(([a], [b]) => (a < b ? -1 : 1))
+  const { marker } = name === COUNTED ? FEATURES.counts : FEATURES.indexes
+  const hidden = [[marker, true] as const, [CATALOG, JSON.stringify([index])] as const]
+  return [...hidden, ...countersOf(index, entries), ...entries, ...records].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
 function randomValue(random: Random, id: string): Value {
@@ -274,12 +339,31 @@ function randomValue(random: Random, id: string): Value {
     ['group', random.pick(GROUPS)],
     ['id', id],
     ...(random.chance(0.8) ? [['mail', random.pick(MAILS)] as const] : []),
+    ['points', BigInt(random.below(9) - 3)],
     ['rank', String(random.below(3))],
     ['tags', Array.from({ length: random.below(3) }, () => random.pick(TAGS))],
   ])
 }
 
+function withOpenedLists(value: Value): Value {
+  const outer = opened(value)
+  return Array.isArray(outer) ? outer.map(withOpenedLists) : outer
+}
+
+function itemsWith(tag: string, items: readonly Item[]): readonly Item[] {
+  return items.filter(({ tags }) => tags.includes(tag))
+}
+
+function idsWith(tag: string, items: readonly Item[]): readonly string[] {
+  return itemsWith(tag, items).map(({ id }) => id)
+}
+
+function totalsOf(tag: string, items: readonly Item[]): readonly [count: bigint, sum: bigint] {
+  const tagged = itemsWith(tag, items)
+  return [BigInt(tagged.length), tagged.reduce((sum, { points }) => sum + points, 0n)]
+}
+
 function expectEqual(found: unknown, expected: unknown): void {
   if (isDeepStrictEqual(found, expected)) return
-  throw new Failure('indexes', `a read returned ${JSON.stringify(found)} instead of ${JSON.stringify(expected)}`)
+  throw new Failure('indexes', `a read returned ${inspect(found)} instead of ${inspect(expected)}`)
 }

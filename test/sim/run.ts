@@ -106,7 +106,7 @@ class Run {
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
-    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_500 : hasModules ? 1_200 : 700)
+    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules ? 1_200 : 700)
     this.#swarm = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
@@ -151,7 +151,9 @@ class Run {
     const isTimely = !this.#swarm.faults.some(({ fault }) => fault.name === 'clock far ahead')
     this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
-    this.#indexUsers = hasIndexes ? new IndexUsers(this.#world, random.stream('indexes'), isTimely) : null
+    this.#indexUsers = hasIndexes
+      ? new IndexUsers(this.#world, random.stream('indexes'), isTimely, bounds.renewalMs === 0)
+      : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
