@@ -41,6 +41,8 @@ export function writeCounted(
   const key = index.counterPrefix + group
   const before = rows.read(entry)
   const { totals, recount } = decodeCounter(rows.read(key))
+  // A record that prevents a build can lack more entries than one transaction can delete.
+  if (before === null && value === null) return
   rows.write(entry, value)
   if (before === LOST) return rows.write(key, UNKNOWN)
   const adjust = <T extends Totals>(old: T): T | undefined => {

@@ -1,12 +1,13 @@
 import type { DeclaredIndex, Scan } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import type { Catalog } from '../indexes/catalog.ts'
-import { decodeCounter, type Totals } from '../indexes/counters.ts'
+import { decodeCounter, type Stored, type Totals } from '../indexes/counters.ts'
 import { definitionOf } from '../indexes/definition.ts'
 import { type Index, recordKeyOf } from '../indexes/entries.ts'
 import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { type IndexedState, recordOf } from './index-upkeep.ts'
+import { orLost } from './lost.ts'
 import type { ScanRange } from './run.ts'
 
 /** A record, and its place in the order of a scan: its entry in the index, or else its key. For a group, the value contains the totals. */
@@ -49,7 +50,7 @@ export class IndexReader {
   /** Returns the count or the sum of the group with these encoded values. */
   total(group: string, name: string): bigint {
     this.#state.checkDeletions(this.#recordPrefix, this.#at)
-    const { count, sum } = this.#totalsIn(this.#state.peek(this.index.counterPrefix + group))
+    const { count, sum } = this.#totalsIn(orLost(() => this.#state.peek(this.index.counterPrefix + group)))
     return name === 'count' ? BigInt(count) : this.#checkedSum(sum)
   }
 
@@ -89,7 +90,7 @@ export class IndexReader {
     return { position, key: '', value }
   }
 
-  #totalsIn(stored: Value): Totals {
+  #totalsIn(stored: Stored): Totals {
     const { totals } = decodeCounter(stored)
     if (totals !== undefined) return totals
     const problem = `a counter of the index ${this.index.name} is damaged; run decree-client verify with --rebuild`

@@ -361,7 +361,8 @@ export class Transaction {
       forEachEntry: (range, most, at, take) => this.#forEachInRange(range, most, at, take, undefined),
       writeEntry: (entry, assumed, value, isSecret) => this.#writeEntry(entry, assumed, value, isSecret),
       writeCounted: (index, entry, value, isSecret) => this.#writeCounted(index, entry, value, isSecret),
-      isExpired: (key) => !this.writes.has(key) && (this.#options.isExpired?.(key) ?? this.#isAbsent(key)),
+      isExpired: (key) =>
+        !this.writes.has(key) && (this.#options.isExpired?.(key) ?? this.#lookUp(key).before === undefined),
       checkDeletions: (prefix, at) => this.#checkDeletions(prefix, at),
       finishDeletion: (key, at) => this.#finishDeletion(key, at),
       reportGap: (gap) => this.reportGap(gap),
@@ -387,13 +388,6 @@ export class Transaction {
     // Only a lost row is still unknown after `read`. It must be replaced, so its assumed value equals no other.
     const write = (key: string, written: Value) => this.#writeEntry(key, false, written, isSecret, COUNTER_BYTES_MAX)
     writeCounted({ read, write }, index, entry, value)
-  }
-
-  /** The value is fetched but not decoded, so it costs a fraction of the usual price. */
-  #isAbsent(key: string): boolean {
-    const value = this.#view.get(key)?.value ?? null
-    this.#meter.charge(Math.floor(valueBytes(value) / costs.bytesReadPerUnit / 4))
-    return value === null
   }
 
   #checkDeletions(prefix: string, at: number): void {

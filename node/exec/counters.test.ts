@@ -1,8 +1,9 @@
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { compileModule } from '../../lang/index.ts'
 import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
+import { Layers } from './layers.ts'
 import {
   addTokens,
   COMMITTED,
@@ -79,6 +80,24 @@ it('a build counts each record once, whether writes come before or after its pos
   await finish('build', BY_STATE)
   await expectTotals(4, 1111)
 })
+
+it.each(['', 'count(tags)'])(
+  'a record that prevents the build of an index (%#) can expire or be deleted',
+  async (count) => {
+    const source = `module m; key k("k", id: string): {tags: [string]}; index a of k(tags); index b of k(tags, id) ${count};`
+    const [ready = '', building = ''] = compileModule(source).indexes.map(definitionOf)
+    await step('add', ready)
+    await finish('build', ready)
+    for (const id of [1, 2]) await run(`put "k/${id}" {tags: [str(n) for n in range(1000)]} ttl 1s;`)
+    await step('add', building)
+    const written = vi.spyOn(Layers.prototype, 'put')
+    onTestFinished(() => written.mockRestore())
+    expect(await run('delete "k/1";')).toMatchObject(COMMITTED)
+    leader.wallClockMs += 1_000
+    await expire()
+    expect([keysUnder('k/'), written.mock.calls.length]).toEqual([[], 2 * 1_001])
+  },
+)
 
 describe('a counter', () => {
   beforeEach(async () => {

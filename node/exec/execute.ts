@@ -18,7 +18,7 @@ import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
 import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
-import { awaitDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
+import { awaitingDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { tryRespondFromRecord } from './recorded.ts'
 import { overloadedFailure } from './rejections.ts'
@@ -439,10 +439,9 @@ function runCall(
     given.guard = guard
     layers.metadata.resetBudget(options.metadataBytesMax)
   }
-  if (layers.markedOwners.size > 0)
-    given.awaitDeletions = (prefix) => awaitDeletions(layers.markedOwners, layers, prefix)
   const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
     usage = undefined
+    if (layers.markedOwners.size > 0) given.awaitDeletions = awaitingDeletions(layers.markedOwners, layers)
     // An SQL store notices that a record has expired only by fetching it.
     if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))

@@ -21,10 +21,12 @@ export class IndexWrites {
 
   /** Returns the writes to the entries and to their counters. */
   change(changes: readonly EntryChange[]): ReadonlyMap<string, Value> {
-    const counted = changes.filter(([index]) => index.definition.count !== undefined)
     const stored = readStored(
       this.#layers,
-      counted.flatMap(([index, entry]) => [entry, index.counterPrefix + groupOf(index, entry)]),
+      changes.flatMap(([index, entry]) => {
+        if (index.definition.count !== undefined) return [entry, index.counterPrefix + groupOf(index, entry)]
+        return index.state === 'ready' ? [] : entry
+      }),
     )
     const writes = new Map<string, Value>()
     const read = (key: string) => (this.#planned.has(key) ? this.#planned : stored).get(key) ?? null
@@ -33,8 +35,8 @@ export class IndexWrites {
       writes.set(key, value)
     }
     for (const [index, entry, value] of changes) {
-      if (index.definition.count === undefined) writes.set(entry, value)
-      else writeCounted({ read, write }, index, entry, value)
+      if (index.definition.count !== undefined) writeCounted({ read, write }, index, entry, value)
+      else if (stored.get(entry) !== value) writes.set(entry, value)
     }
     return writes
   }

@@ -25,6 +25,8 @@ export class KeyExpiry {
   #dueMs: number | null = null
   /** The revision at which `findExpired` last ran. Null unless that run confirmed that no key was about to expire. */
   #quietRevision: number | null = null
+  /** The keys that wait for a repair. Until a pass has reached the last due key, later turns skip them. */
+  readonly #skipped = new Set<string>()
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
   get isDue(): boolean {
@@ -70,7 +72,7 @@ export class KeyExpiry {
     const markedBefore = [...markedOwners]
     layers.metadata.resetBudget(options.metadataBytesMax)
     try {
-      deleteExpired(layers, dueMs, revision, options, budget.renew())
+      deleteExpired(layers, dueMs, revision, options, budget.renew(), this.#skipped)
     } catch (error) {
       if (!(error instanceof Interrupted || error instanceof DamagedRowError)) throw error
     }
@@ -85,6 +87,7 @@ function deleteExpired(
   revision: number,
   options: ExecutorOptions,
   budget: TimeBudget,
+  skipped: Set<string>,
 ): void {
   const { expiredMax } = options
   const { building, view } = layers
@@ -95,17 +98,19 @@ function deleteExpired(
     const changed = layers.changed(key)
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
   }
-  for (const key of view.expiring(dueMs, isOutdated)) {
+  for (const key of view.expiring(dueMs, (each) => skipped.has(each) || isOutdated(each))) {
     const toDelete = unlessDamaged(
       () => deletionsFor(key, layers, options),
       () => null,
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
+    if (toDelete === null) skipped.add(key)
     const count = toDelete === null ? 0 : deleteWithOwned(key, toDelete, layers, revision, options)
     if (count === null) return
     left -= count
     if (left <= 0 || budget.charge()) return
   }
+  skipped.clear()
 }
 
 /**

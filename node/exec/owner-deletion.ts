@@ -29,10 +29,18 @@ export function markedForDeletion({ value, version, revision, created }: ViewEnt
  */
 export class OwnerBeingDeleted extends Interrupted {}
 
-/** Throws `OwnerBeingDeleted` if one of the `owners`, or one of their keys, may have the prefix. */
-export function awaitDeletions(owners: ReadonlySet<string>, view: ProgramView, prefix: string): void {
-  for (const owner of owners)
-    if (owner.startsWith(prefix) || mayOwnUnder(view, owner, prefix)) throw new OwnerBeingDeleted()
+/** The seeks are not charged, because a program's cost must not depend on other deletions. A program that needs more waits instead. */
+const SEEKS_MAX = 1_000
+
+/** The result throws `OwnerBeingDeleted` if one of the `owners`, or one of their keys, may have the prefix. It serves one run. */
+export function awaitingDeletions(owners: ReadonlySet<string>, view: ProgramView): (prefix: string) => void {
+  const checked = new Set<string>()
+  return (prefix) => {
+    if (checked.has(prefix)) return
+    if (checked.add(prefix).size * owners.size > SEEKS_MAX) throw new OwnerBeingDeleted()
+    for (const owner of owners)
+      if (owner.startsWith(prefix) || mayOwnUnder(view, owner, prefix)) throw new OwnerBeingDeleted()
+  }
 }
 
 /** Wraps `view` so that reading a key in `owners`, or a key owned by one of them, throws `OwnerBeingDeleted`. */

@@ -19,12 +19,13 @@ export function compareCounters(
   limit: number,
 ): Step & { readonly progress: ReadonlyMap<string, Value> } {
   const { counterPrefix } = index
-  const first = after.slice(1)
-  const listed = scanEntries(layers, counterPrefix, first, limit)
+  const [first, isContinued] = [after.slice(1), after.startsWith(CONTINUE)]
+  // On an SQL store, a step conflicts with the writers of all counters that it reads.
+  const listed = scanEntries(layers, counterPrefix + (isContinued ? first : ''), isContinued ? '' : first, limit)
   const counters = new Map(
     listed.entries.map(([key, value]) => [key.slice(counterPrefix.length), decodeCounter(value ?? LOST)]),
   )
-  const saved = after.startsWith(CONTINUE) ? counters.get(first)?.recount : undefined
+  const saved = isContinued ? counters.get(first)?.recount : undefined
   const { entries, isLast } = scanEntries(
     layers,
     index.prefix,
@@ -33,7 +34,7 @@ export function compareCounters(
   )
   const found = addUp(layers, index, entries, new Map(saved && [[first, { ...saved, entry: saved.position }]]))
   const unfinished = isLast ? undefined : [...found.keys()].at(-1)
-  const lastListed = listed.isLast ? undefined : [...counters.keys()].at(-1)
+  const lastListed = isContinued ? first : listed.isLast ? undefined : [...counters.keys()].at(-1)
 
   const differences: Difference[] = []
   const progress = new Map<string, Value>()
@@ -44,7 +45,9 @@ export function compareCounters(
     entries: [],
     progress,
   })
-  for (const group of [...new Set([...counters.keys(), ...found.keys()])].sort(compareKeys)) {
+  for (const group of [...new Set([...counters.keys(), ...found.keys(), ...(isContinued ? [first] : [])])].sort(
+    compareKeys,
+  )) {
     const counter = counterPrefix + group
     const { totals, recount } = counters.get(group) ?? { totals: NO_TOTALS }
     const { entry, isLost, ...actual } = found.get(group) ?? { ...NO_TOTALS, entry: '' }

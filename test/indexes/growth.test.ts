@@ -63,7 +63,7 @@ it.each(Object.entries(STORES))(
       )
     }
     for (const skip of [0, 100])
-      expect(await call('feed', { reader: 0, skip }, 83_000)).toMatchObject(
+      expect(await call('feed', { reader: 0, skip }, 90_000)).toMatchObject(
         cards(skip, (id) => writerOf(id) < FOLLOWED),
       )
   },

@@ -71,8 +71,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'a deferred owner is subtracted twice',
     COUNTERS,
-    'Number(before !== null)',
-    "Number(before !== null || (value === null && index.state === 'ready'))",
+    'const before = rows.read(entry)',
+    "const before = rows.read(entry) ?? (value === null && index.state === 'ready' ? 0n : null)",
   ),
   mutant('a writer ignores the recount', COUNTERS, 'isRecounted ? adjust(recount) : recount', 'recount'),
   mutant("a writer ignores the recount's last entry", COUNTERS, 'recount.position) <= 0', 'recount.position) < 0'),
