@@ -138,5 +138,11 @@ export const costs = {
   openedWeight: 3,
 } as const
 
-/** Where the manual shows how to stay within `costMax` and `scanEntriesMax`. */
+/** Where the manual shows how bare statements stay within `costMax` and `scanEntriesMax`. */
 export const PAGING_RECIPE = 'docs/recipes.md#pagination'
+
+/** The same for modules. */
+export const GROWTH_GUIDE = 'docs/indexes.md#reads-that-grow'
+
+/** Does not suggest `limit`, which would silently truncate the result. */
+export const GROWTH_ADVICE = `count with an index, read with page, or delete through an owner; see ${GROWTH_GUIDE}`

@@ -1,7 +1,7 @@
 import type { Expression, Scan } from '../ast.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { checkedKey, maxKey, prefixProblem } from '../keys.ts'
-import { PAGING_RECIPE } from '../limits.ts'
+import { GROWTH_ADVICE, PAGING_RECIPE } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
@@ -28,12 +28,12 @@ export function readWithin<T>(
   if (limit !== null && limit > bound) {
     const where = scan.limit?.at ?? at
     if (scan.isPage) throw exceeded('scanEntriesMax', `a page of ${limit} records`, limit, where, { bound })
-    throw scanTooLargeError(`${limit} entries`, limit, bound, where)
+    throw scanTooLargeError(`${limit} entries`, limit, frame, where)
   }
   frame.step(at)
   const entries = read(limit ?? bound + 1)
   if (limit === null) frame.scanned = Math.max(frame.scanned, entries.length)
-  if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, bound, at)
+  if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, frame, at)
   return entries
 }
 
@@ -105,7 +105,10 @@ export function checkedLimit(value: Value, at: number, clause = 'limit'): number
   return Number(value)
 }
 
-function scanTooLargeError(entries: string, asked: number, bound: number, at: number): TokenError {
-  const advice = `; read them in pages with limit ${bound}, and use after to continue from the last key; see ${PAGING_RECIPE}`
+function scanTooLargeError(entries: string, asked: number, frame: Frame, at: number): TokenError {
+  const bound = frame.scanEntriesMax
+  const advice = frame.isStrict
+    ? `; ${GROWTH_ADVICE}`
+    : `; read them in pages with limit ${bound}, and use after to continue from the last key; see ${PAGING_RECIPE}`
   return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { bound, advice })
 }

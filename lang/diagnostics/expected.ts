@@ -78,4 +78,9 @@ const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0
  * Tokens that the grammar allows but does not require, e.g. `limit` after a scan. We mention them in an error message
  * only if nothing else was expected.
  */
-const OPTIONAL = new Set([END, ...'( ? | for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])
+const OPTIONAL = new Set([
+  END,
+  ...'( ? | for ttl groups columns from to after reverse offset limit count sum'
+    .split(' ')
+    .map((token) => `"${token}"`),
+])

@@ -76,6 +76,11 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
     /[;}] (unique )?index \w+ of \w+ \( [^;)]*(\w+ @ (desc|asc|\(|\.)|@ -)/,
     'a column is the name of a part or a top-level field; store a computed value in a field, and read with reverse for descending order',
   ],
+  [
+    ANYWHERE,
+    /[;}] (unique )?index \w+ of \w+ \( [^;)]*\) (@ sum |count [^;]*@ (?!export |program |key |type |index |unique ))/,
+    'count takes leading columns, and sum follows it with one field, as in count(org, status) sum(points)',
+  ],
   [ANYWHERE, /[;{}] (unique @ \w|(unique )?index \w+ [^;=]*@)/, INDEX],
   [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
@@ -132,6 +137,16 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
   ],
   [ANYWHERE, /[;{}] (put|delete) \S+ @ [+.] /, 'a computed key needs parentheses'],
   [ANYWHERE, / ttl @|@ (, )?ttl | put [^;]*@ (ex|px|expires?) /i, 'an expiring key is written put key value ttl 60s'],
+  [
+    OPERATOR,
+    / (scan|page) [^;]*@ (groups|columns) /,
+    'either groups or columns can come first, before the other clauses',
+  ],
+  [
+    OPERATOR,
+    / (scan|page) [^;]*(@ offset | offset [^;]*@ (from|to|after|reverse) )/,
+    'offset comes directly before limit',
+  ],
   [
     OPERATOR,
     new RegExp(` (scan|page \\w+ \\() [^;]*@ ${anyOf(scanWords)} `),

@@ -18,7 +18,13 @@ export const columnsType = memoize((source: DeclaredIndex | DeclaredKey) =>
 export const groupType = memoize(({ columns, count = [] }: DeclaredIndex) => recordOf(columns.slice(0, count.length)))
 
 export const totalsType = memoize(({ sum, at }: DeclaredIndex) =>
-  recordOf((sum ? ['count', 'sum'] : ['count']).map((name) => ({ name, type: { kind: 'int' }, at }))),
+  recordOf(
+    (sum ? ['count', 'sum'] : ['count']).map((name) => ({
+      name,
+      type: { kind: 'int' },
+      at: name === 'sum' && sum ? sum.at : at,
+    })),
+  ),
 )
 
 function recordOf(fields: readonly Field[]): RecordType {

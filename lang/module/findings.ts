@@ -5,6 +5,7 @@ import { checkIndexes } from '../types/index-uses.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import type { Value } from '../value.ts'
 import type { CheckedProgram } from './check.ts'
+import { findGrowingReads } from './growing-reads.ts'
 import type { ResolvedModule } from './resolve.ts'
 import type { ModuleSource } from './source.ts'
 
@@ -21,6 +22,8 @@ export interface Findings {
   readonly findings: readonly ModuleFinding[]
   /** The findings that prevent a deployment. */
   readonly errors: ReadonlySet<ModuleFinding>
+  /** The warnings that only `check` and the editor show. They are not among `findings`. */
+  readonly growingReads: readonly ModuleFinding[]
 }
 
 /**
@@ -53,7 +56,9 @@ export function findingsOf(
   }
   const findings = source.locate(dated)
   const errors = findings.filter(({ severity, since }) => severity === 'error' && !isBefore(first, since))
-  return { findings, errors: new Set(errors) }
+  const growing = suppressions.filter(findGrowingReads(module.programs))
+  const growingReads = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
+  return { findings, errors: new Set(errors), growingReads }
 }
 
 /** The first release that accepts the module's syntax. */

@@ -35,6 +35,9 @@ export const scanWords: ReadonlySet<string> = new Set([
   'limit',
 ])
 
+/** The clauses of a scan that have no operand. */
+export const flagWords: ReadonlySet<string> = new Set(['groups', 'columns', 'reverse'])
+
 /** The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere. */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])
 

@@ -2,7 +2,7 @@ import type { Type } from '../ast.ts'
 import type { CallContext } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { costs, limits, PAGING_RECIPE } from '../limits.ts'
+import { costs, GROWTH_ADVICE, limits, PAGING_RECIPE } from '../limits.ts'
 import { valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { type Spend, tooDeep } from '../values.ts'
@@ -112,11 +112,16 @@ export class Frame implements CallContext, Meter {
 
   readonly spend: Spend = (units) => this.charge(units)
 
+  /** `advice` is for bare statements. */
   charge(units: number, advice = DOES_TOO_MUCH): void {
     this.cost += units
     if (this.cost <= this.#checkAt) return
     const bound = this.costMax
-    if (this.cost > bound) throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.at, { bound, advice })
+    if (this.cost > bound)
+      throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.at, {
+        bound,
+        advice: this.isStrict ? MODULE_DOES_TOO_MUCH : advice,
+      })
     this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
     this.#onProgress?.()
   }
@@ -130,6 +135,7 @@ export class Frame implements CallContext, Meter {
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
+const MODULE_DOES_TOO_MUCH = `: the program does too much; split it into several transactions, ${GROWTH_ADVICE}`
 const DOES_TOO_MUCH = `: the program does too much; split it into several transactions; see ${PAGING_RECIPE}`
 
 /** A shared, empty `Frame.owned`. It saves an allocation for programs that modify nothing in place. */

@@ -2,7 +2,7 @@ import { builtins } from '../builtins/index.ts'
 import { SourceTextError } from '../errors.ts'
 import { DECLARATIONS, declarationWords } from '../parse/declarations.ts'
 import { scan } from '../parse/scan.ts'
-import { scanWords } from '../parse/words.ts'
+import { flagWords, scanWords } from '../parse/words.ts'
 import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highlight.ts'
 import { typeWords } from './outline.ts'
 import { quoted } from './visible.ts'
@@ -107,7 +107,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const modified = DECLARATIONS.find(({ modifier }) => modifier === before)
   if (outline?.place === 'top') return modified ? words(modified.kind) : words(...declarationWords)
   if (outline?.place === 'of') return words('of')
-  if (outline?.place === 'index') return last.look === 'keyword' ? keys : []
+  if (outline?.indexClause) return words(outline.indexClause)
+  if (outline?.place === 'index') return last.look === 'keyword' && before === 'of' ? keys : []
   if (outline !== undefined && outline.place !== 'body')
     return outline.expectsType ? words(...typeWords, ...(whole?.types ?? [])) : []
   if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []
@@ -127,12 +128,13 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
-  const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && before !== 'reverse'
+  const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && !flagWords.has(before)
   if (isOperator || before.endsWith('{') || isAfterPutKey(text, spans)) {
     const special = [...(before === 'ttl' ? words('keep') : []), ...(keys.length > 0 ? words('page') : [])]
-    return [...special, ...EXPRESSIONS, ...FUNCTIONS, ...keys, ...programs, ...names]
+    return [...special, ...EXPRESSIONS, ...FUNCTIONS, ...keys, ...calls(whole?.countedIndexes), ...programs, ...names]
   }
-  return isInList(text, spans) ? [...words('for', 'if'), ...AFTER_OPERANDS] : AFTER_OPERANDS
+  const following = outline ? AFTER_OPERANDS : AFTER_OPERANDS.filter(({ text }) => !MODULE_CLAUSES.includes(text))
+  return isInList(text, spans) ? [...words('for', 'if'), ...following] : following
 }
 
 /** Whether a key can follow the last span. */
@@ -191,6 +193,7 @@ function calls(names: readonly string[] = []): readonly Candidate[] {
 const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'else')
 const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'scan', 'true', 'false', 'null')
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
+const MODULE_CLAUSES = ['groups', 'columns', 'offset']
 const FUNCTIONS = calls([...builtins.keys()])
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /**

@@ -12,7 +12,7 @@ import type {
   Type,
 } from '../ast.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
-import { boundValues } from '../indexes/definition.ts'
+import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { costs, limits } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
@@ -296,13 +296,13 @@ class Estimator {
         return this.#metadataRead(expression)
       case 'scan': {
         this.#reasons.add('scan').add('values')
-        const { prefix, from, to, after, limit } = expression
+        const { prefix, from, to, after, offset = null, limit } = expression
         const isIndex = prefix.type === 'call' && this.#module?.indexes.has(prefix.name)
         const isProgram = (name: string) => this.#module?.callee(name) !== undefined
         const bounds = isIndex
           ? [from, to].flatMap((bound) => (bound ? boundValues(bound, isProgram) : []))
           : [from, to]
-        const parts = [prefix, ...bounds, after, limit]
+        const parts = [prefix, ...bounds, after, offset, limit]
         return { ...sumCosts(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
       }
       case 'call':
@@ -361,6 +361,7 @@ class Estimator {
    * run time, so it counts only towards the maximum.
    */
   #path({ target, steps }: Path): Cost {
+    if (calledIndex(target, this.#module ?? {})) return sumCosts(costs.get, this.#expression(target))
     const optional = steps.findIndex(({ isOptional }) => isOptional)
     const certain = optional === -1 ? steps : steps.slice(0, optional)
     const costOf = (some: readonly Step[]) => sumCosts(costs.step * some.length, ...this.#indexes(some))

@@ -239,16 +239,26 @@ function precedenceOf(expression: Expression): number {
   }
 }
 
-/** Returns a scan's clauses in order, as pairs of keyword and operand. The operand is null for `reverse`. */
-function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (readonly [string, Expression | null])[] {
+/** Returns a scan's clauses in order, as pairs of keyword and operand. The operand is null for a word that stands alone. */
+function clausesOf({
+  yields,
+  from,
+  to,
+  after,
+  isReverse,
+  offset,
+  limit,
+}: Scan): readonly (readonly [string, Expression | null])[] {
   const clauses = [
     ['from', from],
     ['to', to],
     ['after', after],
     ['reverse', null],
+    ['offset', offset ?? null],
     ['limit', limit],
   ] as const
-  return clauses.filter(([word, operand]) => (word === 'reverse' ? isReverse : operand !== null))
+  const present = clauses.filter(([word, operand]) => (word === 'reverse' ? isReverse : operand !== null))
+  return yields ? [[yields, null], ...present] : present
 }
 
 /**
@@ -257,8 +267,9 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
   // A variable named `expires` can be mistaken for the `expires` operator. For example, `from expires to x` would be
-  // parsed as `from (expires to) x`.
-  if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
+  // parsed as `from (expires to) x`. Likewise, `page offset (n)` would be a page of the index `offset`.
+  if (operand.type === 'variable')
+    return operand.name === 'page' ? next === 'offset' : operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }
 

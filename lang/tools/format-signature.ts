@@ -1,6 +1,6 @@
-import type { DeclarationNode, FieldNode, IndexDeclaration, KeyDeclaration, Literal, TypeNode } from '../ast.ts'
+import type { DeclarationNode, FieldNode, IndexDeclaration, KeyDeclaration, Label, Literal, TypeNode } from '../ast.ts'
 import type { ExpressionLayouts } from './format-expression.ts'
-import { bracketed, closing, group, indent, type Layout, line, separated } from './layout.ts'
+import { bracketed, closing, group, indent, type Layout, line, separated, softline } from './layout.ts'
 
 /** Returns the layout of a program's signature, which is the part of the declaration before the body. */
 export function signatureLayout(
@@ -20,9 +20,17 @@ export function keyLayout({ name, parts, value }: KeyDeclaration, layouts: Expre
 }
 
 /** Returns the layout of an index declaration, without its semicolon. */
-export function indexLayout({ name, isUnique, of, columns }: IndexDeclaration, layouts: ExpressionLayouts): Layout {
-  const labels = columns.map((column) => (column.quoted ? layouts.of(column.quoted) : column.name))
-  return bracketed(`${isUnique ? 'unique ' : ''}index ${name} of ${of.name}(`, separated(labels), closing(','), ')')
+export function indexLayout(
+  { name, isUnique, of, columns, count, sum }: IndexDeclaration,
+  layouts: ExpressionLayouts,
+): Layout {
+  const labels = (list: readonly Label[]) =>
+    separated(list.map((label) => (label.quoted ? layouts.of(label.quoted) : label.name)))
+  return [
+    bracketed(`${isUnique ? 'unique ' : ''}index ${name} of ${of.name}(`, labels(columns), closing(','), ')'),
+    count ? bracketed(' count(', labels(count), softline, ')') : '',
+    sum ? bracketed(' sum(', labels([sum]), softline, ')') : '',
+  ]
 }
 
 function fieldsLayout(

@@ -3,7 +3,7 @@ import { SourceTextError } from '../errors.ts'
 import { declarationWords } from '../parse/declarations.ts'
 import { isModule } from '../parse/header.ts'
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
-import { clauseWords, constantWords, reservedWords, scanWords, wordsBeforeKey } from '../parse/words.ts'
+import { clauseWords, constantWords, flagWords, reservedWords, scanWords, wordsBeforeKey } from '../parse/words.ts'
 import { Outline, typeWords } from './outline.ts'
 
 /** How a piece of text is displayed. */
@@ -115,7 +115,7 @@ class Spans implements ScanListener {
     // Track where the key of a `put` ends, because the next token starts the value. For example, `ttl` is a variable in
     // `put k ttl`, but a keyword in `put k v ttl 5`.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
-    const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
+    const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && !flagWords.has(written)
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
     this.#previous = written
     if (look === 'keyword' && written === 'put') this.#keyDepth = 0
@@ -167,7 +167,12 @@ class Spans implements ScanListener {
   #isPageOperator(next: string, end: number): boolean {
     if (this.#outline === undefined || this.#keyDepth === 0 || BEFORE_STATEMENT.has(this.#previous)) return false
     if (next === '') return end < this.#text.length
-    return /^\w/.test(next) && !reservedWords.has(next) && !scanWords.has(next) && !clauseWords.has(next)
+    return (
+      /^\w/.test(next) &&
+      !reservedWords.has(next) &&
+      !['from', 'to', 'reverse'].includes(next) &&
+      !clauseWords.has(next)
+    )
   }
 
   /**
@@ -198,12 +203,16 @@ class Spans implements ScanListener {
 }
 
 /** Returns the style for a word that appears in a module but outside the programs' expressions. */
-function styleInDeclaration(word: string, next: string, { place, expectsType, types }: Outline): HighlightStyle {
+function styleInDeclaration(
+  word: string,
+  next: string,
+  { place, expectsType, indexClause, types }: Outline,
+): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
   if (place === 'top') return declarationWords.includes(word) ? 'keyword' : 'name'
   if (place === 'of') return word === 'of' ? 'keyword' : 'name'
-  if (place === 'index') return next === '(' ? 'function' : 'name'
+  if (place === 'index') return word === indexClause ? 'keyword' : next === '(' ? 'function' : 'name'
   return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'
 }
 

@@ -22,6 +22,7 @@ export class Outline {
   /** The names of the declared keys. */
   readonly keys: string[] = []
   readonly indexes: string[] = []
+  readonly countedIndexes: string[] = []
   /**
    * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
    * after the keyword `program`, `key` or `index`. `type` is the rest of a type or key declaration, and `variable` is the
@@ -35,6 +36,13 @@ export class Outline {
   #statementTokens = 0
   #isInPut = false
   #isExported = false
+  /** The number of complete lists in the current index declaration. */
+  #indexLists = 0
+
+  /** The clause of an index declaration that the next token can begin. */
+  get indexClause(): string | undefined {
+    return this.place === 'index' && this.#previous === ')' ? ['count', 'sum'][this.#indexLists - 1] : undefined
+  }
 
   /** Whether the next token begins a type. */
   get expectsType(): boolean {
@@ -57,6 +65,8 @@ export class Outline {
     switch (this.place) {
       case 'header':
       case 'index':
+        if (token === 'count' && token === this.indexClause) this.countedIndexes.push(...this.indexes.slice(-1))
+        if (token === ')') this.#indexLists += 1
         if (token === ';') this.place = 'top'
         break
       case 'top':
@@ -64,6 +74,7 @@ export class Outline {
         if (DECLARATIONS.some(({ kind }) => kind === token)) this.place = token === 'type' ? 'type' : 'name'
         break
       case 'of':
+        this.#indexLists = 0
         this.place = token === ';' ? 'top' : 'index'
         break
       case 'type':

@@ -420,7 +420,7 @@ function runCall(
     onCost: (cost, used) => {
       const near = warnsOfLimits ? nearLimit(used) : undefined
       context.ran(program, cost, isDryRun ? undefined : near)
-      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near) }
+      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near, program) }
     },
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { Program, RunUsage } from '../../lang/index.ts'
-import { PAGING_RECIPE } from '../../lang/limits.ts'
+import { GROWTH_ADVICE, PAGING_RECIPE } from '../../lang/limits.ts'
 import type { HeavyProgram } from '../../proto/gen/decree/v1/store.ts'
 import { reportedText } from './program-loads.ts'
 
@@ -17,8 +17,9 @@ export function nearLimit({ cost, costMax, scanned, scanEntriesMax, isCostElasti
 }
 
 /** The warning for the caller of a program. */
-export function limitWarning({ use }: NearLimit): string {
-  return `the program ${use}, and will fail above that limit; see ${PAGING_RECIPE}`
+export function limitWarning({ use }: NearLimit, { name }: Pick<Program, 'name'>): string {
+  const advice = name === undefined ? `see ${PAGING_RECIPE}` : GROWTH_ADVICE
+  return `the program ${use}, and will fail above that limit; ${advice}`
 }
 
 /** Remembers the programs that recently came near a limit. Times are in ms on the monotonic clock. */

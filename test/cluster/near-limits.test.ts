@@ -44,7 +44,7 @@ it.each(['memory', 'postgres'])('a store in %s reports costs, and warns once per
   for (const n of [1_200, 1_300]) await db.call(`${name}.bump`, { n })
   expect(Object.keys(await db.call(`${name}.count`))).toEqual(['status', 'revision', 'reads', 'value', 'complete'])
   expect(warnings()).toEqual([
-    expect.stringMatching(`used \\d+ of 100000 cost units.*#pagination in: ${name}.bump$`),
+    expect.stringMatching(`used \\d+ of 100000 cost units.*#reads-that-grow in: ${name}.bump$`),
     expect.stringMatching(`scanned 3000 of at most 4000 entries.* in: ${name}.count$`),
   ])
 })
@@ -109,7 +109,7 @@ it.each(['a cluster that forwards', 'a gateway'])(
     expect(await findings()).toEqual([])
 
     expect(await post('run')).toMatchObject({ value: 3_000, warning: expect.stringContaining('scanned 3000') })
-    await expect(db.call('seats.bump', { n: 3_000 })).rejects.toThrow('docs/recipes.md#pagination')
+    await expect(db.call('seats.bump', { n: 3_000 })).rejects.toThrow('docs/indexes.md#reads-that-grow')
     const { secret: admin } = await administer(servers).tokens.add({ name: 'ops', admin: true })
     const { secret: token } = await administer({ servers, token: admin }).tokens.add({ name: 'app', call: ['seats.*'] })
     await using restricted = await connect({ servers, token })

@@ -67,7 +67,8 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
   }
   switch (block.language) {
     case 'decree':
-      if (isModuleFile(block)) return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [] })
+      if (isModuleFile(block))
+        return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [], growingReads: [] })
       return checkProgram(page, block)
     case 'table':
       return checkExamples(block)

@@ -5,8 +5,12 @@ import type {
   Expression,
   FieldNode,
   Get,
+  IndexDeclaration,
+  Label,
   MapNode,
   ModuleNode,
+  Path,
+  Scan,
   Statement,
   Step,
   Tree,
@@ -73,6 +77,7 @@ class Checker implements NaiveFacts {
   module({ types, keys, indexes, programs }: ModuleNode): void {
     this.#indexes = indexes
     this.#keys = keys
+    for (const index of indexes) this.#counters(index)
     for (const { value } of keys) this.#type(value)
     for (const { definition } of types) this.#type(definition)
     this.#programs = programs
@@ -144,6 +149,8 @@ class Checker implements NaiveFacts {
         return this.#expressions([value, isKeep ? null : ttl])
       }
       case 'delete':
+        if (statement.key.type === 'scan')
+          this.#require(!statement.key.yields && !statement.key.offset, statement.key.at)
         return statement.key.type === 'scan' ? this.#expression(statement.key) : this.#key(statement.key)
       case 'assignment':
         this.#steps(statement.steps)
@@ -206,9 +213,9 @@ class Checker implements NaiveFacts {
       case 'expires':
         return this.#get(node)
       case 'scan':
-        if (node.isPage && node.limit === null) this.faults.push(new NaiveFault('syntax_error', node.at))
+        this.#clauses(node)
         this.#prefix(node.prefix)
-        return this.#expressions([node.from, node.to, node.after, node.limit])
+        return this.#expressions([node.from, node.to, node.after, node.offset ?? null, node.limit])
       case 'call':
         return this.#call(node)
       case 'unary':
@@ -223,9 +230,51 @@ class Checker implements NaiveFacts {
         this.#expression(node.first)
         return this.#expressions(node.terms.map(({ operand }) => operand))
       case 'path':
-        this.#expression(node.target)
-        return this.#steps(node.steps)
+        return this.#path(node)
     }
+  }
+
+  #require(holds: boolean, at: number | null): void {
+    if (!holds) this.faults.push(new NaiveFault('syntax_error', at))
+  }
+
+  #counters({ of, isUnique, columns, count, sum, at }: IndexDeclaration): void {
+    if (count === undefined) return
+    const types = this.#types
+    const record = types.defined(this.#keys.find(({ name }) => name === of.name)?.value as TypeNode)
+    const kindOf = (label: Label) => {
+      const field = record.kind === 'record' && record.fields.find((each) => types.nameOf(each) === types.nameOf(label))
+      const type = field ? types.defined(field.type) : undefined
+      return type?.kind === 'optional' ? types.defined(type.of).kind : type?.kind
+    }
+    this.#require(!isUnique, at)
+    const names = columns.map((column) => types.nameOf(column))
+    for (const [position, label] of count.entries()) this.#require(types.nameOf(label) === names[position], label.at)
+    for (const column of columns.slice(count.length)) this.#require(kindOf(column) !== 'list', column.at)
+    if (sum) this.#require(kindOf(sum) === 'int', sum.at)
+  }
+
+  #clauses({ prefix, isPage, yields, from, to, offset, limit, at }: Scan): void {
+    const isCalled = ({ name }: { name: string }) => prefix.type === 'call' && prefix.name === name
+    const index = this.#indexes.find(isCalled)
+    if (isPage || offset) this.#require(limit !== null, at)
+    if (offset) this.#require(index !== undefined, prefix.at)
+    if (yields === 'columns') this.#require(index !== undefined || this.#keys.some(isCalled), prefix.at)
+    if (yields !== 'groups') return
+    for (const bound of [from, to]) {
+      const values = bound?.type === 'call' && bound.name === 'key' ? bound.args.length : Number(bound !== null)
+      this.#require(prefix.type === 'call' && prefix.args.length + values <= (index?.count?.length ?? -1), prefix.at)
+    }
+  }
+
+  #path({ target, steps }: Path): void {
+    this.#steps(steps)
+    const index = this.#indexes.find(({ name }) => target.type === 'call' && target.name === name)
+    if (index === undefined || target.type !== 'call') return this.#expression(target)
+    const name = steps.length === 1 && steps[0]?.type === 'member' && steps[0].name
+    this.#require(name === 'count' || (name === 'sum' && index.sum !== undefined), target.at)
+    this.#require(target.args.length === index.count?.length, target.at)
+    this.#expressions(target.args)
   }
 
   #call({ name, args, at }: CallExpression, isScanned = false): void {

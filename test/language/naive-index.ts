@@ -2,7 +2,7 @@ import type { IndexDeclaration, KeyDeclaration } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { splitKey } from './naive-key.ts'
 import type { NaiveTypes } from './naive-types.ts'
-import { compare, kindOf } from './naive-values.ts'
+import { compare, kindOf, mapOf } from './naive-values.ts'
 
 /** A record as a scan finds it. Rows are sorted by `order`, which holds the indexed values and then the key. */
 export interface Row {
@@ -47,3 +47,20 @@ export function compareLeading(values: readonly Value[], leading: readonly Value
 }
 
 const SCALARS: readonly string[] = ['string', 'int', 'float', 'bool', 'bytes']
+
+/** Counts the rows, and adds up the summed field if the index has one. */
+export function totalsOf({ sum }: IndexDeclaration, rows: readonly Row[], types: NaiveTypes): Value {
+  const totals: [string, Value][] = [['count', BigInt(rows.length)]]
+  if (sum === undefined) return mapOf(totals)
+  const addends = rows.map(({ value }) => (value instanceof Map ? value.get(types.nameOf(sum)) : null))
+  return mapOf([...totals, ['sum', addends.filter((each) => typeof each === 'bigint').reduce((a, b) => a + b, 0n)]])
+}
+
+/** Returns one row for each group. Its `order` holds the group's values, and its value holds the totals. */
+export function groupsOf(index: IndexDeclaration, rows: readonly Row[], types: NaiveTypes): Row[] {
+  return rows.flatMap((row) => {
+    const order = row.order.slice(0, index.count?.length)
+    const members = rows.filter((other) => compareLeading(other.order, order) === 0)
+    return members[0] === row ? [{ order, key: '', value: totalsOf(index, members, types) }] : []
+  })
+}

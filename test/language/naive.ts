@@ -26,8 +26,8 @@ import { add, arithmetic, negate } from './naive-arithmetic.ts'
 import { type BuiltinContext, contains, naiveBuiltins, textOf } from './naive-builtins.ts'
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
-import { compareLeading, hasDuplicate, type Row, rowsOf } from './naive-index.ts'
-import { joinKey } from './naive-key.ts'
+import { compareLeading, groupsOf, hasDuplicate, type Row, rowsOf, totalsOf } from './naive-index.ts'
+import { joinKey, splitKey } from './naive-key.ts'
 import { type Lifetime, NaiveStore, type State } from './naive-store.ts'
 import { NaiveTypes, typedVariables } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
@@ -258,7 +258,11 @@ class Run {
   }
 
   /** Returns the rows within the leading values and the bounds, in ascending order. */
-  #indexRange(index: IndexDeclaration, { prefix, from, to }: Pick<Scan, 'prefix' | 'from' | 'to'>, isDelete = false) {
+  #indexRange(
+    index: IndexDeclaration,
+    { prefix, yields, from, to }: Pick<Scan, 'prefix' | 'yields' | 'from' | 'to'>,
+    isDelete = false,
+  ) {
     const types = this.#types.columnTypes(index, this.#declarationOf(prefix) as KeyDeclaration)
     const valuesOf = (nodes: readonly Expression[], first: number, mayBeNull: boolean) =>
       nodes.flatMap((node, offset): Value[] => {
@@ -280,27 +284,61 @@ class Run {
     })
     if (rows.length > 0 && rows.length < all.length) this.#reached.add('bounded index')
     if (new Set(rows.map(({ key }) => key)).size < rows.length) this.#reached.add('repeated record')
-    return rows
+    if ([...leading, ...lower, ...upper].some((value) => typeof value === 'string' && value.length > 768))
+      this.#reached.add('long value')
+    return yields === 'groups' ? groupsOf(index, rows, this.#types) : rows
+  }
+
+  #skip({ offset }: Scan, rows: Row[]): Row[] {
+    if (offset === undefined) return rows
+    const count = this.#value(offset)
+    if (typeof count !== 'bigint') throw new NaiveFault('type_error', offset.at)
+    if (count < 0n) throw new NaiveFault('invalid_argument', offset.at)
+    if (count > 0n && count < rows.length) this.#reached.add('offset')
+    return rows.slice(Number(count))
+  }
+
+  /** Returns what a scan yields for a row. */
+  #pair({ prefix, yields, at }: Scan, { order, key, value }: Row): [Value, Value] {
+    if (yields === undefined) return [key, this.#found(prefix, key, value, at)]
+    const [index, declaration] = [this.#indexOf(prefix), this.#declarationOf(prefix) as KeyDeclaration]
+    this.#reached.add(`${yields} of ${index ? 'an index' : 'a key'}`)
+    const types = index ? this.#types.columnTypes(index, declaration) : []
+    const fields = new Map<string, Value>()
+    for (const [position, column] of index?.columns.slice(0, order.length).entries() ?? [])
+      fields.set(
+        this.#types.nameOf(column),
+        this.#types.convert(order[position] as Value, types[position] as TypeNode, at),
+      )
+    if (yields === 'groups') {
+      checkedTotal(partOf(value, 'sum', at), prefix.at)
+      return [mapOf([...fields]), value]
+    }
+    for (const [position, part] of declaration.parts.entries())
+      if ('name' in part) fields.set(part.name, this.#types.convert(splitKey(key)[position] as Value, part.type, at))
+    this.#keyTypes.set(key, declaration.value)
+    return [key, mapOf([...fields])]
   }
 
   #page(node: Scan): Value {
     const index = this.#indexOf(node.prefix)
     const all = index
       ? this.#indexRange(index, node)
-      : this.#scan({ ...node, after: null, limit: null, isReverse: false }).map(
-          ([key, value]): Row => ({ order: [key], key, value }),
-        )
+      : this.#scan({ ...node, after: null, limit: null, isReverse: false })
     const last = this.#cursors.get(node.after && this.#value(node.after))
     const direction = node.isReverse ? -1 : 1
-    const rows = (node.isReverse ? all.toReversed() : all).filter(
+    const following = (node.isReverse ? all.toReversed() : all).filter(
       ({ order }) => last === undefined || compareLeading(order, last.order) * direction > 0,
     )
+    const rows = this.#skip(node, following)
     const limit = this.#limit(node, false) ?? 0
     if (limit === 0) throw new NaiveFault('invalid_argument', node.limit?.at ?? null)
     const next = rows.length > limit ? `cursor ${this.#cursors.size}` : null
     if (next !== null) this.#cursors.set(next, rows[limit - 1] as Row)
     else if (last !== undefined) this.#reached.add('last of several pages')
-    const items = rows.slice(0, limit).map(({ key, value }) => this.#found(node.prefix, key, value, node.at))
+    const items = rows
+      .slice(0, limit)
+      .map((row) => (node.yields === 'groups' ? this.#pair(node, row) : this.#pair(node, row)[1]))
     return mapOf([
       ['items', items],
       ['next', next],
@@ -391,7 +429,7 @@ class Run {
       }
       case 'delete':
         if (statement.key.type === 'scan') {
-          for (const [key] of this.#scan(statement.key, true)) this.#store.put(key, null)
+          for (const { key } of this.#scan(statement.key, true)) this.#store.put(key, null)
         } else this.#store.put(this.#key(statement.key), null)
         return
       case 'assignment': {
@@ -545,7 +583,7 @@ class Run {
         return this.#get(node)
       case 'scan':
         if (node.isPage) return this.#page(node)
-        return this.#scan(node).map(([key, value]) => [key, this.#found(node.prefix, key, value, node.at)])
+        return this.#scan(node).map((row) => this.#pair(node, row))
       case 'call':
         return this.#call(node)
       case 'unary': {
@@ -622,6 +660,12 @@ class Run {
   }
 
   #path({ target, steps }: Path): Value {
+    const index = this.#indexOf(target)
+    if (index !== undefined && steps[0]?.type === 'member') {
+      const rows = this.#indexRange(index, { prefix: target, from: null, to: null })
+      if (rows.length > 1) this.#reached.add(`${steps[0].name} of a group`)
+      return checkedTotal(partOf(totalsOf(index, rows, this.#types), steps[0].name, target.at), target.at)
+    }
     let value = this.#value(target)
     for (const step of steps) {
       if (step.isOptional) this.#reached.add(`optional ${step.type} of ${kindOf(value)}`)
@@ -675,12 +719,12 @@ class Run {
     return sum
   }
 
-  #scan(node: Scan, isDelete = false): [string, Value][] {
+  #scan(node: Scan, isDelete = false): Row[] {
     const index = this.#indexOf(node.prefix)
     if (index !== undefined) {
       const rows = this.#indexRange(index, node, isDelete)
       if (node.isReverse && rows.reverse().length > 1) this.#reached.add('reverse index')
-      return rows.slice(0, this.#limit(node, isDelete)).map(({ key, value }) => [key, value])
+      return this.#skip(node, rows).slice(0, this.#limit(node, isDelete))
     }
     const operand = (part: Expression): Value => {
       const before = this.#nullsAdded
@@ -706,7 +750,7 @@ class Run {
       return key.startsWith(prefix) && isInside && order > 0
     })
     if (node.isReverse) found.reverse()
-    return found.slice(0, limit)
+    return found.slice(0, limit).map(([key, value]) => ({ order: [key], key, value }))
   }
 
   #limit(node: Scan, isDelete: boolean): number | undefined {
@@ -718,6 +762,11 @@ class Run {
     if (!isDelete && limit > SCAN_MAX) throw new NaiveFault('limit_exceeded', at)
     return Number(limit)
   }
+}
+
+function checkedTotal(total: Value, at: number): Value {
+  if (typeof total === 'bigint' && (total < -(2n ** 63n) || total >= 2n ** 63n)) throw new NaiveFault('overflow', at)
+  return total
 }
 
 function partOf(value: Value, index: Value, at: number): Value {

@@ -34,6 +34,11 @@ const RELEASES = [
     newer: ['page', 'index', 'unique', 'of'],
     words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep', 'continue'],
   },
+  {
+    file: '5.ohm',
+    newer: ['groups', 'columns', 'offset', 'count'],
+    words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep', 'continue', 'page'],
+  },
 ].map(({ file, newer, words }) => {
   const grammar = ohm.grammar(readFileSync(new URL(`./released/${file}`, import.meta.url), 'utf8'))
   return { file, newer, words, read: parserFor(grammar) }
@@ -47,14 +52,14 @@ type Tree = string | readonly Tree[]
  * children before trees are compared.
  */
 function isTransparent(node: ohm.Node): boolean {
-  return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
+  return node.isIteration() || ['Key', 'PlainKey', 'Clauses'].includes(node.ctorName)
 }
 
 /**
  * Creates a parser for the given grammar. The parser returns null on a syntax error. Otherwise it returns a tree of
  * rule names, with tokens as leaves.
  */
-function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
+function parserFor(of: ohm.Grammar): (text: string, rule?: string) => Tree | null {
   const semantics = of.createSemantics()
   const trees = (nodes: readonly ohm.Node[]): readonly Tree[] =>
     nodes.flatMap((node) => (isTransparent(node) ? trees(node.children) : [node.tree()]))
@@ -72,8 +77,8 @@ function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
       return [this.ctorName, ...trees(children).filter((child) => child.length > 0)]
     },
   })
-  return (text) => {
-    const match = of.match(text)
+  return (text, rule) => {
+    const match = of.match(text, rule)
     return match.succeeded() ? semantics(match).tree() : null
   }
 }
@@ -183,5 +188,17 @@ test.each([
   'x = scan "a" after page reverse limit (1); y = [page for page in page if (page)]; z = scan "a" to page after (1);',
   'if page { } index = of; unique(index); unique = index; for index, of in unique { }',
 ])('page remains a name in %s', (text) => {
-  expect(keepsItsTree(RELEASES.at(-1) as Release, text)).toBe(true)
+  expect(keepsItsTree(RELEASES[3] as Release, text)).toBe(true)
+})
+
+test.each(['count', 'sum', 'groups', 'columns', 'offset'])('%s remains a name in a module of 0.5.0', (word) => {
+  const text = `module W; type W = {W: int}; key W("k", W: int): W; index W of W(W);
+    export program W(W: int): W {
+      W = scan W(W) from W to W after W reverse limit W; W = page W(W) after W limit W; W = page W (W) limit (W);
+      put W W; put W(W) W ttl W; put W scan W; W = expires W; W = scan W from expires W limit W; W(W);
+      for W, W in scan W { W.W = get W(W).W; } delete scan W(W); return [W for W in scan W if W];
+    }`.replaceAll('W', word)
+  const tree = (RELEASES[4] as Release).read(text, 'Module')
+  expect(tree).not.toBeNull()
+  expect(parseCurrent(text, 'Module')).toEqual(tree)
 })

@@ -1,5 +1,6 @@
 import type { Field, ModuleNode, TypeNode } from '../../../lang/ast.ts'
 import { compile, compileModule, LanguageError } from '../../../lang/index.ts'
+import { columnsType, groupType } from '../../../lang/indexes/columns.ts'
 import { isWord } from '../../../lang/module/signature.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import { parseShape, treeOf } from '../../../lang/parse/parse.ts'
@@ -26,6 +27,8 @@ export function rename(source: Source, token: Token, name: string): readonly Tok
     throw new Rejection('only programs, keys, indexes, types, parameters and variables can be renamed')
   if (meaning.startsWith('field'))
     throw new Rejection('a field cannot be renamed here, because stored values contain its name')
+  if (meaning.startsWith('yielded'))
+    throw new Rejection('this part cannot be renamed here, because the results of columns or groups contain its name')
   if (!isWord(name)) throw new Rejection(`${JSON.stringify(name)} is not a valid name`)
   const pieces = tokens.map(({ start }, index) => source.text.slice(tokens[index - 1]?.end, start) + name)
   const renamed = new Source(pieces.join('') + source.text.slice(tokens.at(-1)?.end))
@@ -69,7 +72,7 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
 
   const addField = (at: number, fields: Fields = []) => {
     const field = fields.find(({ name }) => name === tokens[at]?.text)
-    if (field) meanings.set(at, `field ${field.at}`)
+    if (field) meanings.set(at, meanings.get(field.at) ?? `field ${field.at}`)
   }
   const addType = (type: TypeNode | null | undefined): void => {
     if (type?.kind === 'named') meanings.set(type.at, `type ${type.name}`)
@@ -95,15 +98,19 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
   for (const { at, name, isExported } of module.programs) meanings.set(at + (isExported ? 2 : 1), `call ${name}`)
 
   const indexes = compiled ? compiled.indexes : []
-  for (const { at, name, isUnique, key, columns } of indexes) {
+  for (const { at, name, isUnique, key, columns, count = [], sum } of indexes) {
     const nameAt = at + (isUnique ? 2 : 1)
     meanings.set(nameAt, `call ${name}`).set(nameAt + 2, `call ${key.name}`)
     for (const column of columns) {
       if (column.part !== undefined) meanings.set(column.at, `part ${key.at} ${column.name}`)
       else if (key.value.kind === 'record') addField(column.at, key.value.fields)
     }
+    for (const label of count) addField(label.at, columns)
+    if (sum && key.value.kind === 'record') addField(sum.at, key.value.fields)
   }
 
+  const scannable = new Map([...(compiled ? compiled.keys : []), ...indexes].map((each) => [each.name, each]))
+  const yielded = new Set<string | undefined>()
   const callable = new Set([...module.keys, ...indexes, ...module.programs].map(({ name }) => name))
   const programs = tree.type === 'module' ? tree.programs : [{ ...tree, parameters: [], result: null }]
   for (const { at: scope, parameters, result, body } of programs) {
@@ -120,12 +127,20 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
       if (node.type === 'variable' || node.type === 'assignment') addVariable(node.at)
       if (node.type === 'assignment') addType(node.declared)
       if (node.type === 'call' && callable.has(node.name)) meanings.set(node.at, `call ${node.name}`)
+      const scanned =
+        node.type === 'scan' && node.yields && node.prefix.type === 'call' && scannable.get(node.prefix.name)
+      if (scanned) {
+        const { fields } = node.yields === 'groups' && 'key' in scanned ? groupType(scanned) : columnsType(scanned)
+        for (const { at } of fields) yielded.add(meanings.get(at))
+      }
       if (node.type === 'map') for (const { at } of node.entries) addField(at, literals.get(node.at))
       for (const { type, at } of 'steps' in node ? node.steps : [])
         if (type === 'member') addField(at + 1, records.get(at - 1))
       for (const index of 'names' in node ? node.names.keys() : []) addVariable(forOf(tokens, node.at) + 1 + 2 * index)
     }
   }
+  for (const [at, meaning] of meanings)
+    if (meaning.startsWith('part') && yielded.has(meaning)) meanings.set(at, `yielded ${meaning}`)
   return meanings
 }
 

@@ -17,6 +17,8 @@ export function complete(source: Source, cursor: number): { from: number; sugges
     return { from: place.token.start + 1, suggestions: completeString(filled, place, cursor) }
   if (place === undefined || !/^\$?[A-Za-z_]/.test(place.token.text)) return { from: cursor, suggestions: [] }
   if (isField(place)) {
+    const totals = totalsAt(filled, place).map((label): Suggestion => ({ label, kind: 'field', detail: 'int' }))
+    if (totals.length > 0) return { from: place.token.start, suggestions: totals }
     const fields = [...(caseOf(inferReceiver(filled, place)?.type ?? [], 'map')?.fields ?? [])]
     const suggestions = fields.map(([label, type]): Suggestion => ({ label, kind: 'field', detail: describe(type) }))
     return { from: place.token.start, suggestions: suggestions.filter(({ label }) => isWord(label)) }
@@ -49,6 +51,8 @@ export function complete(source: Source, cursor: number): { from: number; sugges
 export function describeName(source: Source, place: Place): Description | undefined {
   const { text } = place.token
   if (!isName(place.token)) return undefined
+  // The clause `sum` of an index is not the built-in function.
+  if (place.section.kind === 'index' && place.section.tokens[place.index - 1]?.text === ')') return undefined
   const column = columnsAt(source, place)?.find(({ name }) => name.text === text)
   if (column !== undefined) return { detail: column.detail }
   const declaration = declarationOf(source, place)
@@ -73,10 +77,13 @@ export function findDefinition(source: Source, place: Place): Token | undefined 
   return receiver && field && source.placeAt(receiver.offsetOf(field.at))?.token
 }
 
-/** If the place is among the columns of an index, returns the parts of its key, and then the fields of the key's value. */
+/** If the place is in a list of an index declaration, returns the parts of its key, and then the fields of the key's value. */
 function columnsAt(source: Source, { section, index }: Place) {
   const [open] = section.kind === 'index' ? openBrackets(section.tokens, index) : []
-  const key = open === undefined ? undefined : findCallable(source, section.tokens[open - 1]?.text ?? '')
+  const key =
+    open === undefined
+      ? undefined
+      : findCallable(source, section.tokens[section.tokens.findIndex(({ text }) => text === '(') - 1]?.text ?? '')
   if (key?.kind !== 'key') return undefined
   // The value's type ends a declaration, and may be the name of another type.
   const isValue = ({ tokens }: Section, { kind, name }: Section) =>
@@ -87,6 +94,17 @@ function columnsAt(source: Source, { section, index }: Place) {
     ([name, ...type]) =>
       name && isName(name) ? { name, detail: source.text.slice(name.start, (type.at(-1) ?? name).end) } : [],
   )
+}
+
+/** Returns the totals that can follow `index(…).`. Inference cannot find them, because no other field compiles there. */
+function totalsAt(source: Source, { section: { tokens }, index }: Place): readonly string[] {
+  const open = tokens[index - 2]?.text === ')' ? openBrackets(tokens, index - 2).at(-1) : undefined
+  if (open === undefined || tokens[open - 2]?.text === 'scan') return []
+  const called = findCallable(source, tokens[open - 1]?.text ?? '')
+  if (called?.kind !== 'index') return []
+  return called.tokens
+    .filter((token, at) => isName(token) && called.tokens[at - 1]?.text === ')')
+    .map(({ text }) => text)
 }
 
 function isField({ section, index }: Place): boolean {

@@ -58,10 +58,11 @@ export async function compileFile(file: string, encoding?: string, isStrict = fa
 
 /**
  * Returns the errors and warnings of a compiled module, in source order. An error that does not prevent a deployment
- * becomes a warning, unless `isStrict` is set.
+ * becomes a warning, unless `isStrict` is set. Growing reads are reported only if it is set.
  */
 export function moduleProblems(file: string, text: string, module: Module, isStrict: boolean): readonly Problem[] {
-  const { notes, findings, errors } = module
+  const { notes, errors } = module
+  const findings = isStrict ? [...module.findings, ...module.growingReads] : module.findings
   const fails = (finding: ModuleFinding) => (isStrict ? finding.severity === 'error' : errors.has(finding))
   return [
     ...locate(file, text, 'error', [...notes, ...findings.filter(fails)]),

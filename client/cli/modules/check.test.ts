@@ -154,3 +154,37 @@ test('the shop example is formatted, and its generated code is up to date', asyn
   expect(await runClient(['check', shop])).toEqual(PASSED)
   expect(await runClient(['format', '--check', shop])).toEqual(PASSED)
 })
+
+test('only check warns about growing reads, and it still succeeds', async () => {
+  const growing = [
+    'n += len(scan post());',
+    'n += len([p for _, p in scan byTag("a") reverse]);',
+    'for _, _p in scan post() from key(1) { n += _p.likes; }',
+    'n += len(scan "log/" to "m");',
+    'n += len(scan byTag() groups);',
+    'delete scan post();',
+  ]
+  const file = save(
+    'blog.decree',
+    `module blog; key post("post", id: int): {tag: string, likes: int};
+    index byTag of post(tag) count(tag); export program p() { n = byTag("a").count;
+      ${growing.join('\n')}
+      n += len(scan post() limit 5) + len(scan post() from key(1) to key(9));
+      delete scan byTag("a"); // decree-ignore(growing-read)
+      return [n, page post() limit 5];
+    }`,
+  )
+  const { status, stdout } = await runClient(['check', '--json', file])
+  expect(JSON.parse(stdout).problems).toMatchObject(
+    growing.map((_, at) => ({ line: at + 3, severity: 'warning', rule: 'growing-read' })),
+  )
+  expect(status).toBe(0)
+  expect(await runClient(['types', file])).toMatchObject({ status: 0, stderr: '' })
+})
+
+test.each(['bench/applications/desk.decree', 'bench/applications/tpcc.decree', 'docs/examples/shop/shop.decree'])(
+  'check is silent on %s',
+  async (path) => {
+    expect(await runClient(['check', fileURLToPath(new URL(`../../../${path}`, import.meta.url))])).toEqual(PASSED)
+  },
+)

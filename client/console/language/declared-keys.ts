@@ -57,6 +57,11 @@ function declarationsOf(index: DeclaredIndex): string {
     const type = kind === 'union' ? 'string' : kind
     return part === undefined ? `${JSON.stringify(name)}: ${isList ? `[${type}?]` : type}` : []
   })
+  const { columns, count, sum } = index
+  if (sum && !columns.some(({ name, part }) => name === sum.name && part === undefined))
+    fields.push(`${JSON.stringify(sum.name)}: int?`)
+  const counted = count ? ` count(${count.map(({ name }) => JSON.stringify(name))})` : ''
+  const summed = sum ? ` sum(${JSON.stringify(sum.name)})` : ''
   const key = `key record(${parts}): ${fields.length > 0 ? `{${fields}}` : 'any'};`
-  return `${key} ${index.isUnique ? 'unique ' : ''}index ${formatIndex({ ...index, name: 'chosen of record' })};`
+  return `${key} ${index.isUnique ? 'unique ' : ''}index ${formatIndex({ ...index, name: 'chosen of record' })}${counted}${summed};`
 }

@@ -89,7 +89,7 @@ function explainLoss(change: Change, scope: ModuleScope | undefined, literals: r
   const name = abbreviate(assignment.name)
   const source = sourceOf(change)
   if (origin?.type === 'for') {
-    const isEntry = origin.each.type === 'scan' && origin.names[1] === assignment.name
+    const isEntry = origin.each.type === 'scan' && !origin.each.yields && origin.names[1] === assignment.name
     const advice = isEntry
       ? `add put ${abbreviate(origin.names[0])} ${name} after it`
       : 'collect the changed elements in a new list or map'
