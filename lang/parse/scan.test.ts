@@ -89,7 +89,8 @@ describe('the scanner and the grammar', () => {
     }
     const words = Object.keys(grammar.rules).filter(
       (rule) =>
-        !/^(module|export|program|string|type|key|unique|index|of)Word$/.test(rule) && /^[a-z]+Word$/.test(rule),
+        !/^(module|export|program|string|type|key|unique|index|of|count|sum)Word$/.test(rule) &&
+        /^[a-z]+Word$/.test(rule),
     )
     const free = words.filter((rule) => !NOT_RESERVED.includes(rule)).map((rule) => rule.slice(0, -'Word'.length))
     expect(free.sort()).toEqual([...reservedWords].sort())
@@ -223,7 +224,7 @@ test.each([
 
 const NOT_RESERVED = [
   'continueWord',
-  'pageWord',
+  ...['pageWord', 'groupsWord', 'columnsWord', 'offsetWord'],
   ...['fromWord', 'toWord', 'afterWord', 'reverseWord', 'limitWord', 'ttlWord', 'expiresWord', 'breakWord'],
   'readWord',
 ]

@@ -25,7 +25,8 @@ test('both interpreters agree on a series of transactions that write records and
       if (outcome.type === 'error') continue
       const revision = state.revision + 1
       const written = Array.from(outcome.result.writes, ([key, entry]) => [key, { ...entry, revision }] as const)
-      state = { revision, entries: new Map([...state.entries, ...written].filter(([, { value }]) => value !== null)) }
+      const latest = new Map([...state.entries, ...written])
+      state = { revision, entries: new Map([...latest].filter(([, { value }]) => value !== null)) }
     }
   }
   expect([...reached]).toEqual(
