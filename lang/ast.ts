@@ -83,12 +83,12 @@ export type Label = Omit<FieldNode, 'type'>
 
 /**
  * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, `T?` is
- * an optional value, and `"a" | "b"` is a union of strings.
+ * an optional value, and `"a" | "b"` is a union of strings. In `Base & {field: T}`, the record has a `base`.
  */
 export type TypeNode =
   | BuiltInType
   | { readonly kind: 'list' | 'map' | 'optional'; readonly of: TypeNode }
-  | { readonly kind: 'record'; readonly fields: readonly FieldNode[] }
+  | { readonly kind: 'record'; readonly fields: readonly FieldNode[]; readonly base?: Variable }
   | { readonly kind: 'union'; readonly members: readonly Literal[] }
   | { readonly kind: 'named'; readonly name: string; readonly at: number }
 
@@ -246,6 +246,7 @@ export type Expression =
   | Unary
   | Conditional
   | Logic
+  | Abort
   | Comparison
   | Sum
   | Product
@@ -304,6 +305,8 @@ export interface MapNode extends Node {
  * expression. `at` points to the key's first token.
  */
 export interface MapEntry extends Node {
+  /** Set for `{id}`, whose only token is both the key and a variable. */
+  readonly isShort?: true
   readonly key: Expression
   readonly value: Expression
 }
@@ -369,6 +372,12 @@ export interface Logic extends Node {
   readonly type: 'logic'
   readonly operator: '&&' | '||' | '??'
   readonly operands: readonly Expression[]
+}
+
+/** The last operand in `x ?? abort value`. */
+export interface Abort extends Node {
+  readonly type: 'abort'
+  readonly value: Expression
 }
 
 /** A chain of ternary operators, `a ? b : c ? d : otherwise`. `at` points to the first question mark. */

@@ -78,7 +78,7 @@ describe('a compile error', () => {
     ['put user/1 "x";', 'a literal key needs quotes'],
     ['put name: "x";', 'write put key value, with nothing between them'],
     ['if get a: { }', 'the body needs braces'],
-    ['return {a: 1, b};', 'a field is written name: value'],
+    ['return {a: 1, "b"};', 'a field is written name: value'],
     ['-- a comment', 'a comment begins with //'],
     ['return 1 }', 'there is no block to close'],
   ])('suggests a fix for %j', (text, advice) => {

@@ -1,4 +1,5 @@
 import { bind } from './compile/bind.ts'
+import { ABORTED } from './compile/calls.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
 import { languageError, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
@@ -181,7 +182,7 @@ export class BoundProgram implements Program {
 
   #execute(frame: Frame, options: RunOptions): RunResult {
     try {
-      this.#compiled.perform(frame)
+      this.#perform(frame)
       const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
       const gaps = frame.hasAborted ? undefined : frame.transaction.gaps
       if (frame.notes.found === undefined && gaps === undefined) return result
@@ -194,6 +195,14 @@ export class BoundProgram implements Program {
       return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
     } finally {
       options.onCost?.(frame.cost, frame)
+    }
+  }
+
+  #perform(frame: Frame): void {
+    try {
+      this.#compiled.perform(frame)
+    } catch (error) {
+      if (error !== ABORTED) throw error
     }
   }
 

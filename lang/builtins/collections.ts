@@ -23,6 +23,13 @@ const append = define(
   },
 )
 
+const first = define(
+  'first(list)',
+  'list -> *',
+  'the first element, or null if the list is empty',
+  ([list = null], call) => call.list(list, 'list')[0] ?? null,
+)
+
 const set = define(
   'set(x, k, v)',
   'list|map, any, any -> *',
@@ -106,7 +113,7 @@ const merge = define(
   },
 )
 
-export const collections = [append, set, unset, remove, merge, keys, values]
+export const collections = [first, append, set, unset, remove, merge, keys, values]
 
 function withElement(
   list: readonly Value[],

@@ -7,7 +7,7 @@ import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
 
-/** Thrown by `abort` to unwind nested calls between a module's programs. The abort value is in `frame.value`. */
+/** Thrown by `abort` to unwind expressions, and calls between a module's programs. The abort value is in `frame.value`. */
 export const ABORTED = new Error('the program has aborted')
 
 /** Compiles a call to another program in the same module. */

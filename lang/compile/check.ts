@@ -273,8 +273,18 @@ class Checker {
         return this.#call(expression)
       case 'unary':
         return this.#expression(expression.operand)
-      case 'logic':
+      case 'logic': {
+        const early = expression.operands.slice(0, -1).find(({ type }) => type === 'abort')
+        if (early)
+          throw new TokenError(
+            'syntax_error',
+            'abort must be the last operand of ??; put its value in parentheses',
+            early.at,
+          )
         return this.#all(expression.operands)
+      }
+      case 'abort':
+        return this.#expression(expression.value)
       case 'comparison':
         this.#expression(expression.left)
         return this.#expression(expression.right)

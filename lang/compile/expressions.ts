@@ -6,7 +6,7 @@ import { checkedKey, keyProblem } from '../keys.ts'
 import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
-import { compileRoutineCall } from './calls.ts'
+import { ABORTED, compileRoutineCall } from './calls.ts'
 import { compileSharingRead } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
 import { checkedEntry, checkedValue, checkingEntries, compileKeyCall, mayBeDeclared } from './declared-keys.ts'
@@ -77,6 +77,14 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
       if (operator === '??') return coalesce(operands.map(compile), at)
       const conditions = operands.map((operand) => compileBool(operand, scope, `an operand of ${operator}`))
       return shortCircuit(operator === '||', conditions, at)
+    }
+    case 'abort': {
+      const value = compile(expression.value)
+      return (frame) => {
+        frame.step(at)
+        frame.end(value(frame), true, at)
+        throw ABORTED
+      }
     }
     case 'comparison':
       return compileComparison(expression, scope)

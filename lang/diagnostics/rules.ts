@@ -40,6 +40,7 @@ export const RULES = {
   'unknown-rule': { severity: 'warning', since: '0.5.0' },
   'index-bound': { severity: 'warning', since: '0.6.0' },
   'always-unique': { severity: 'warning', since: '0.6.0' },
+  'empty-list': { severity: 'warning', since: '0.6.0' },
   'growing-read': { severity: 'warning', since: '0.6.0' },
 } as const
 

@@ -64,6 +64,7 @@ const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
   // Modules.
   [DECLARATION, /export @ type /, 'all types are exported; write type Name = ...;'],
+  [ANYWHERE, / type (\w+) (?:@ extends |= \{ @ \. \. \. )(\w+) /, 'write type $1 = $2 & {field: T};'],
   [DECLARATION, /export @ key /, 'all keys are exported; leave out "export"'],
   [
     ANYWHERE,

@@ -1,5 +1,5 @@
 import type { Declaration } from '../ast.ts'
-import { ABORTED, compileResult } from '../compile/calls.ts'
+import { compileResult } from '../compile/calls.ts'
 import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
 import type { Routine } from '../compile/evaluate.ts'
@@ -88,13 +88,9 @@ export class EntryPoint {
   }
 
   readonly perform = (frame: Frame): void => {
-    try {
-      const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
-      frame.end(value, false, this.#program.declaration.at)
-      if (this.#uniqueIndexes.length > 0) this.#reportUnenforced(frame)
-    } catch (error) {
-      if (error !== ABORTED) throw error
-    }
+    const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
+    frame.end(value, false, this.#program.declaration.at)
+    if (this.#uniqueIndexes.length > 0) this.#reportUnenforced(frame)
   }
 
   #reportUnenforced({ transaction }: Frame): void {

@@ -51,6 +51,8 @@ export class ResolvedModule {
   /** The declarations that are being resolved, outermost first. */
   readonly #open: (TypeDeclaration | KeyDeclaration | DeclarationNode)[] = []
   readonly #depths = new Map<Type, number>()
+  /** The number of fields that extensions have copied. */
+  #inherited = 0
 
   /** Throws a TokenError if a type is invalid. Without `literals`, omits the checks that depend on their values. */
   constructor({ name, at, types, keys, indexes, programs }: ModuleNode, literals?: readonly Value[]) {
@@ -88,8 +90,14 @@ export class ResolvedModule {
 
   /** Whether the module uses syntax that 0.5.0 rejects. */
   get usesCountSyntax(): boolean {
-    const isNew = (node: TreeNode) => node.type === 'scan' && (node.yields ?? node.offset) !== undefined
+    const declared = new Set([...this.keys.keys(), ...this.indexes.keys(), ...this.programs.map(({ name }) => name)])
+    const isNew = (node: TreeNode) =>
+      (node.type === 'scan' && (node.yields ?? node.offset) !== undefined) ||
+      (node.type === 'logic' && node.operands.at(-1)?.type === 'abort') ||
+      (node.type === 'map' && node.entries.some(({ isShort }) => isShort)) ||
+      (node.type === 'call' && node.name === 'first' && !declared.has(node.name))
     return (
+      [...this.types.keys()].some(({ definition }) => 'base' in definition) ||
       [...this.indexes.values()].some(({ count }) => count) ||
       this.programs.some(({ body }) => flatten(body).some(isNew))
     )
@@ -201,7 +209,8 @@ export class ResolvedModule {
         return { kind: 'union', values: members.map(({ name }) => name) }
       }
       case 'record': {
-        const fields = this.#fields(node.fields, 'field', depth + 1)
+        const own = this.#fields(node.fields, 'field', depth + 1)
+        const fields = node.base ? this.#extended(node.base, own, depth) : own
         return this.#around(
           { kind: 'record', fields },
           fields.map(({ type }) => type),
@@ -219,6 +228,18 @@ export class ResolvedModule {
       default:
         return node
     }
+  }
+
+  #extended(base: Named, own: readonly Field[], depth: number): readonly Field[] {
+    const type = this.#reference(base, depth)
+    if (type.kind !== 'record')
+      throw syntaxError(`only a record can be extended, and ${abbreviate(base.name)} is not one`, base.at)
+    this.#inherited += type.fields.length
+    if (this.#inherited > limits.moduleTokensMax)
+      throw exceeded('moduleTokensMax', `inheriting ${this.#inherited} fields`, this.#inherited, base.at)
+    const fields = [...type.fields, ...own]
+    checkDistinct(fields, 'field')
+    return fields
   }
 
   #reference({ name, at }: Named, depth: number): Type {

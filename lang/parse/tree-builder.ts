@@ -121,6 +121,8 @@ semantics.addOperation<Built>('tree', {
   Fields_none: (_nothing) => Object.freeze([]),
   Field: (name, _colon, type) => Object.freeze({ ...labelOf(name), type: type.tree() }),
   Type: (type, sign) => (sign.numChildren === 0 ? type.tree() : Object.freeze({ kind: 'optional', of: type.tree() })),
+  Extension: (base, _sign, _open, fields, _close) =>
+    Object.freeze({ kind: 'record', fields: fields.tree(), base: base.tree() }),
   RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as TypeNode,
   RequiredType_named: (name) => Object.freeze({ kind: 'named', name: name.sourceString, at: tokenOf(name) }),
   RequiredType_union: (members) => Object.freeze({ kind: 'union', members: members.asIteration().tree() }),
@@ -173,6 +175,7 @@ semantics.addOperation<Built>('tree', {
 
   Expression: (first, signs, rest, choices) => conditionalOf(logicOf('??', first, signs, rest), choices),
   Coalesce: (first, signs, rest) => logicOf('??', first, signs, rest),
+  Abort: (word, value) => Object.freeze({ type: 'abort', value: value.tree(), at: tokenOf(word) }),
   Or: (first, signs, rest) => logicOf('||', first, signs, rest),
   And: (first, signs, rest) => logicOf('&&', first, signs, rest),
   Comparison: (first, signs, rest) => {
@@ -230,7 +233,12 @@ semantics.addOperation<Built>('tree', {
   Map: (open, pairs, _close) => Object.freeze({ type: 'map', entries: pairs.tree(), at: tokenOf(open) }),
   Pairs_some: (pairs, _comma) => pairs.asIteration().tree(),
   Pairs_none: (_nothing) => Object.freeze([]),
-  Pair: (key, _colon, value) => Object.freeze({ key: key.tree(), value: value.tree(), at: tokenOf(key) }),
+  Pair_short: (name) => {
+    const at = tokenOf(name)
+    const key = Object.freeze({ type: 'constant', value: name.sourceString, at })
+    return Object.freeze({ key, value: name.tree(), isShort: true, at })
+  },
+  Pair_long: (key, _colon, value) => Object.freeze({ key: key.tree(), value: value.tree(), at: tokenOf(key) }),
   Call: (name, _open, args, _close) =>
     Object.freeze({ type: 'call', name: name.sourceString, args: args.tree(), at: tokenOf(name) }),
   Read: readOf,

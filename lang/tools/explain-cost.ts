@@ -309,6 +309,9 @@ class Estimator {
         return this.#call(expression)
       case 'unary':
         return sumCosts(costs.step, this.#expression(expression.operand))
+      case 'abort':
+        this.#abortingCalls += 1
+        return sumCosts(costs.step, this.#expression(expression.value))
       case 'logic':
         return this.#logic(expression.operands)
       case 'comparison':

@@ -108,6 +108,8 @@ export class ExpressionLayouts {
         return this.#path(expression)
       case 'unary':
         return [expression.operator, this.of(expression.operand, PRECEDENCE.unary)]
+      case 'abort':
+        return ['abort ', this.of(expression.value, PRECEDENCE.postfix)]
       case 'logic': {
         const [first, ...rest] = expression.operands.map((operand) =>
           this.of(operand, PRECEDENCE[expression.operator] + 1),
@@ -177,7 +179,8 @@ export class ExpressionLayouts {
     return bracketed('{', separated(entries.map((entry) => this.#entry(entry))), closing(','), '}')
   }
 
-  #entry({ key, value }: MapEntry): Layout {
+  #entry({ key, value, isShort }: MapEntry): Layout {
+    if (isShort) return this.of(value)
     const isWord = key.type === 'constant' && typeof key.value === 'string'
     return [this.#key(key, isWord), ': ', this.of(value)]
   }

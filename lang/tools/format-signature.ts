@@ -62,7 +62,7 @@ export function typeLayout(type: TypeNode, layouts: ExpressionLayouts): Layout {
     case 'optional':
       return [typeLayout(type.of, layouts), '?']
     case 'record':
-      return fieldsLayout('{', type.fields, '}', layouts)
+      return fieldsLayout(type.base ? `${type.base.name} & {` : '{', type.fields, '}', layouts)
     case 'union':
       return group(indent(type.members.map((member, index) => [index === 0 ? '' : [line, '| '], layouts.of(member)])))
     case 'named':

@@ -15,6 +15,7 @@ import {
   mapOf,
   NEVER,
   NOT_NULL,
+  NULL,
   onlyString,
   SCALARS,
   without,
@@ -98,6 +99,8 @@ function dependentResult(
       return BOOL
     case 'slice':
       return relations.mapCases(first, ({ kind, of, hazard }) => [{ kind, of, hazard }])
+    case 'first':
+      return relations.mapCases(first, (one) => one.items?.[0] ?? relations.join(relations.parts(one), NULL))
     case 'append':
       return listOf(relations.join(parts, second))
     case 'remove':
@@ -126,7 +129,9 @@ function dependentResult(
       const open = relations.mapCases(first, (one) => [
         { ...one, declared: undefined, origin: originOf(one, operations) },
       ])
-      return operations.withElement(open, second, ABSENT, at)
+      const rest = operations.withElement(open, second, ABSENT, at)
+      const isPartial = !relations.isBefore('0.6.0') && first.every(isDeclared)
+      return isPartial ? rest.map((one) => (one.fields ? { ...one, isPartial } : one)) : rest
     }
     case 'merge':
       return relations.mapCases(first, (a) => relations.mapCases(second, (b) => merged(a, b, at, operations)))
@@ -139,14 +144,20 @@ function merged(a: Case, b: Case, at: number, operations: Operations): Inferred 
   const { relations } = operations
   const fields = new Map<string, Inferred>()
   for (const name of new Set([...(a.fields?.keys() ?? []), ...(b.fields?.keys() ?? [])])) {
-    let later = b.declared === undefined ? relations.field(b, name) : (b.fields?.get(name) ?? ABSENT)
+    let later = isDeclared(b) ? (b.fields?.get(name) ?? ABSENT) : relations.field(b, name)
+    if (b.isPartial && later === ABSENT && !a.fields?.has(name)) continue
     const earlier = relations.field(a, name)
     // In a patch, an optional field is assumed to be omitted rather than null.
-    if (b.declared && caseOf(later, 'null') && a.fields?.has(name)) later = [...without(later, 'null'), ...ABSENT]
+    if (isDeclared(b) && caseOf(later, 'null') && a.fields?.has(name))
+      later = [...without(without(later, 'null'), 'absent'), ...ABSENT]
     if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
     fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }
   return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER), originOf(a, operations) ?? originOf(b, operations))
+}
+
+function isDeclared({ declared, isPartial }: Case): boolean {
+  return declared !== undefined || isPartial === true
 }
 
 function originOf({ declared, origin }: Case, { relations }: Operations): Case['origin'] {

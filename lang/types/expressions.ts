@@ -231,6 +231,9 @@ export class Expressions {
           type = this.#operations.arithmetic(operator, type, this.infer(operand, scope), at)
         return type
       }
+      case 'abort':
+        this.infer(node.value, scope)
+        return NEVER
       case 'path':
         return this.#path(node, scope)
     }
@@ -391,8 +394,13 @@ export class Expressions {
   }
 
   #coalesce({ operands }: Logic, scope: Scope): Inferred {
-    const types = operands.map((operand) => this.infer(operand, scope.branch()))
+    const mayAbort = operands.at(-1)?.type === 'abort'
+    const types = operands.map((operand, index) =>
+      this.infer(operand, mayAbort && index === 0 ? scope : scope.branch()),
+    )
     this.observeExpected(operands.at(-1), types[0] ?? ANY)
+    const [tested, second] = operands
+    if (tested && second?.type === 'abort') scope.apply(this.#assume(tested, NOT_NULL, scope) ?? NO_CHANGES)
     const all = this.#relations.joinAll(types)
     return types.every((type) => caseOf(type, 'null')) ? all : without(all, 'null')
   }
@@ -403,6 +411,14 @@ export class Expressions {
     if (index !== undefined) type = fromDeclared(totalsType(index))
     for (const step of steps) {
       this.#observe(step.at - 1, type)
+      if (
+        step.isOptional &&
+        step.type === 'index' &&
+        this.position(step.index) === 0 &&
+        type.length === 1 &&
+        caseOf(type, 'list')
+      )
+        this.#operations.report(step.at, '?.[0] still fails if this list is empty; write first(list)', 'empty-list')
       if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
       // A missing test for null is reported only at the first use.
       if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isBefore('0.4.0'))

@@ -17,6 +17,8 @@ export interface Case {
   readonly declared?: Type | undefined
   /** The declared record from which `merge` or `unset` built this map. */
   readonly origin?: Type | undefined
+  /** Set if the map is a declared record from which `unset` has only removed fields. */
+  readonly isPartial?: true | undefined
   /** The possible values of a string or bool, if they are known. */
   readonly values?: ReadonlySet<string> | undefined
   /** The elements of a list, or the values of a map other than its `fields`. */

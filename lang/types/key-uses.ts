@@ -82,7 +82,7 @@ function checkCall(node: CallExpression, context: Context): void {
       operations.report(
         node.args[index]?.at ?? node.at,
         `this is a whole key of ${whole.name}, but ${node.name} expects only the part ${abbreviate(name)}`,
-        'key-misuse',
+        'partial-key',
       )
   }
 }

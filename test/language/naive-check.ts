@@ -220,6 +220,8 @@ class Checker implements NaiveFacts {
         return this.#call(node)
       case 'unary':
         return this.#expression(node.operand)
+      case 'abort':
+        return this.#expression(node.value)
       case 'logic':
         return this.#expressions(node.operands)
       case 'comparison':

@@ -15,6 +15,8 @@ export class NaiveTypes {
 
   /** Follows names until it reaches a definition. */
   defined(type: TypeNode): TypeNode {
+    const base = type.kind === 'record' && type.base && this.defined({ ...type.base, kind: 'named' })
+    if (base && base.kind === 'record') return { kind: 'record', fields: [...base.fields, ...type.fields] }
     if (type.kind !== 'named' || this.#tree.type !== 'module') return type
     return this.defined(this.#tree.types.find(({ name }) => name === type.name)?.definition as TypeNode)
   }

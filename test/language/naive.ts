@@ -591,6 +591,8 @@ class Run {
         if (node.operator === '-') return negate(operand, node.at)
         return !asBool(operand, node.operand.at)
       }
+      case 'abort':
+        throw new Completion('aborted', this.#value(node.value), node.at)
       case 'logic':
         return this.#logic(node)
       case 'comparison':

@@ -338,6 +338,10 @@ class Layout {
         const at = this.#emit(node.operator)
         return { type: 'unary', operator: node.operator, operand: this.#expression(node.operand, LEVEL.unary), at }
       }
+      case 'abort': {
+        const at = this.#emit('abort')
+        return { type: 'abort', value: this.#expression(node.value, LEVEL.unary + 0.5), at }
+      }
       case 'logic':
         return this.#logic(node)
       case 'comparison': {

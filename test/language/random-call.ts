@@ -75,6 +75,7 @@ export const SIGNATURES: readonly Signature[] = [
   ['list', 'sort', 'list', 'string'],
   ['list', 'sort', 'list', 'int'],
   ['list', 'reverse', 'list'],
+  ['int', 'first', 'list'],
   ['list', 'remove', 'list', 'null'],
   ['list', 'range', 'int'],
   ['list', 'range', 'int', 'int'],

@@ -346,6 +346,7 @@ export class TreeGenerator {
     if (choice < 6) {
       const first = this.#choices.chance(50) ? this.#read(depth) : this.#leaf('null')
       const operands = [first, ...this.#some(1, 2, () => this.expression(wanted, depth - 1))]
+      if (choice === 0) operands.push({ type: 'abort', value: operands.pop() ?? first, at: 0 })
       return { type: 'logic', operator: '??', operands, at: 0 }
     }
     if (choice < 9) return this.#path(this.expression(this.#choices.pick(['map', 'list']), depth - 1), depth)

@@ -203,6 +203,11 @@ it('renames a variable in a plain program', () => {
   expect(rename(source, source.tokens[0]!, 'count').map(({ start }) => start)).toEqual([0, 19])
 })
 
+it('keeps the name of a field when it renames the variable in {n}', () => {
+  const source = new Source('n = 1; return [{n}, n];')
+  expect(rename(source, source.tokens.at(-3)!, 'm').map(({ newText }) => newText)).toEqual(['m', 'n: m', 'm'])
+})
+
 it('checks and completes a plain program', () => {
   expect(diagnose(new Source('put "a";'))).toMatchObject([{ start: 7, severity: 'error' }])
   expect(complete(new Source('total = 1; return tot'), 21)).toMatchObject({

@@ -20,9 +20,9 @@ export function findReferences(source: Source, token: Token): readonly Token[] {
 }
 
 /** Returns the tokens to replace. Throws a `Rejection` if the new name would change the meaning of any code. */
-export function rename(source: Source, token: Token, name: string): readonly Token[] {
+export function rename(source: Source, token: Token, name: string): readonly (Token & { readonly newText: string })[] {
   const at = source.tokens.indexOf(token)
-  const { meaning, tokens } = occurrencesOf(source, at)
+  const { meaning, tokens, short } = occurrencesOf(source, at)
   if (meaning === undefined)
     throw new Rejection('only programs, keys, indexes, types, parameters and variables can be renamed')
   if (meaning.startsWith('field'))
@@ -30,26 +30,30 @@ export function rename(source: Source, token: Token, name: string): readonly Tok
   if (meaning.startsWith('yielded'))
     throw new Rejection('this part cannot be renamed here, because the results of columns or groups contain its name')
   if (!isWord(name)) throw new Rejection(`${JSON.stringify(name)} is not a valid name`)
-  const pieces = tokens.map(({ start }, index) => source.text.slice(tokens[index - 1]?.end, start) + name)
+  const edits = tokens.map((each) => ({ ...each, newText: short.has(each) ? `${each.text}: ${name}` : name }))
+  // Each `{id}` that becomes `{id: name}` adds two tokens.
+  const moved = at + 2 * tokens.filter((each) => short.has(each) && each.start <= token.start).length
+  const pieces = edits.map(({ start, newText }, index) => source.text.slice(tokens[index - 1]?.end, start) + newText)
   const renamed = new Source(pieces.join('') + source.text.slice(tokens.at(-1)?.end))
-  if (occurrencesOf(renamed, at, `cannot rename to ${name}`).tokens.length !== tokens.length)
+  if (occurrencesOf(renamed, moved, `cannot rename to ${name}`).tokens.length !== tokens.length)
     throw new Rejection(`the name ${name} is already in use`)
-  return tokens
+  return edits
 }
 
 function occurrencesOf(source: Source, at: number, failure = 'the file must compile first') {
   try {
-    const meanings = meaningsOf(source)
+    const short = new Set<Token | undefined>()
+    const meanings = meaningsOf(source, short)
     const meaning = meanings.get(at)
-    return { meaning, tokens: source.tokens.filter((_, index) => meaning && meanings.get(index) === meaning) }
+    return { meaning, short, tokens: source.tokens.filter((_, index) => meaning && meanings.get(index) === meaning) }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     throw new Rejection(`${failure}: ${error.message.split('\n')[0]}`)
   }
 }
 
-/** Maps the index of each name's token to a string that identifies what the name refers to. */
-function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
+/** Maps the index of each name's token to a string that identifies what the name refers to. Adds the names in `{id}` to `short`. */
+function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): ReadonlyMap<number, string> {
   const meanings = new Map<number, string>()
   /** The fields of the record that ends at each token, and of the record that the literal at each token should be. */
   const [records, literals] = [new Map<number, Fields>(), new Map<number, Fields>()]
@@ -76,6 +80,7 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
   }
   const addType = (type: TypeNode | null | undefined): void => {
     if (type?.kind === 'named') meanings.set(type.at, `type ${type.name}`)
+    if (type?.kind === 'record' && type.base) addType({ ...type.base, kind: 'named' })
     if (type && 'of' in type) addType(type.of)
     for (const field of type?.kind === 'record' ? type.fields : []) {
       meanings.set(field.at, `field ${field.at}`)
@@ -133,7 +138,10 @@ function meaningsOf({ text, tokens }: Source): ReadonlyMap<number, string> {
         const { fields } = node.yields === 'groups' && 'key' in scanned ? groupType(scanned) : columnsType(scanned)
         for (const { at } of fields) yielded.add(meanings.get(at))
       }
-      if (node.type === 'map') for (const { at } of node.entries) addField(at, literals.get(node.at))
+      for (const { at, isShort } of node.type === 'map' ? node.entries : []) {
+        if (isShort) short.add(tokens[at])
+        else addField(at, literals.get(node.at))
+      }
       for (const { type, at } of 'steps' in node ? node.steps : [])
         if (type === 'member') addField(at + 1, records.get(at - 1))
       for (const index of 'names' in node ? node.names.keys() : []) addVariable(forOf(tokens, node.at) + 1 + 2 * index)

@@ -144,7 +144,8 @@ export function serveEditor(): Promise<never> {
   connection.onRenameRequest(({ newName, ...request }) => {
     const { source, place, rangeOf } = readAt(request)
     if (place === undefined) return null
-    const edits = () => rename(source, place.token, newName).map((name) => ({ range: rangeOf(name), newText: newName }))
+    const edits = () =>
+      rename(source, place.token, newName).map((name) => ({ range: rangeOf(name), newText: name.newText }))
     return orRejection(() => ({ changes: { [request.textDocument.uri]: edits() } }))
   })
   connection.onDocumentSymbol(({ textDocument }) => {
