@@ -12,60 +12,54 @@ import {
 } from './value.ts'
 import { typeName } from './values.ts'
 
-/** The origin of a field that the program has set. */
-export const CHANGED = -1
+/** What the records with the same fields and the same assignments share. */
+interface Shape extends Pick<Fields, 'names' | 'types'> {
+  /** Each field's position in the encoded record. For a changed field, `~origin` is the index of its value. */
+  readonly origins: readonly number[]
+}
 
 /** An encoded record in which a program has set some fields. The bytes of the other fields are copied when it is written. */
 export class ChangedRecord extends Lazy implements Fields {
   readonly type = 'map'
   readonly base: EncodedFields
-  names: readonly string[]
-  readonly types: TypeName[]
-  /** Each field's position in `base`, or `CHANGED`. */
-  readonly origins: number[]
-  /** The values of the changed fields, by position. */
+  #shape: Shape
   readonly #values: Value[]
   #opened: ReadonlyMap<string, Value> | undefined = undefined
 
-  private constructor(
-    base: EncodedFields,
-    { names, types }: Fields,
-    origins: readonly number[],
-    values: readonly Value[],
-  ) {
+  private constructor(base: EncodedFields, shape: Shape, values: Value[]) {
     super()
     this.base = base
-    this.names = names
-    this.types = types.slice()
-    this.origins = origins.slice(0, names.length)
-    this.#values = values.slice(0, names.length)
+    this.#shape = shape
+    this.#values = values
+  }
+
+  get names(): readonly string[] {
+    return this.#shape.names
+  }
+
+  get types(): readonly TypeName[] {
+    return this.#shape.types
+  }
+
+  /** A field's position in `base`. It is negative if the program has set the field. */
+  originOf(position: number): number {
+    return this.#shape.origins[position] ?? -1
   }
 
   /** Returns a copy that the caller may change. Undefined unless the value is a record that is still encoded. */
   static copyOf(value: Value): ChangedRecord | undefined {
     if (value instanceof ChangedRecord)
-      return value.fields() && new ChangedRecord(value.base, value, value.origins, value.#values)
+      return value.fields() && new ChangedRecord(value.base, value.#shape, value.#values.slice())
     const base = value instanceof Encoded ? value.fields() : undefined
-    return base && new ChangedRecord(base, base, POSITIONS, NULLS)
+    return base && new ChangedRecord(base, { names: base.names, types: base.types, origins: POSITIONS }, [])
   }
 
   /** Sets a field in place. Returns false, and changes nothing, if the map would no longer count as a record. */
   trySet(name: string, value: Value): boolean {
-    const { names } = this
-    let position = names.indexOf(name)
-    if (position < 0) {
-      if (names.length >= RECORD_FIELDS_MAX || name.length > RECORD_NAME_LENGTH_MAX) return false
-      const place = firstIndex(names, name)
-      for (position = names.length; position > place; position--) {
-        this.types[position] = this.types[position - 1] ?? 'null'
-        this.origins[position] = this.origins[position - 1] ?? CHANGED
-        this.#values[position] = this.#values[position - 1] ?? null
-      }
-      this.names = names.toSpliced(position, 0, name)
-    }
-    this.types[position] = typeName(value)
-    this.origins[position] = CHANGED
-    this.#values[position] = value
+    const shape = assign(this.#shape, name, typeName(value), this.#values.length)
+    if (shape === undefined) return false
+    this.#shape = shape
+    this.#values[shape.index] = value
     return true
   }
 
@@ -76,8 +70,8 @@ export class ChangedRecord extends Lazy implements Fields {
   }
 
   valueAt(position: number): Value {
-    const origin = this.origins[position] ?? CHANGED
-    return origin === CHANGED ? (this.#values[position] ?? null) : this.base.valueAt(origin)
+    const origin = this.originOf(position)
+    return origin < 0 ? (this.#values[~origin] ?? null) : this.base.valueAt(origin)
   }
 
   fields(): this | undefined {
@@ -96,4 +90,46 @@ export class ChangedRecord extends Lazy implements Fields {
 }
 
 const POSITIONS = Array.from({ length: RECORD_FIELDS_MAX }, (_, position) => position)
-const NULLS = POSITIONS.map((): Value => null)
+
+/** The shape after an assignment to the field `name`, whose value belongs at `index`. */
+interface Assigned extends Shape {
+  readonly name: string
+  readonly type: TypeName
+  readonly index: number
+}
+
+/** Recent assignments, by the `types` of the shape before them. */
+const ASSIGNED = new Map<Shape['types'], Assigned[]>()
+const SLICE_LENGTH_MIN = 13
+const SHAPES_MAX = 256
+const ASSIGNMENTS_PER_SHAPE_MAX = 8
+
+/** `index` is the first unused index for a value. Returns undefined if the map would no longer count as a record. */
+function assign({ names, types, origins }: Shape, name: string, type: TypeName, index: number): Assigned | undefined {
+  const known = ASSIGNED.get(types) ?? []
+  for (const shape of known) if (shape.name === name && shape.type === type) return shape
+  const found = names.indexOf(name)
+  const isNew = found < 0
+  if (isNew && (names.length >= RECORD_FIELDS_MAX || name.length > RECORD_NAME_LENGTH_MAX)) return undefined
+  const origin = isNew ? 0 : (origins[found] ?? 0)
+  if (origin < 0) {
+    // A repeated assignment is not cached, because a loop would create new shapes forever.
+    const changed = types[found] === type ? types : types.with(found, type)
+    return { names, types: changed, origins, name, type, index: ~origin }
+  }
+  const position = isNew ? firstIndex(names, name) : found
+  // Copy the name if it may be a slice, which would keep a much longer string alive.
+  const ownName = name.length < SLICE_LENGTH_MIN ? name : [name[0], name.slice(1)].join('')
+  const shape = {
+    names: isNew ? names.toSpliced(position, 0, ownName) : names,
+    types: types.toSpliced(position, isNew ? 0 : 1, type),
+    origins: origins.toSpliced(position, isNew ? 0 : 1, ~index),
+    name: ownName,
+    type,
+    index,
+  }
+  if (ASSIGNED.size >= SHAPES_MAX) ASSIGNED.clear()
+  if (known.length === 0 || known.length === ASSIGNMENTS_PER_SHAPE_MAX) ASSIGNED.set(types, [shape])
+  else known.push(shape)
+  return shape
+}

@@ -49,8 +49,9 @@ export function parseExactKey(key: string): KeyPart[] | undefined {
     end = key.indexOf('/', start)
     const int = smallIntAt(key, start, end < 0 ? key.length : end)
     const text = int === undefined ? key.slice(start, end < 0 ? key.length : end) : ''
-    const part = int ?? (isPlain(text) ? text : parsePart(text))
-    if (int === undefined && encodePart(part) !== text) return undefined
+    const simple = int ?? (isPlain(text) ? text : undefined)
+    const part = simple ?? parsePart(text)
+    if (simple === undefined && encodePart(part) !== text) return undefined
     parts.push(part)
   }
   return parts

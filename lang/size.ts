@@ -1,4 +1,4 @@
-import { CHANGED, ChangedRecord } from './changed-record.ts'
+import { ChangedRecord } from './changed-record.ts'
 import { costs, limits } from './limits.ts'
 import { Encoded, Lazy, type Value } from './value.ts'
 import { isEmpty, isList, isMap, type Spend } from './values.ts'
@@ -93,11 +93,11 @@ function addMapBytes(
 }
 
 function addRecordBytes(before: number, record: ChangedRecord, depth: number, bytesMax: number): number {
-  const { base, names, origins } = record
+  const { base, names } = record
   let bytes = before
-  for (let position = 0; position < origins.length && bytes <= bytesMax; position++) {
-    const origin = origins[position] ?? CHANGED
-    if (origin !== CHANGED) bytes += base.offsetOf(origin + 1) - base.offsetOf(origin)
+  for (let position = 0; position < names.length && bytes <= bytesMax; position++) {
+    const origin = record.originOf(position)
+    if (origin >= 0) bytes += base.offsetOf(origin + 1) - base.offsetOf(origin)
     else
       bytes = addValueBytes(
         bytes + 3 * FIELD_BYTES + textBytes(names[position] ?? ''),
@@ -138,8 +138,10 @@ export function spendRead(value: Value, spend: Spend): Value {
 
 /** Returns the remainder. */
 function payForReading(bytes: number, spend: Spend): number {
-  if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
-  return bytes % costs.bytesReadPerUnit
+  if (bytes < costs.bytesReadPerUnit) return bytes
+  const units = Math.floor(bytes / costs.bytesReadPerUnit)
+  spend(units)
+  return bytes - units * costs.bytesReadPerUnit
 }
 
 /** The maximum combined size of a protobuf field's tag and length prefix. */

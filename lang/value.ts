@@ -38,6 +38,7 @@ export const RECORD_NAME_LENGTH_MAX = 32
 export interface Fields {
   /** In key order. */
   readonly names: readonly string[]
+  /** Never modified. Records that share this array also have the same names. */
   readonly types: readonly TypeName[]
   valueAt(position: number): Value
 }
@@ -45,8 +46,10 @@ export interface Fields {
 /** The fields of an `Encoded` record. Each value is decoded at most once. */
 export interface EncodedFields extends Fields {
   readonly whole: Encoded
-  /** The offset of a field in `whole.bytes`. The position after the last field stands for the end. */
+  /** The offset at which a field's bytes begin. The position after the last field stands for the end. */
   offsetOf(position: number): number
+  /** The bytes of the fields from the position `from` up to, but excluding, `to`. */
+  bytesOf(from: number, to: number): Uint8Array
 }
 
 /**
@@ -57,7 +60,7 @@ export interface EncodedFields extends Fields {
  */
 export abstract class Encoded extends Lazy {
   /** The declared type that this value is known to have, if any. See `conform`. */
-  checkedType: object | undefined = undefined
+  abstract checkedType: object | undefined
   abstract readonly bytes: Uint8Array
   /** The length of `bytes`. */
   abstract readonly byteLength: number

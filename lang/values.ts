@@ -6,19 +6,12 @@ export type { TypeName }
 
 export function typeName(value: Value): TypeName {
   if (value === null) return 'null'
-  switch (typeof value) {
-    case 'boolean':
-      return 'bool'
-    case 'bigint':
-      return 'int'
-    case 'number':
-      return 'float'
-    case 'string':
-      return 'string'
-    default:
-      if (value instanceof Lazy) return value.type
-      return value instanceof Uint8Array ? 'bytes' : isList(value) ? 'list' : 'map'
-  }
+  if (typeof value === 'bigint') return 'int'
+  if (typeof value === 'string') return 'string'
+  if (typeof value === 'boolean') return 'bool'
+  if (typeof value === 'number') return 'float'
+  if (value instanceof Lazy) return value.type
+  return value instanceof Uint8Array ? 'bytes' : isList(value) ? 'list' : 'map'
 }
 
 export function isList(value: Opened): value is readonly Value[] {
@@ -43,7 +36,8 @@ export function compareKeys(a: string, b: string): number {
   // or above.
   if (length > SHORT_UNITS && sortsByCodeUnit(a.length === length ? a : b)) return a < b ? -1 : 1
   // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
-  let [from, to] = [0, length]
+  let from = 0
+  let to = length
   while (to - from > BISECTED_UNITS_MIN) {
     const middle = (from + to) >>> 1
     if (a.slice(from, middle) === b.slice(from, middle)) from = middle

@@ -91,11 +91,11 @@ const merge = define(
   'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
     const record = ChangedRecord.copyOf(a)
-    const before = record?.names
+    const before = record?.names.length
     const patch = record && call.map(b, 'b')
     if (record && patch && patch.size <= PATCH_FIELDS_MAX && record.trySetAll(patch)) {
       call.weigh(2 * entriesWeight(record.names.length))
-      if (record.names !== before) call.weigh((record.names.length - 1) * weights.comparison)
+      if (record.names.length !== before) call.weigh((record.names.length - 1) * weights.comparison)
       return record
     }
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]
@@ -129,10 +129,10 @@ function withElement(
 
 function withField(map: Value, key: string, value: Value, call: BuiltinCall, mayChange: boolean): Value {
   const record = mayChange && map instanceof ChangedRecord ? map.fields() : ChangedRecord.copyOf(map)
-  const names = record?.names
+  const before = record?.names.length
   if (!record?.trySet(key, value)) return withEntry(call.map(map, 'x'), key, value, call, mayChange)
   // The price includes opening the record later.
-  if (record !== map || record.names !== names) call.weigh(entriesWeight(record.names.length))
+  if (record !== map || record.names.length !== before) call.weigh(entriesWeight(record.names.length))
   return record
 }
 

@@ -28,7 +28,7 @@ function build(parts: readonly Value[], call: BuiltinCall): string {
 /** Validates and encodes the part at `index`, and charges for it. */
 export function checkedPart(part: Value, index: number, call: BuiltinCall): string {
   if (typeof part === 'string' && part.length > limits.keyBytesMax) call.key(part)
-  const problem = keyPartProblem(part)
+  const problem = typeof part === 'bigint' ? undefined : keyPartProblem(part)
   if (problem !== undefined) {
     const found = typeof part === 'number' ? problem : typeName(part)
     throw call.invalidKey(`part ${index + 1} is ${found}; it must be a string, or a number of at most 64 bits`)

@@ -38,11 +38,15 @@ export function compileKeyCall({ args, at }: CallExpression, declared: DeclaredK
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, cost)
     // The converted value is not used, because a large int would lose digits as a float.
-    expectations.forEach((expectation, index) => void conform(values[index] ?? null, expectation, frame.spend))
+    let next = 0
+    for (const expectation of expectations) conform(values[next++] ?? null, expectation, frame.spend)
     const call = new BuiltinCall(signature, frame, at)
-    const text = layout
-      .map((part, index) => (typeof part === 'string' ? part : checkedPart(values[part] ?? null, index, call)))
-      .join('/')
+    let text = ''
+    for (let index = 0; index < layout.length; index++) {
+      const part = layout[index] ?? ''
+      if (index > 0) text += '/'
+      text += typeof part === 'string' ? part : checkedPart(values[part] ?? null, index, call)
+    }
     return isWhole ? remember(call.key(text), value, frame) : layout.length === 0 ? '' : call.key(`${text}/`)
   }
 }

@@ -130,21 +130,18 @@ class TypeCheck {
   }
 
   #record(record: Value, declared: readonly Field[]): Value | undefined {
-    const { sorted, byName, requiredCount } = planOf(declared)
+    const plan = planOf(declared)
     const { undeclared } = this.#expectation
     const fields =
       (record instanceof Lazy && record.fields()) || new MapFields(opened(record) as ReadonlyMap<string, Value>)
-    const { names, types } = fields
-    let missing = requiredCount
-    let next = 0
-    let scalars = 0
+    const { names } = fields
+    const { unsettled, isComplete } = matchFields(plan, fields)
     let dropsFields = false
     let converted: Map<string, Value> | undefined
     this.#meter.add(entriesWeight(names.length))
-    for (let position = 0; position < names.length; position++) {
+    for (const { position, type } of unsettled) {
       const name = names[position] ?? ''
-      const field = next < sorted.length && sorted[next]?.name === name ? sorted[next] : byName.get(name)
-      if (field === undefined) {
+      if (type === undefined) {
         if (undeclared === 'reject')
           throw this.#error(
             `has the unknown field ${JSON.stringify(abbreviate(name))}${suggestion(
@@ -155,18 +152,12 @@ class TypeCheck {
         dropsFields = undeclared === 'drop' && this.#isInNamedType
         continue
       }
-      next = field.rank + 1
-      if (field.isRequired) missing -= 1
-      if (field.kind === types[position] || field.kind === 'any') {
-        scalars += 1
-        continue
-      }
       const value = fields.valueAt(position)
-      const checked = this.#part(name, value, field.type)
+      const checked = this.#part(name, value, type)
       if (checked !== value) converted = (converted ?? new Map()).set(name, checked)
     }
-    this.#meter.add(scalars * weights.visit)
-    if (missing > 0) {
+    this.#meter.add((names.length - unsettled.length) * weights.visit)
+    if (!isComplete) {
       const present = new Set(names)
       for (const { name, type } of declared) if (!present.has(name)) this.#part(name, null, type)
     }
@@ -176,7 +167,7 @@ class TypeCheck {
     if (changed?.trySetAll(converted ?? [])) return changed
     const copy = new Map<string, Value>()
     for (const [position, name] of names.entries())
-      if (!dropsFields || byName.has(name)) copy.set(name, converted?.get(name) ?? fields.valueAt(position))
+      if (!dropsFields || plan.byName.has(name)) copy.set(name, converted?.get(name) ?? fields.valueAt(position))
     return copy
   }
 
@@ -235,8 +226,37 @@ const planOf = memoize((fields: readonly Field[]) => {
     sorted,
     byName: new Map(sorted.map((field) => [field.name, field])),
     requiredCount: sorted.filter(({ isRequired }) => isRequired).length,
+    recent: [] as Match[],
   }
 })
+
+/** The part of a record's check that depends only on the names and types of its fields. */
+interface Match {
+  readonly types: Fields['types']
+  /** The fields whose values must be checked, and the undeclared fields. */
+  readonly unsettled: readonly { readonly position: number; readonly type: Type | undefined }[]
+  /** Whether all required fields are present. */
+  readonly isComplete: boolean
+}
+
+const RECENT_MATCHES_MAX = 8
+
+function matchFields({ sorted, byName, requiredCount, recent }: ReturnType<typeof planOf>, fields: Fields): Match {
+  const { names, types } = fields
+  for (const match of recent) if (match.types === types) return match
+  const unsettled = []
+  let missing = requiredCount
+  for (let position = 0, next = 0; position < names.length; position++) {
+    const name = names[position] ?? ''
+    const field = next < sorted.length && sorted[next]?.name === name ? sorted[next] : byName.get(name)
+    if (field !== undefined) next = field.rank + 1
+    if (field?.isRequired) missing -= 1
+    if (field?.kind !== types[position] && field?.kind !== 'any') unsettled.push({ position, type: field?.type })
+  }
+  const match = { types, unsettled, isComplete: missing === 0 }
+  if (!(fields instanceof MapFields) && recent.push(match) > RECENT_MATCHES_MAX) recent.shift()
+  return match
+}
 
 const SCALARS: readonly Type['kind'][] = ['any', 'bool', 'int', 'float', 'string', 'bytes']
 const valuesOf = memoize((values: readonly string[]) => new Set(values))

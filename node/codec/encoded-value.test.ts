@@ -186,6 +186,26 @@ describe('an encoded value', () => {
         expect((toEncoded(new Map([[name, 1n]])) as Encoded).fields()?.names).toEqual([name])
   })
 
+  it('reads and changes similar records like the generated decoder', () => {
+    const field = fc.tuple(
+      fc.constantFrom('aa', 'aab', 'aac', 'ab', 'b'.repeat(20), 'é'),
+      fc.constantFrom<Value>(null, 1n, 2n ** 40n, 'x', 'x'.repeat(200)),
+    )
+    fc.assert(
+      fc.property(fc.array(field, { minLength: 1, maxLength: 4 }), fc.array(field), (fields, changes) => {
+        const bytes = encodeValue(new Map(fields))
+        const original = ChangedRecord.copyOf(trustedValue(bytes))!
+        const record = ChangedRecord.copyOf(original)!
+        record.trySetAll(changes)
+        const expected = encodeValue(new Map([...fields, ...changes]))
+        expect(hex(encodeValue(record))).toBe(hex(expected))
+        expect(record.types).toEqual([...record.open().values()].map(typeName))
+        expect([original.open(), record.open()]).toEqual([bytes, expected].map(decodeValue))
+      }),
+      { seed: 1, numRuns: rounds(10_000, 2_000) },
+    )
+  })
+
   it('can be checked against a maximum nesting depth', () => {
     fc.assert(
       fc.property(anyValue(), fc.nat(4), fc.nat(9), (inner, around, levels) => {

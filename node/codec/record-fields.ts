@@ -24,78 +24,94 @@ export interface FieldSource extends Encoded {
 
 /** Locates the fields of the map in a range of `source`. Returns undefined if the map does not count as a record. */
 export function findFields(whole: FieldSource, source: Buffer, start: number, end: number): RecordFields | undefined {
-  let count = 0
-  let nameBytes = 0
-  let hash = 0
-  for (let pair = contentOf(source, start); pair < end; count++) {
-    const key = contentOf(source, pair)
-    const length = source[key + 1] ?? 0
-    pair = endOf(source, pair)
-    if (pair > end) throw new Error('a stored value is malformed')
-    if (source[key] !== ValuePairTag.key || length > RECORD_NAME_LENGTH_MAX || count === RECORD_FIELDS_MAX)
-      return undefined
-    const value = key + 2 + length
-    const tag = source[contentOf(source, value)] ?? 0
-    OFFSETS[count] = value
-    KEYS[count] = key
-    nameBytes += length
-    hash = (Math.imul(hash, 31) + length + tag + (source[value - 1] ?? 0)) | 0
-  }
-  const fields = new RecordFields(whole, source, start, layoutOf(source, count, hash), OFFSETS.slice(0, count))
-  whole.charge(FIELD_BYTES + 3 * FIELD_BYTES * count + nameBytes)
+  const first = contentOf(source, start)
+  const key = contentOf(source, first)
+  const slot =
+    (31 * (31 * (source[key + 1] ?? 0) + (source[key + 2] ?? 0)) + (source[key + 3] ?? 0)) & (GUESSES.length - 1)
+  const guess = GUESSES[slot]
+  const layout = guess !== undefined && tryLayout(guess, source, first, end) ? guess : layoutOf(source, first, end)
+  if (layout === undefined) return undefined
+  GUESSES[slot] = layout
+  if (++layout.uses === USES_BEFORE_INTERNING) layout.names = layout.names.map(interned)
+  const fields = new RecordFields(whole, source, layout, OFFSETS.slice(0, layout.names.length + 1))
+  whole.charge(layout.decodedBytes)
   return fields
 }
 
-/** Where `findFields` has found the protobuf fields with each name and each value. */
-const KEYS = Array.from({ length: RECORD_FIELDS_MAX }, () => 0)
-const OFFSETS = KEYS.slice()
+/** Where each pair of the latest record begins, and where the last one ends. */
+const OFFSETS = Array.from({ length: RECORD_FIELDS_MAX + 1 }, () => 0)
 
 /** What the records with the same names and types share, instead of decoding it. */
 interface Layout {
-  /** For each field, the tag of its type, the length of its name, and the bytes of the name. */
+  /** For each field, the protobuf field with its name, and the tag of its type. */
   readonly signature: readonly number[]
   names: readonly string[]
   readonly types: readonly TypeName[]
   readonly isFlat: boolean
+  /** The decoded size of a record, excluding its values. */
+  readonly decodedBytes: number
   uses: number
 }
 
 /** The layouts of recent records, by hash. */
 const LAYOUTS = Array.from({ length: 256 }, (): Layout | undefined => undefined)
+/** The layouts of recent records, by the start of the first name. A correct guess saves computing the hash. */
+const GUESSES = LAYOUTS.slice()
 /** Interning does not pay for a map whose keys are data. */
 const USES_BEFORE_INTERNING = 8
 
-function layoutOf(source: Buffer, count: number, hash: number): Layout {
+/** Also sets `OFFSETS`. */
+function layoutOf(source: Buffer, first: number, end: number): Layout | undefined {
+  let hash = 0
+  for (let pair = first, count = 0; pair < end; count++) {
+    const key = contentOf(source, pair)
+    const length = source[key + 1] ?? 0
+    const value = key + 2 + length
+    pair = endOf(source, pair)
+    if (source[key] !== ValuePairTag.key || length > RECORD_NAME_LENGTH_MAX || count === RECORD_FIELDS_MAX)
+      return undefined
+    if (pair > end || value >= pair) throw new Error('a stored value is malformed')
+    hash = (Math.imul(hash, 31) + length + (source[contentOf(source, value)] ?? 0) + (source[value - 1] ?? 0)) | 0
+  }
   const slot = hash & (LAYOUTS.length - 1)
   const known = LAYOUTS[slot]
-  if (known?.names.length === count && hasSignature(source, count, known.signature)) {
-    if (++known.uses === USES_BEFORE_INTERNING) known.names = known.names.map(interned)
-    return known
-  }
+  if (known !== undefined && tryLayout(known, source, first, end)) return known
   const signature: number[] = []
   const names: string[] = []
   const types: TypeName[] = []
-  for (let field = 0; field < count; field++) {
-    const key = KEYS[field] ?? 0
-    const value = OFFSETS[field] ?? 0
+  let decodedBytes = FIELD_BYTES
+  for (let pair = first; pair < end; pair = endOf(source, pair)) {
+    const key = contentOf(source, pair)
+    const value = endOf(source, key)
     const tag = source[contentOf(source, value)] ?? 0
+    OFFSETS[names.length] = pair
+    for (let at = key; at < value; at++) signature.push(source[at] ?? 0)
     signature.push(tag)
-    for (let at = key + 1; at < value; at++) signature.push(source[at] ?? 0)
     names.push(decodeKey(source, key + 2, value))
     types.push(typeOfTag(tag))
+    decodedBytes += 3 * FIELD_BYTES + value - (key + 2)
   }
-  const layout = { signature, names, types, isFlat: !types.includes('list') && !types.includes('map'), uses: 0 }
-  LAYOUTS[slot] = layout
-  return layout
+  OFFSETS[names.length] = end
+  const isFlat = !types.includes('list') && !types.includes('map')
+  LAYOUTS[slot] = { signature, names, types, isFlat, decodedBytes, uses: 0 }
+  return LAYOUTS[slot]
 }
 
-function hasSignature(source: Buffer, count: number, signature: readonly number[]): boolean {
-  for (let field = 0, next = 0; field < count; field++) {
-    const value = OFFSETS[field] ?? 0
-    if (signature[next++] !== source[contentOf(source, value)]) return false
-    for (let at = (KEYS[field] ?? 0) + 1; at < value; at++) if (signature[next++] !== source[at]) return false
+/** Whether the pairs from `first` to `end` have this layout. If so, sets `OFFSETS`. */
+function tryLayout({ signature }: Layout, source: Buffer, first: number, end: number): boolean {
+  let pair = first
+  let count = 0
+  for (let next = 0; next < signature.length; ) {
+    if (pair >= end) return false
+    OFFSETS[count++] = pair
+    let at = contentOf(source, pair)
+    for (const value = at + 2 + (source[at + 1] ?? 0); at < value; at++)
+      if (signature[next++] !== source[at]) return false
+    pair = endOf(source, pair)
+    if (at >= pair || signature[next++] !== source[contentOf(source, at)]) return false
   }
-  return true
+  OFFSETS[count] = end
+  return pair === end
 }
 
 export class RecordFields implements EncodedFields {
@@ -105,18 +121,15 @@ export class RecordFields implements EncodedFields {
   /** Whether the record contains no list or map. */
   readonly isFlat: boolean
   readonly #source: Buffer
-  readonly #start: number
-  /** Where the protobuf field with each value begins. */
   readonly #offsets: readonly number[]
   readonly #values: (Value | undefined)[]
 
-  constructor(whole: FieldSource, source: Buffer, start: number, layout: Layout, offsets: readonly number[]) {
+  constructor(whole: FieldSource, source: Buffer, layout: Layout, offsets: readonly number[]) {
     this.whole = whole
     this.names = layout.names
     this.types = layout.types
     this.isFlat = layout.isFlat
     this.#source = source
-    this.#start = start
     this.#offsets = offsets
     this.#values = new Array(offsets.length)
   }
@@ -124,16 +137,18 @@ export class RecordFields implements EncodedFields {
   valueAt(position: number): Value {
     const known = this.#values[position]
     if (known !== undefined) return known
-    const value = this.whole.decodeAt(this.#offsets[position] ?? 0)
+    const value = this.whole.decodeAt(endOf(this.#source, contentOf(this.#source, this.offsetOf(position))))
     this.#values[position] = value
     return value
   }
 
   offsetOf(position: number): number {
-    const source = this.#source
-    return (
-      (position === 0 ? contentOf(source, this.#start) : endOf(source, this.#offsets[position - 1] ?? 0)) - this.#start
-    )
+    return this.#offsets[position] ?? 0
+  }
+
+  bytesOf(from: number, to: number): Uint8Array {
+    const start = this.offsetOf(from)
+    return new Uint8Array(this.#source.buffer, this.#source.byteOffset + start, this.offsetOf(to) - start)
   }
 }
 

@@ -1,5 +1,5 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { CHANGED, ChangedRecord } from '../../lang/changed-record.ts'
+import { ChangedRecord } from '../../lang/changed-record.ts'
 import { Encoded, type Value } from '../../lang/value.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { checkDepth, checkFinite, inKeyOrder } from './values.ts'
@@ -86,19 +86,17 @@ function writePair(writer: BinaryWriter, key: string, value: Value, depth: numbe
 
 /** Copies each run of unchanged fields. */
 function writeChangedRecord(writer: BinaryWriter, record: ChangedRecord, depth: number): void {
-  const { base, names, origins } = record
-  const { buffer, byteOffset } = base.whole.bytes
+  const { base, names } = record
   writer.uint32(ValueTag.map).fork()
-  for (let position = 0; position < origins.length; position++) {
-    const first = origins[position] ?? CHANGED
-    if (first === CHANGED) {
+  for (let position = 0; position < names.length; position++) {
+    const first = record.originOf(position)
+    if (first < 0) {
       writePair(writer, names[position] ?? '', record.valueAt(position), depth)
       continue
     }
     let end = first + 1
-    for (; position + 1 < origins.length && origins[position + 1] === end; end++) position++
-    const start = base.offsetOf(first)
-    writer.raw(new Uint8Array(buffer, byteOffset + start, base.offsetOf(end) - start))
+    for (; position + 1 < names.length && record.originOf(position + 1) === end; end++) position++
+    writer.raw(base.bytesOf(first, end))
   }
   writer.join()
 }

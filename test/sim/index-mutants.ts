@@ -51,8 +51,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'a changed record loses an unchanged field',
     'node/codec/value-writer.ts',
-    'base.offsetOf(end) - start',
-    'base.offsetOf(end - 1) - start',
+    'base.bytesOf(first, end)',
+    'base.bytesOf(first, end - 1)',
   ),
   mutant('a page repeats the last record', 'lang/compile/page.ts', 'found[count - 1]', 'found[0]'),
 ]
