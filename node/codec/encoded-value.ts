@@ -18,6 +18,7 @@ import { writeValue } from './value-writer.ts'
 
 /** A list or map in its canonical encoding (see canonical.ts). */
 class EncodedValue extends Encoded implements FieldSource, Parent {
+  checkedType: object | undefined = undefined
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
@@ -164,6 +165,14 @@ export function readTrusted(reader: WireReader, end: number): Value {
   copy.set(reader.source.subarray(reader.pos, end))
   reader.pos = end
   return new EncodedValue(copy)
+}
+
+/** Like `readTrusted`, for a field of a message. A list or map refers to the reader's buffer, which must not change. */
+export function readInPlace(reader: WireReader, end: number): Value {
+  if (!isContainer(reader, end)) return readScalar(reader, end)
+  const start = reader.pos
+  reader.pos = end
+  return new EncodedValue(asBuffer(reader.source), start, end)
 }
 
 /** Above this size, a separate allocation costs little compared with the other work on a value. */

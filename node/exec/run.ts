@@ -84,16 +84,11 @@ function encodeWritten(written: Written): Written {
   return value === written.value ? written : { ...written, value }
 }
 
-/** Applies `change` to each value of a map. Returns the original map if no value changes. */
 function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): ReadonlyMap<string, T> {
-  let changed: Map<string, T> | undefined
-  for (const [key, before] of map) {
-    const after = change(before)
-    if (after === before) continue
-    changed ??= new Map(map)
-    changed.set(key, after)
-  }
-  return changed ?? map
+  if (map.size === 0) return map
+  const changed = new Map<string, T>()
+  for (const [key, value] of map) changed.set(key, change(value))
+  return changed
 }
 
 /**

@@ -30,7 +30,7 @@ export function prefixUpperBound(prefix: Uint8Array): Buffer {
 /**
  * The target number of keys in each sorted array of a `SortedKeys`. An array is split when it reaches twice this size.
  */
-const CHUNK_KEYS = 512
+const CHUNK_KEYS = 128
 
 /**
  * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The set is stored in chunks, so
@@ -95,6 +95,10 @@ export class SortedKeys {
   scan(...[prefix, from, to = '', isReverse = false]: ScanRange): IterableIterator<string> {
     const start = maxKey(prefix, from)
     return isReverse ? this.#backwards(start, endOfScan(prefix, to)) : this.#forwards(prefix, start, to)
+  }
+
+  hasKeyIn([prefix, from, to = '']: ScanRange): boolean {
+    return this.#chunks.length > 0 && this.#forwards(prefix, maxKey(prefix, from), to).next().done !== true
   }
 
   *#forwards(prefix: string, start: string, to: string): IterableIterator<string> {

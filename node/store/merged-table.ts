@@ -94,7 +94,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
   get(key: string, decode = this.kind.decode): T | undefined {
     if (this.lost.size > 0 && this.lost.has(key)) throw this.damageAt(key)
-    const held = this.#overlay.get(key) ?? this.#cached(key, decode) ?? this.#load(key, false, decode, true)
+    const held = this.#cached(key, decode) ?? this.#overlay.get(key) ?? this.#load(key, false, decode, true)
     if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
     return held === undefined || this.kind.isDead(held) ? undefined : held
   }
@@ -208,6 +208,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     const { decode, unknown } = this.kind
     const read = (key: string, row: Row): T =>
       substitute?.(key) ?? this.#cached(key, decode) ?? this.#read(key, bytesOf(row, true), decode, true) ?? unknown
+    if (!this.#overlay.mayHaveRowIn(range)) return this.#stored(range, read, true)
     return mergeScans<T | undefined>([this.#overlay.living(...range), this.#stored(range, read)], range[3])
   }
 
@@ -247,6 +248,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
     read: (key: string, row: Row) => R,
+    isUnchanged = false,
   ): IterableIterator<Keyed<R | undefined>> {
     const { table } = this.kind
     const rows = isReverse
@@ -256,7 +258,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     for (const row of rows) {
       const key = textOf(row.key)
       if (last !== '' && compareKeys(key, last) < 0 === isReverse) return
-      yield [key, this.#overlay.get(key) === undefined ? read(key, row) : undefined]
+      yield [key, isUnchanged || this.#overlay.get(key) === undefined ? read(key, row) : undefined]
     }
   }
 

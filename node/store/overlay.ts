@@ -88,6 +88,11 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#scan(true, range)
   }
 
+  /** False only if `get` finds no key in `range`. A frozen generation cannot rule that out, because it has hidden rows. */
+  mayHaveRowIn(range: ScanRange): boolean {
+    return this.#frozen !== null || this.#changed.hasRowIn(range)
+  }
+
   #scan(areDead: boolean, range: ScanRange): Iterable<Keyed<T>> {
     const changed = this.#changed.scan(areDead, range)
     if (this.#frozen === null) return changed
@@ -148,6 +153,10 @@ class Generation<T> {
   hide(key: string): void {
     const row = this.rows.get(key)
     if (row !== undefined) this.#keys(this.#isDead(row)).delete(key)
+  }
+
+  hasRowIn(range: ScanRange): boolean {
+    return this.#living.hasKeyIn(range) || this.#dead.hasKeyIn(range)
   }
 
   scan(areDead: boolean, range: ScanRange): IterableIterator<Keyed<T>> {

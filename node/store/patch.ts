@@ -106,8 +106,12 @@ export function decodePatch(bytes: Uint8Array, readValue = longLivedValueReader(
 }
 
 function readEntry(reader: WireReader, end: number, readValue: ReadValue): ReplacedEntry {
-  let [key, owner] = ['', '']
-  let [revision, version, expiresMs, created] = [0, 0, 0, 0]
+  let key = ''
+  let owner = ''
+  let revision = 0
+  let version = 0
+  let expiresMs = 0
+  let created = 0
   let value: Value = null
   while (reader.pos < end) {
     const tag = reader.uint32()

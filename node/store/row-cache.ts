@@ -25,7 +25,8 @@ export class RowCache {
   readonly #tags: Uint8Array
   readonly #units: Uint16Array
   /** The same memory as `#units`. */
-  readonly #bytes: Buffer
+  readonly #memory: ArrayBufferLike
+  readonly #bytes: Uint8Array
   /** The position at which the current lap began. It starts so high that `EMPTY` counts as overwritten. */
   #lap: number
   /** The index in `#units` for the next record. */
@@ -33,23 +34,28 @@ export class RowCache {
   /** The latest key and its hash, because a miss is followed by a `set`, and a merge's `get` by a `delete`. */
   #key: string | null = null
   #hash = 0
+  /** The code units of `#key`. Reading a sliced or concatenated string is slow, so it is read only once. */
+  readonly #keyUnits = new Uint16Array(KEY_UNITS_MAX)
 
   constructor(bytesMax: number) {
     this.#pointers = new Float64Array(Math.ceil(bytesMax / BYTES_PER_POINTER) + WAYS)
     this.#tags = new Uint8Array(this.#pointers.length)
     this.#units = new Uint16Array(Math.max(0, bytesMax - this.#pointers.byteLength - this.#tags.length) >>> 1)
-    this.#bytes = Buffer.from(this.#units.buffer)
+    this.#memory = this.#units.buffer
+    this.#bytes = new Uint8Array(this.#memory)
     this.#lap = this.#units.length + 1
   }
 
   /** Returns the key's row if it is cached. The next `set` may overwrite the bytes. */
   get(key: string): Uint8Array | undefined {
+    // The key is probably new, and comparing two different strings is slow.
+    this.#key = null
     const pointer = this.#find(key)
     if (pointer < 0) return undefined
     const at = this.#follow(pointer)
     this.hits += 1
     const start = 2 * (at + HEADER_UNITS + key.length)
-    return this.#bytes.subarray(start, start + (this.#units[at + 1] ?? 0))
+    return new Uint8Array(this.#memory, start, this.#units[at + 1] ?? 0)
   }
 
   /** Caches a copy of the row. */
@@ -64,7 +70,8 @@ export class RowCache {
     }
     const at = this.#next
     this.#next += size
-    const [pointers, first] = [this.#pointers, this.#firstPointer(key)]
+    const pointers = this.#pointers
+    const first = this.#firstPointer(key)
     let oldest = first
     for (let each = first + 1; each < first + WAYS; each += 1)
       if ((pointers[each] ?? EMPTY) < (pointers[oldest] ?? EMPTY)) oldest = each
@@ -72,7 +79,7 @@ export class RowCache {
     this.#tags[oldest] = this.#hash
     units[at] = key.length
     units[at + 1] = row.length
-    for (let index = 0; index < key.length; index += 1) units[at + HEADER_UNITS + index] = key.charCodeAt(index)
+    for (let index = 0; index < key.length; index += 1) units[at + HEADER_UNITS + index] = this.#keyUnits[index] ?? 0
     this.#bytes.set(row, 2 * (at + HEADER_UNITS + key.length))
   }
 
@@ -86,7 +93,7 @@ export class RowCache {
     if (key.length > KEY_UNITS_MAX) return -1
     const first = this.#firstPointer(key)
     for (let pointer = first; pointer < first + WAYS; pointer += 1)
-      if (this.#tags[pointer] === (this.#hash & 0xff) && this.#hasKey(this.#follow(pointer), key)) return pointer
+      if (this.#tags[pointer] === (this.#hash & 0xff) && this.#hasKey(this.#follow(pointer), key.length)) return pointer
     return -1
   }
 
@@ -97,24 +104,32 @@ export class RowCache {
     return (offset < 0 ? offset + this.#units.length : offset) | 0
   }
 
-  #hasKey(at: number, key: string): boolean {
+  #hasKey(at: number, length: number): boolean {
     const units = this.#units
-    if (at < 0 || units[at] !== key.length) return false
-    for (let index = 0; index < key.length; index += 1)
-      if (units[at + HEADER_UNITS + index] !== key.charCodeAt(index)) return false
+    const keyUnits = this.#keyUnits
+    if (at < 0 || units[at] !== length) return false
+    for (let index = 0; index < length; index += 1)
+      if (units[at + HEADER_UNITS + index] !== keyUnits[index]) return false
     return true
   }
 
-  /** Also sets `#hash`, with FNV-1a. Keys that collide only displace each other. */
-  #firstPointer(key: string): number {
-    if (key !== this.#key) {
-      let hash = 0x811c9dc5 | 0
-      for (let index = 0; index < key.length; index += 1) hash = Math.imul(hash ^ key.charCodeAt(index), 0x01000193)
-      // Without further mixing, consecutive numbers would compete for the same pointers.
-      hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
-      this.#key = key
-      this.#hash = hash ^ (hash >>> 15)
+  /** Sets `#keyUnits`, and `#hash` with FNV-1a. Keys that collide only displace each other. */
+  #setKey(key: string): void {
+    this.#key = key
+    const keyUnits = this.#keyUnits
+    let hash = 0x811c9dc5 | 0
+    for (let index = 0; index < key.length; index += 1) {
+      const unit = key.charCodeAt(index)
+      keyUnits[index] = unit
+      hash = Math.imul(hash ^ unit, 0x01000193)
     }
+    // Without further mixing, consecutive numbers would compete for the same pointers.
+    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+    this.#hash = hash ^ (hash >>> 15)
+  }
+
+  #firstPointer(key: string): number {
+    if (key !== this.#key) this.#setKey(key)
     return (this.#hash >>> 8) % (this.#pointers.length - WAYS)
   }
 }

@@ -4,7 +4,7 @@ import { EntryRowTag, SessionRowTag } from '../../proto/gen/decree/v1/record.tag
 import { type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
 import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { type ReadValue, readTrusted } from '../codec/encoded-value.ts'
+import { type ReadValue, readInPlace, readTrusted } from '../codec/encoded-value.ts'
 import { asBuffer, asBytes } from '../codec/records.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 
@@ -92,12 +92,34 @@ export function writeAttributes(writer: BinaryWriter, { expiresMs = 0, created =
 
 /** Decodes an `EntryRow`. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
 export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTrusted): Entry {
-  return readEntryRow(new WireReader(bytes), bytes.length, readValue)
+  if (bytes.length > POOLED_ROW_BYTES_MAX) return readEntryRow(new WireReader(bytes), bytes.length, readValue)
+  if (poolUsed + bytes.length > pool.len) {
+    pool = new WireReader(Buffer.allocUnsafeSlow(POOL_BYTES))
+    poolUsed = 0
+  }
+  pool.source.set(bytes, poolUsed)
+  pool.restartAt(poolUsed)
+  const entry = readEntryRow(pool, poolUsed + bytes.length, readValue === readTrusted ? readInPlace : readValue)
+  if (typeof entry.value === 'object') poolUsed += bytes.length
+  return entry
 }
+
+/**
+ * Small rows are copied into a pool, where their lists and maps stay. That is faster than creating a reader for each row
+ * and a buffer for each value. As with Node's buffer pool, one value keeps the whole block alive.
+ */
+let pool = new WireReader(Buffer.alloc(0))
+let poolUsed = 0
+const POOL_BYTES = 8_192
+const POOLED_ROW_BYTES_MAX = 1_024
 
 /** Reads the `EntryRow` between the reader's position and `end`. */
 export function readEntryRow(reader: WireReader, end: number, readValue: ReadValue): Entry {
-  let [slot, revision, version, expiresMs, created] = [0, 0, 0, 0, 0]
+  let slot = 0
+  let revision = 0
+  let version = 0
+  let expiresMs = 0
+  let created = 0
   let owner = ''
   let value: Value = null
   while (reader.pos < end) {

@@ -19,6 +19,12 @@ export class WireReader extends BinaryReader {
     this.source = source
   }
 
+  /** Moves to an unrelated message in the same bytes. */
+  restartAt(offset: number): void {
+    this.pos = offset
+    this.#unknownFields = 0
+  }
+
   /**
    * Reads the length prefix of a nested message, and returns the offset at which that message ends. `end` is the end
    * offset of the enclosing message.
