@@ -135,7 +135,7 @@ export class Frame implements CallContext, Meter {
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
-const MODULE_DOES_TOO_MUCH = `: the program does too much; split it into several transactions, ${GROWTH_ADVICE}`
+const MODULE_DOES_TOO_MUCH = `: the program does too much; split it up, ${GROWTH_ADVICE}`
 const DOES_TOO_MUCH = `: the program does too much; split it into several transactions; see ${PAGING_RECIPE}`
 
 /** A shared, empty `Frame.owned`. It saves an allocation for programs that modify nothing in place. */

@@ -121,7 +121,6 @@ export class Layer implements Patch {
 
   /** The entries in the range, in key order or in reverse. Deleted keys yield undefined. */
   *scan(...range: ScanRange): IterableIterator<Keyed<PatchEntry | undefined>> {
-    if (this.#entries.size === 0) return
     this.#keys ??= new SortedKeys(this.#entries.keys())
     for (const key of this.#keys.scan(...range)) {
       const entry = this.#entries.get(key)
@@ -403,7 +402,7 @@ export class Layers implements ProgramView {
   }
 
   #scan(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {
-    const scans = Array.from(this.fromTop, (layer) => layer.scan(...range))
+    const scans = this.fromTop.filter(({ entries }) => entries.size > 0).map((layer) => layer.scan(...range))
     const [prefix, from, to, isReverse] = range
     const index = isIndexEntry(prefix) ? this.indexes.all.find((each) => prefix.startsWith(each.prefix)) : undefined
     // A non-unique index has all its information in the keys. But a damaged entry may have missed its deletion.
@@ -416,7 +415,7 @@ export class Layers implements ProgramView {
       isReverse,
       (key) => isKeyEnough(key) || this.changed(key) !== undefined,
     )
-    return mergeScans<PatchEntry | undefined>([...scans, stored], isReverse)
+    return scans.length === 0 ? stored : mergeScans<PatchEntry | undefined>([...scans, stored], isReverse)
   }
 
   /** All layers from the top down. */

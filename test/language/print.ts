@@ -287,8 +287,8 @@ class Layout {
   }
 
   #expression(node: Expression, least: number): Expression {
-    // The literal 2^63 is valid only directly after a minus sign, so it cannot be parenthesized.
-    const mayBracket = !(node.type === 'literal' && this.#values[node.slot] === 2n ** 63n)
+    // The literal 2^63 is valid only directly after a minus sign, so it cannot be parenthesized. The same goes for `abort` after `??`.
+    const mayBracket = node.type !== 'abort' && !(node.type === 'literal' && this.#values[node.slot] === 2n ** 63n)
     if (levelOf(node) < least || (mayBracket && this.#chance(5))) return this.#parenthesized(node)
     return this.#bare(node)
   }

@@ -52,7 +52,7 @@ type Tree = string | readonly Tree[]
  * children before trees are compared.
  */
 function isTransparent(node: ohm.Node): boolean {
-  return node.isIteration() || ['Key', 'PlainKey', 'Clauses'].includes(node.ctorName)
+  return node.isIteration() || ['Key', 'PlainKey', 'Clauses', 'Pair_long'].includes(node.ctorName)
 }
 
 /**
