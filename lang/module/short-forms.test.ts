@@ -73,6 +73,8 @@ test.each([
   ['return first((page user() limit 1).items).name;', ['type-mismatch']],
   ['return (scan user() limit 1)?.[0];', ['empty-list']],
   ['put user(1) merge(old, unset(unset(patch, "a"), "b"));', []],
+  ['p = unset(patch, "a"); if old.id > 0 { p = unset(p, "name"); } return len(merge(old, p).name);', []],
+  ['xs = old.id > 0 ? [1] : null; n = patch.a; return [xs?.[n ?? abort "x"], n * 2];', ['type-mismatch']],
   ['put user(1) merge(old, unset(patch, "a"));', ['extra-field']],
   ['put user(1) merge(old, set(unset(unset(patch, "a"), "b"), "name", null));', ['type-mismatch']],
 ])('the findings in %s', (body, rules) => {

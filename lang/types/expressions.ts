@@ -425,7 +425,7 @@ export class Expressions {
         this.facts.narrow(place, NOT_NULL, scope)
       type = this.#operations.element(
         type,
-        this.keyOf(step, scope),
+        this.keyOf(step, skipped === NULL && !this.#relations.isBefore('0.6.0') ? scope.branch() : scope),
         step.at,
         step.type === 'index' ? this.position(step.index) : undefined,
       )

@@ -90,6 +90,7 @@ export class Relations {
       fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
       hazard: a.hazard ?? b.hazard,
       origin: a.origin ?? b.origin,
+      isPartial: (a.isPartial ?? a.declared) && (b.isPartial ?? b.declared) && (a.isPartial ?? b.isPartial),
       keys: b.keys?.every((key) => a.keys?.includes(key))
         ? a.keys
         : a.keys && b.keys && [...new Set([...a.keys, ...b.keys])],

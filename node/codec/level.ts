@@ -73,6 +73,7 @@ export class LevelReader {
         this.size += 11
         return decodeZigzag(source, start + 1, end)
       case ValueTag.float:
+        if (end - start !== 9) throw new Error('a stored value is malformed')
         this.size += 9
         return source.readDoubleLE(start + 1)
       case ValueTag.string:

@@ -104,7 +104,8 @@ function deleteExpired(
       () => null,
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
-    if (toDelete === null) skipped.add(key)
+    // Programs wait for a marked owner, so it is tried again in every turn.
+    if (toDelete === null && !layers.markedOwners.has(key)) skipped.add(key)
     const count = toDelete === null ? 0 : deleteWithOwned(key, toDelete, layers, revision, options)
     if (count === null) return
     left -= count
