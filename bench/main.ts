@@ -6,6 +6,7 @@ import { Keys } from '../test/harness/callers/keys.ts'
 import { WORKLOAD_DESCRIPTIONS } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
 import { applications } from './applications/rounds.ts'
+import { benchDev } from './dev.ts'
 import { benchEditor } from './editor.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
@@ -47,6 +48,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)
+  if (args.join() === 'dev') return void process.stdout.write(`${await benchDev()}\n`)
   if ((args[0] === 'lang' || args[0] === 'editor') && args.length === 1) {
     process.stdout.write(`${args[0] === 'lang' ? benchLanguage() : benchEditor()}\n`)
     return

@@ -22,6 +22,7 @@ export type { HandOff } from './admin/hand-off.ts'
 export type { Member, MemberList } from './admin/member-list.ts'
 export type { ChangeMembersOptions, MembersChange } from './admin/members.ts'
 export type { MigrateOptions, Migration } from './admin/migration/migrate.ts'
+export type { UnreadableWrite } from './admin/migration/readability.ts'
 export type { IndexOptions, IndexProgress, IndexVerification, StoredIndex } from './admin/modules/indexes.ts'
 export type {
   AdminModules,

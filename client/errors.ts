@@ -1,11 +1,11 @@
 import { isNativeError } from 'node:util/types'
 import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
-import type { Position } from '../lang/source.ts'
+import type { LogLine, Position } from '../lang/source.ts'
 import { escapeInvisible } from '../lang/tools/visible.ts'
 import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
 
-export type { Note, Position }
+export type { LogLine, Note, Position }
 
 /**
  * The reason why a call failed. The codes fall into these groups:
@@ -48,6 +48,7 @@ export interface DecreeErrorDetails {
   readonly requestId?: string | undefined
   readonly retryAfterMs?: number | undefined
   readonly notes?: readonly Note[] | undefined
+  readonly logs?: readonly LogLine[] | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
   readonly indexHash?: string | undefined
@@ -86,6 +87,8 @@ export class DecreeError extends Error {
   readonly retryAfterMs: number | undefined
   /** Warnings about likely mistakes in the program that failed. Absent if there are none. */
   declare readonly notes?: readonly Note[]
+  /** What the program printed with `log` before it failed. Absent if it printed nothing. */
+  declare readonly logs?: readonly LogLine[]
   /**
    * For a `not_allowed` error, the key prefixes that the access token may read. Absent if the error is not about a key.
    */
@@ -117,6 +120,7 @@ export class DecreeError extends Error {
     this.retryAfterMs = details.retryAfterMs
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
+    if (details.logs !== undefined) this.logs = details.logs
     if (details.readable !== undefined) this.readable = details.readable
     if (details.partial !== undefined) this.partial = details.partial
     // If the cause has the same code, this error only adds context. In that case, default to the cause's details.

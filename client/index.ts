@@ -11,7 +11,15 @@ export type { TransactionCollection } from './collection/in-transaction.ts'
 export type { Schema } from './collection/schema.ts'
 export { type ConnectOptions, connect } from './connect.ts'
 export type { Database } from './database.ts'
-export { DecreeError, type ErrorCode, type Note, type Outcome, type PartialChange, type Position } from './errors.ts'
+export {
+  DecreeError,
+  type ErrorCode,
+  type LogLine,
+  type Note,
+  type Outcome,
+  type PartialChange,
+  type Position,
+} from './errors.ts'
 export type { ReadOptions } from './history/options.ts'
 export { type GeneratedKey, type KeyPart, key, keyPrefix, parseKey, type TypedKey, type TypedPrefix } from './key.ts'
 export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/options.ts'

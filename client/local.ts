@@ -133,8 +133,7 @@ export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDat
   const { directory, storage, noteWarnings, callTimeoutMs } = options
   const cluster = await startSingleNode(storage ?? directory ?? null, options)
   const connecting = { servers: SINGLE_NODE_ADDRESS, noteWarnings, callTimeoutMs }
-  const database = await openOwned(connecting, cluster.dial, () => cluster.close())
-  return Object.assign(database, { modules: cluster.modules })
+  return openOwned(connecting, cluster.dial, cluster.modules, () => cluster.close())
 }
 
 function rejectDirectoryWithStorage({

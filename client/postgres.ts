@@ -54,10 +54,7 @@ export async function connectPostgres(url: string, options: PostgresOptions = {}
       return act(session).finally(() => session.close())
     },
   )
-  const database = await openOwned(
-    { servers: ADDRESS, timeoutMs, noteWarnings, callTimeoutMs },
-    dialEngine(engine),
-    () => engine.stop(),
+  return openOwned({ servers: ADDRESS, timeoutMs, noteWarnings, callTimeoutMs }, dialEngine(engine), modules, () =>
+    engine.stop(),
   )
-  return Object.assign(database, { modules })
 }

@@ -22,6 +22,6 @@ export type {
   Written,
 } from './runtime/run.ts'
 export { valueBytes } from './size.ts'
-export type { Position } from './source.ts'
+export type { LogLine, Position } from './source.ts'
 export type { Value } from './value.ts'
 export { compareKeys, equalValues } from './values.ts'

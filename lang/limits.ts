@@ -71,6 +71,10 @@ export const limits = {
   patchBytesMax: 3.5 * MiB,
   /** Maximum size of a transaction's result, including both `reads` and `value`. It must fit into one message. */
   resultBytesMax: 3.5 * MiB,
+  /** The number of lines that `log` keeps in one run. They must fit into one message together with the result. */
+  logLinesMax: 100,
+  /** The length of a line of `log` in UTF-16 code units. Exceeding this limit or the previous one is not an error. */
+  logLengthMax: 1_000,
   /**
    * Maximum number of entries per `scan`. A scan holds all its entries in memory. To read more, continue with `after`.
    */

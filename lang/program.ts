@@ -1,6 +1,6 @@
 import { bind } from './compile/bind.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
-import { languageError, withSourcePositions } from './diagnostics/blame.ts'
+import { languageError, tokenLines, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
 import { exceeded, type LanguageError, TokenError } from './errors.ts'
 import { describeGap } from './indexes/gaps.ts'
@@ -79,6 +79,7 @@ export class BoundProgram implements Program {
    * would rescan the source to find the line and column.
    */
   #runNotes: Map<string, readonly Note[]> | undefined
+  #tokenLines: Uint32Array | undefined
 
   /**
    * Binds the literals from `text` to the compiled code. Throws a TokenError if a literal is invalid where it is used.
@@ -194,7 +195,13 @@ export class BoundProgram implements Program {
       return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
     } finally {
       options.onCost?.(frame.cost, frame)
+      options.onLogs?.(frame.logs?.map(({ at, text }) => ({ line: this.#lineOf(at), text })))
     }
+  }
+
+  #lineOf(at: number): number {
+    this.#tokenLines ??= tokenLines(this.text)
+    return this.#tokenLines[at] ?? 1
   }
 
   #reads(frame: Frame): RunResult['reads'] {

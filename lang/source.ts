@@ -4,6 +4,12 @@ export interface Position {
   readonly column: number
 }
 
+/** The output of one `log` statement, and the statement's line in the source. */
+export interface LogLine {
+  readonly line: number
+  readonly text: string
+}
+
 /** Matches the position at the end of the first line of an error, and of each note that follows it. */
 const POSITION = / \(line (\d+), column (\d+)\)(?=\n|$)/g
 

@@ -185,6 +185,10 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
   const withSession: WithSession = (given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))
   const change = (requestedChange: () => RequestedChange, given: ChangeMembersOptions = {}) =>
     write(given, (reach) => changeMembers(reach, requestedChange(), given))
+  const modules = administerModules(
+    (request, given) => call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
+    withSession,
+  )
   return {
     status: (given) => call(given, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
     doctor: (given) => call(given, (reach) => examine(reach, given)),
@@ -209,11 +213,8 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       update: (name, rights, given) => write(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
       revoke: (name, given) => write(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
-    modules: administerModules(
-      (request, given) => call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
-      withSession,
-    ),
-    migrate: createMigrator(withSession),
+    modules,
+    migrate: createMigrator(withSession, modules),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
     restore: (file, given) =>
       trackRestore('restored', given?.onProgress, (onProgress) =>

@@ -24,6 +24,7 @@ import { runAndReport } from './command-result.ts'
 import { addCompletionCommand, COMPLETE, completeArguments } from './completion.ts'
 import { createConnector } from './connect-with-progress.ts'
 import { addCopyCommand } from './copy/copy.ts'
+import { addDevCommand } from './dev/command.ts'
 import { addEntryCommands } from './entries/commands.ts'
 import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
@@ -125,7 +126,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     .version(VERSION, '--version', 'print the version of this client')
     .hook('preAction', async (program, action) => {
       const given = program.opts<SharedOptions>()
-      if (!needsServer(action)) return
+      if (!needsServer(action) || (action.name() === 'dev' && given.serverIp === undefined)) return
       if (action !== program && action.opts().from !== undefined) return
       // `--key` normally names the TLS key file, but `import` redefines it as the key column.
       const isFile = action === program || action.options.every(({ long }) => long !== '--key')
@@ -153,6 +154,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addWatchCommand(defineWithoutText, streams)
 
   command.commandsGroup('Program commands:')
+  addDevCommand(defining(command, ...PROGRAM_OPTIONS, 'json'), streams)
   addDeployCommand(define, streams)
   addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
   addIndexCommands(group('indexes', 'lists and removes indexes'), streams)

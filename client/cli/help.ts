@@ -18,6 +18,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   import: ['users.csv --key id --prefix user/', 'users.csv --module shop.decree --as user'],
   export: ['user/ --format csv > users.csv'],
   call: ['bank.transfer from=ann to=ben cents=30'],
+  dev: ['bank.decree', 'src/*.decree --int number'],
   deploy: ['bank.decree'],
   'modules list': [''],
   'modules show': ['bank'],
@@ -114,9 +115,9 @@ function appliesTo(command: Command, option: Option): boolean {
     case 'dry-run':
       return isOneOf(...DRY_RUN_COMMANDS)
     case 'encoding':
-      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'migrate', 'types', 'verify')
+      return isOneOf('call', 'check', 'deploy', 'dev', 'explain', 'format', 'import', 'migrate', 'types', 'verify')
     case 'json':
-      return !isOneOf('completion', 'help', 'lsp')
+      return !isOneOf('completion', 'dev', 'help', 'lsp')
     case 'server-ip':
       return needsServer(command) && !isOneOf('copy')
     default:

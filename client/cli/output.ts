@@ -1,10 +1,10 @@
 import { limits } from '../../lang/limits.ts'
 import { calledName } from '../../lang/module/names.ts'
 import { excerptAt, offsetAt } from '../../lang/source.ts'
-import { quoted } from '../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { countText } from '../admin/words.ts'
-import { DecreeError, type Note, type Position } from '../errors.ts'
+import { DecreeError, type LogLine, type Note, type Position } from '../errors.ts'
 import { errorJson } from '../json/response.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
 import { writesIn } from '../program/dry-run.ts'
@@ -55,8 +55,10 @@ export function describeWrites(changes: readonly KeyChange[], count = changes.le
 }
 
 /** Formats an error, followed by any notes attached to it. `text` is the source of the program that failed. */
-export function describeError({ message, position, notes = [] }: DecreeError, text?: string): string {
-  return [`error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join('\n')
+export function describeError({ message, position, notes = [], logs }: DecreeError, text?: string): string {
+  return [...describeLogs(logs), `error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join(
+    '\n',
+  )
 }
 
 /**
@@ -77,14 +79,20 @@ export function reportCommandFailure(
   return 1
 }
 
-/** Formats what accompanies a result: its notes, the cost of a dry run, and the warning about a limit. */
+/** Formats what accompanies a result: its logs and notes, the cost of a dry run, and the warning about a limit. */
 export function describeRemarks({ value }: ProgramResult, text?: string): readonly string[] {
   const { cost, warning } = value.usage ?? {}
   return [
+    ...describeLogs(value.logs?.lines),
     ...describeNotes(notesIn(value), text),
     ...(cost === undefined ? [] : [`cost: ${cost} of ${limits.costMax}`]),
     ...(warning === undefined ? [] : [`warning: ${warning}`]),
   ]
+}
+
+/** Formats the output of a program's `log` statements. */
+export function describeLogs(logs: readonly LogLine[] = []): readonly string[] {
+  return logs.map(({ line, text }) => `log, line ${line}: ${escapeInvisible(text)}`)
 }
 
 /** Formats the notes about a program as text. */

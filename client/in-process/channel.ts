@@ -60,11 +60,13 @@ export interface EmbeddedDatabase extends Database, Migrator {
 export async function openOwned(
   options: ConnectOptions,
   dial: Dial,
+  modules: AdminModules,
   close: () => Promise<void>,
-): Promise<Database & Migrator> {
+): Promise<Database & Migrator & { readonly modules: AdminModules }> {
   try {
     const session = await connectSession(options, undefined, dial)
-    return Object.assign(new Database(session, close, options), { migrate: createMigrator((_, act) => act(session)) })
+    const migrate = createMigrator((_, act) => act(session), modules)
+    return Object.assign(new Database(session, close, options), { migrate, modules })
   } catch (error) {
     await close()
     throw error

@@ -297,7 +297,7 @@ export class LocalCluster implements Cluster {
 
   readonly tokens = tokensInProcess((timeoutMs) => this.leader({ timeoutMs }), this.modules)
 
-  readonly migrate = createMigrator(this.#withSession)
+  readonly migrate = createMigrator(this.#withSession, this.modules)
 
   readonly dial: Dial = this.#dialWith(undefined)
 

@@ -1,4 +1,4 @@
-import { quoted } from '../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
 import { lifetimeOf, writesIn } from '../program/dry-run.ts'
@@ -34,7 +34,10 @@ export function responseJson(response: ProgramResult): string {
   const found = notesIn(response.value)
   const { cost, warning } = response.value.usage ?? {}
   const remarks =
-    member('notes', found.length === 0 ? undefined : found) + member('cost', cost) + member('warning', warning)
+    member('notes', found.length === 0 ? undefined : found) +
+    member('cost', cost) +
+    member('warning', warning) +
+    member('logs', response.value.logs?.lines)
   if (response.$case === 'aborted') {
     return `{"status":"aborted","value":${formatValue(value, 'compact')},"reads":${reads}${remarks}}`
   }
@@ -50,7 +53,7 @@ export function responseJson(response: ProgramResult): string {
 
 /** Formats an optional member of an object, including the comma before it. */
 function member(name: string, value: unknown): string {
-  return value === undefined ? '' : `,"${name}":${JSON.stringify(value)}`
+  return value === undefined ? '' : `,"${name}":${escapeInvisible(JSON.stringify(value))}`
 }
 
 function entryJson(change: KeyChange | undefined): string {
@@ -59,8 +62,8 @@ function entryJson(change: KeyChange | undefined): string {
   return `{"value":${valueJson(change)}${lifetime.join('')}}`
 }
 
-export function errorJson({ code, message, outcome, notes, readable, partial }: DecreeError): string {
-  return JSON.stringify({ status: 'error', code, message, outcome, notes, readable, ...partial })
+export function errorJson({ code, message, outcome, notes, logs, readable, partial }: DecreeError): string {
+  return escapeInvisible(JSON.stringify({ status: 'error', code, message, outcome, notes, logs, readable, ...partial }))
 }
 
 /** The chunk size for large output, in characters. */

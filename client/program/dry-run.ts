@@ -1,6 +1,6 @@
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
-import type { Note } from '../errors.ts'
+import type { LogLine, Note } from '../errors.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
 import { decodeResponse, withJson } from './result.ts'
@@ -36,6 +36,7 @@ export interface DryRunResult {
   /** The cost units that the program used. Not enumerable, so comparisons ignore it. Servers up to 0.3.0 omit it. */
   readonly cost?: number
   readonly notes?: readonly Note[]
+  readonly logs?: readonly LogLine[]
 }
 
 /** Returns the text to send for a program or call. */

@@ -1,4 +1,4 @@
-import type { DecreeError, Note } from '../errors.ts'
+import type { DecreeError, LogLine, Note } from '../errors.ts'
 import type { Conclusion, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
 import { notesIn } from './notes.ts'
@@ -28,6 +28,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       readonly complete: boolean
       /** Warnings about probable mistakes in the program. Absent if there are none. */
       readonly notes?: readonly Note[]
+      /** The output of `log`, if any. */
+      readonly logs?: readonly LogLine[]
     }
   | {
       readonly status: 'aborted'
@@ -35,10 +37,12 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       readonly value: Aborted
       readonly reads: ReadonlyMap<string, Value>
       readonly notes?: readonly Note[]
+      /** The output of `log`, if any. */
+      readonly logs?: readonly LogLine[]
     }
 
 /** The result of calling a module's program. When `complete` is true, `value` has the program's return type. */
-export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
+export type CallResult<Returned = Value> = { readonly notes?: readonly Note[]; readonly logs?: readonly LogLine[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
   /**
    * The transaction committed, but its result is unavailable. This can happen after a retry, because the cluster does
@@ -63,10 +67,11 @@ export function decodeResponse(response: ProgramResult): Result {
   const held = response.$case === 'aborted' || response.value.complete
   const value = held ? decodeValue(response.value.value) : null
   const found = notesIn(response.value)
-  const notes = found.length === 0 ? {} : { notes: found }
-  if (response.$case === 'aborted') return withJson({ status: 'aborted', value, reads, ...notes })
+  const logs = response.value.logs?.lines
+  const remarks = { ...(found.length > 0 && { notes: found }), ...(logs && { logs }) }
+  if (response.$case === 'aborted') return withJson({ status: 'aborted', value, reads, ...remarks })
   const { revision, complete } = response.value
-  return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...notes })
+  return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...remarks })
 }
 
 /** Empties a response's `reads` list. This is needed because older servers ignore the request's `omitReads` flag. */

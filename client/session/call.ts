@@ -235,7 +235,7 @@ export function isRetryableRejection({ kind }: SessionCall, code: ErrorCode, { u
 export function convertFailure(
   call: SessionCall,
   code: ErrorCode,
-  { message, position, unknown, notes, readable, indexHash, subject = legacySubject(code, message) }: Failed,
+  { message, position, unknown, notes, logs, readable, indexHash, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
   // The cluster records a run-time error as the request's final result, so such an error proves that no earlier attempt
   // committed.
@@ -255,6 +255,7 @@ export function convertFailure(
       requestId,
       position,
       notes: notesIn({ notes }),
+      logs: logs?.lines,
       readable: readable?.prefixes,
       subject,
       indexHash,

@@ -67,6 +67,10 @@ export class BuiltinCall {
     this.context.notes?.add(this.#at, sentence)
   }
 
+  log(format: () => string): void {
+    this.context.log?.(this.#at, format)
+  }
+
   string(value: Value, parameter: string): string {
     if (typeof value === 'string') return value
     throw this.wrongType(parameter, 'a string', value, '""')

@@ -5,6 +5,7 @@ import { entries } from './entries.ts'
 import { hashing } from './hashing.ts'
 import { jsonText } from './json.ts'
 import { keyFunctions } from './keys.ts'
+import { log } from './log.ts'
 import { numbers } from './numbers.ts'
 import { sequences } from './sequences.ts'
 import { sorting } from './sorting.ts'
@@ -15,5 +16,6 @@ import { timeAndIds } from './time-and-ids.ts'
 export const builtins: ReadonlyMap<string, Builtin> = new Map(
   [entries, keyFunctions, sequences, conversions, numbers, strings, collections, sorting, hashing, jsonText, timeAndIds]
     .flat()
+    .concat(log)
     .map((builtin) => [builtin.name, builtin]),
 )

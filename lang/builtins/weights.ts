@@ -47,6 +47,8 @@ export const weights = {
   escaped: 4,
   /** The cost of a substring search, per UTF-16 code unit of the text and the pattern. */
   searched: 2,
+  /** The cost per UTF-16 code unit of a line of `log`, which may consist of many short values. */
+  logged: 32,
 } as const
 
 /** The weight of building a map with `count` entries. */

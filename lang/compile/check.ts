@@ -182,6 +182,8 @@ class Checker {
         return this.#expression(statement.get)
       case 'callStatement':
         if (this.#module?.programs.has(statement.call.name)) return this.#expression(statement.call)
+        if (statement.call.name === 'log' && !this.#module?.keys.has('log') && !this.#module?.indexes.has('log'))
+          return this.#all(statement.call.args)
         throw this.#unusedCallError(statement.call)
       case 'put':
         this.#facts.canWrite = true
@@ -424,6 +426,7 @@ class Checker {
       )
     const program = this.#module?.programs.get(name)
     if (program !== undefined) return this.#programCall(program, args.length, at)
+    if (name === 'log') throw new TokenError('unknown_name', 'log(…) prints values, and has no result', at)
     const builtin = builtins.get(name)
     if (builtin === undefined) {
       throw new TokenError(

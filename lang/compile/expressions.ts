@@ -238,4 +238,4 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
  * Built-in functions that keep no reference to their arguments. A variable that is passed to one of these functions can
  * still be updated in place, without copying its value.
  */
-const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])
+const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains', 'log'])

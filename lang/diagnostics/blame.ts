@@ -41,3 +41,13 @@ export function tokenOffsets(text: string): readonly number[] {
   scan(text, { token: (start) => offsets.push(start) })
   return offsets
 }
+
+/** Returns the line on which each token of `text` starts. */
+export function tokenLines(text: string): Uint32Array {
+  let [line, previous] = [1, 0]
+  return Uint32Array.from(tokenOffsets(text), (offset) => {
+    line += positionAt(text.slice(previous, offset), offset - previous).line - 1
+    previous = offset
+    return line
+  })
+}

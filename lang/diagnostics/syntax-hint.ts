@@ -27,6 +27,7 @@ export function statementHint(word: string, isInModule: boolean): string {
   if (['elif', 'elsif', 'elseif'].includes(word)) return 'write else if'
   if (['begin', 'commit'].includes(lower)) return 'every program is already one transaction'
   if (word === 'throw' || word === 'raise') return 'write abort value'
+  if (word === 'print') return 'write log(value)'
   if (word === 'while') return 'the only loop is for x in list { ... }'
   if (word === 'expires') return UNUSED_VALUE
   if (word === 'module') return '"module name;" must be the first statement'

@@ -99,6 +99,10 @@ function syntaxOf({
   programs,
 }: ResolvedModule): Module['syntax'] {
   if (usesCountSyntax) return 'counts'
+  const usesLog =
+    programs.every(({ name }) => name !== 'log') &&
+    programs.some(({ body }) => flatten(body).some((node) => node.type === 'callStatement' && node.call.name === 'log'))
+  if (usesLog) return 'counts'
   if (usesIndexSyntax) return 'indexes'
   if (keys.size > 0) return 'declaredKeys'
   const usesCaller =

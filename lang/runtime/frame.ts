@@ -49,6 +49,8 @@ export class Frame implements CallContext, Meter {
   keyTypes: Map<string, Type> | undefined = undefined
   /** The arguments from which `key(…)` has built each string. Recorded only for the bounds of indexes (see `index-reads.ts`). */
   keyParts: Map<Value, readonly Value[]> | undefined = undefined
+  /** The output of `log`, with the token index of each statement. */
+  logs: { readonly at: number; readonly text: string }[] | undefined = undefined
   /** The cost so far. */
   cost = 0
   /** See `RunUsage`. */
@@ -124,6 +126,12 @@ export class Frame implements CallContext, Meter {
       })
     this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
     this.#onProgress?.()
+  }
+
+  log(at: number, format: () => string): void {
+    this.logs ??= []
+    const room = limits.logLinesMax - this.logs.length
+    if (room >= 0) this.logs.push({ at, text: room > 0 ? format() : '… further lines are omitted' })
   }
 
   uuid(): string {

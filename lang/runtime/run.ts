@@ -1,6 +1,7 @@
 import type { Note } from '../diagnostics/notes.ts'
 import type { Catalog } from '../indexes/catalog.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
+import type { LogLine } from '../source.ts'
 import type { Value } from '../value.ts'
 
 /** The state of a key. */
@@ -160,6 +161,8 @@ export interface RunOptions {
    * cost units.
    */
   readonly onProgress?: () => void
+  /** Called with the output of `log` after each execution, however it finished. The last call is the one that counts. */
+  readonly onLogs?: (logs: readonly LogLine[] | undefined) => void
   /** Called with the total cost after each execution, even if the execution aborted or failed. */
   readonly onCost?: (cost: number, usage: RunUsage) => void
 }

@@ -99,7 +99,7 @@ function singleQuoted(key: string): string {
  */
 function candidates(text: string, spans: readonly Span[], isBegun: boolean): readonly Candidate[] {
   const last = spans.at(-1)
-  if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
+  if (last === undefined) return [...STATEMENTS, ...LOG, ...words('module', 'call')]
   const before = textOf(text, last)
   const outline = outlineOf(text, spans)
   const whole = outline && outlineOf(text, highlight(text))
@@ -126,7 +126,7 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (expectsKey(text, spans))
     return [...keys, ...readable, ...(isBegun ? [...KEY_FUNCTIONS, ...programs] : []), ...names]
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
-    return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
+    return [...STATEMENTS, ...LOG, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
   const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && !flagWords.has(before)
   if (isOperator || before.endsWith('{') || isAfterPutKey(text, spans)) {
@@ -194,7 +194,8 @@ const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'continue
 const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'scan', 'true', 'false', 'null')
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const MODULE_CLAUSES = ['groups', 'columns', 'offset']
-const FUNCTIONS = calls([...builtins.keys()])
+const LOG = calls(['log'])
+const FUNCTIONS = calls([...builtins.keys()].filter((name) => name !== 'log'))
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /**
  * How many tokens before a string literal to examine when deciding whether the literal is a key. One is not enough,

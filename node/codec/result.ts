@@ -1,8 +1,8 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
-import type { Note, Value } from '../../lang/index.ts'
+import type { LogLine, Note, Value } from '../../lang/index.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { Notes, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { Logs, Notes, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import type { CallErrorCode } from '../../proto/wire/error-codes.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
@@ -24,6 +24,8 @@ export interface Failure {
    * the node can recompute them.
    */
   readonly notes?: readonly Note[]
+  /** The output of `log`. Not stored in session records. */
+  readonly logs?: readonly LogLine[]
   /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */
   readonly readable?: readonly string[]
   /**
@@ -70,6 +72,7 @@ export type Result =
       readonly rows?: { readonly bytes: number; write(writer: BinaryWriter, revisionMax: number): void }
       readonly notes?: readonly Note[]
       readonly usage?: Usage
+      readonly logs?: readonly LogLine[]
     }
   | {
       readonly type: 'aborted'
@@ -77,6 +80,7 @@ export type Result =
       readonly reads: ReadonlyMap<string, Value>
       readonly notes?: readonly Note[]
       readonly usage?: Usage
+      readonly logs?: readonly LogLine[]
     }
   | Failure
 
@@ -88,14 +92,15 @@ export function encodeFullResult(result: Result): Uint8Array {
   if (result.type === 'committed') return encodeToSharedBuffer((writer) => writeCommitted(writer, result))
   if (result.type === 'aborted') return encodeToSharedBuffer((writer) => writeAborted(writer, result))
   const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject, indexHash } = result
-  const about = { notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
+  const logs = result.logs && { lines: [...result.logs] }
+  const about = { logs, notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
   const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, indexHash, ...about }
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 
 function writeCommitted(
   writer: BinaryWriter,
-  { revision, reads, value, complete, notes, inexact, rows, usage }: Committed,
+  { revision, reads, value, complete, notes, inexact, rows, usage, logs }: Committed,
 ): void {
   writer.uint32(ResponseTag.committed).fork()
   if (revision !== 0) writer.uint32(CommittedTag.revision).uint64(revision)
@@ -104,6 +109,7 @@ function writeCommitted(
   if (complete) writer.uint32(CommittedTag.complete).bool(true)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(CommittedTag.notes).fork()).join()
   if (usage !== undefined) Usage.encode(usage, writer.uint32(CommittedTag.usage).fork()).join()
+  if (logs !== undefined) Logs.encode({ lines: [...logs] }, writer.uint32(CommittedTag.logs).fork()).join()
   if (inexact) writer.uint32(CommittedTag.inexact).bool(true)
   if (rows !== undefined) {
     rows.write(writer.uint32(CommittedTag.rows).fork(), revision)
@@ -112,12 +118,13 @@ function writeCommitted(
   writer.join()
 }
 
-function writeAborted(writer: BinaryWriter, { value, reads, notes, usage }: Aborted): void {
+function writeAborted(writer: BinaryWriter, { value, reads, notes, usage, logs }: Aborted): void {
   writer.uint32(ResponseTag.aborted).fork()
   writeValueField(writer, AbortedTag.value, value)
   writeReads(writer, reads)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(AbortedTag.notes).fork()).join()
   if (usage !== undefined) Usage.encode(usage, writer.uint32(AbortedTag.usage).fork()).join()
+  if (logs !== undefined) Logs.encode({ lines: [...logs] }, writer.uint32(AbortedTag.logs).fork()).join()
   writer.join()
 }
 

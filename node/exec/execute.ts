@@ -1,4 +1,4 @@
-import type { Guard, Program, RunOptions, Value, Written } from '../../lang/index.ts'
+import type { Guard, LogLine, Program, RunOptions, Value, Written } from '../../lang/index.ts'
 import { isCounter } from '../../lang/indexes/catalog.ts'
 import type { Usage } from '../../proto/gen/decree/v1/store.ts'
 import type { TokenGuard } from '../access/index.ts'
@@ -389,6 +389,7 @@ function runStored(
   }
   const ran = runCall(leaderState, work.request, call, program, undefined, context)
   if (guard === undefined) return ran
+  work.request.onUnredacted?.(ran.result)
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
   // The usage reveals how much data the program has read.
   const visible = 'usage' in ran.result && !guard.mayScan('') ? withoutUsage(ran.result) : ran.result
@@ -410,6 +411,7 @@ function runCall(
   const { costMax } = options
   const { warnsOfLimits = call.type === 'call', isDryRun } = call
   let usage: Usage | undefined
+  let logs: readonly LogLine[] | undefined
   const nowMs = timeMs(layers.building.timeMs)
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs,
@@ -417,6 +419,9 @@ function runCall(
     indexes: layers.indexes,
     caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
+    onLogs: (lines) => {
+      logs = lines
+    },
     onCost: (cost, used) => {
       const near = warnsOfLimits ? nearLimit(used) : undefined
       context.ran(program, cost, isDryRun ? undefined : near)
@@ -445,7 +450,8 @@ function runCall(
     // An SQL store notices that a record has expired only by fetching it.
     if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
-    return run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
+    const attempt = run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
+    return logs === undefined ? attempt : { ...attempt, result: { ...attempt.result, logs } }
   })
   if (needsLostCatalog(layers, ran.writes)) return runWithoutWrites(LOST_CATALOG)
   if (ran.gaps !== undefined && !isDryRun) for (const gap of ran.gaps) context.foundGap(gap)

@@ -16,7 +16,7 @@ export interface RedactionContext {
 }
 
 /**
- * Redacts error messages and warnings when a non-admin caller runs a stored program, because they can reveal keys,
+ * Redacts errors, warnings and logs when a non-admin caller runs a stored program, because they can reveal keys,
  * values and source code.
  *
  * Redact a result before recording it in the session. Otherwise the caller could get the original by retrying.

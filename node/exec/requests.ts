@@ -33,6 +33,8 @@ export interface Request {
   readonly backing?: Backing | undefined
   /** Reserves the caller's id for this request. `session` must be `claimedSession(claim)`. */
   readonly claim?: Claim | undefined
+  /** Receives the result of each run of a stored program, before it is redacted for the caller. */
+  readonly onUnredacted?: (result: Result) => void
   readonly kind:
     | ProgramCall
     | NamedCall

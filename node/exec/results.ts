@@ -16,7 +16,7 @@ export interface EncodedResult {
 
 /**
  * Returns two encodings of a result: `whole` is the full result, and `kept` is the copy that the cluster stores for
- * retries. The stored copy never includes notes or usage, and is truncated if it exceeds `bytesMax`:
+ * retries. The stored copy never includes notes, logs or usage, and is truncated if it exceeds `bytesMax`:
  *
  * - A committed result keeps only its revision, and is marked `complete: false`.
  * - An aborted result keeps only the fact that it aborted.
@@ -31,10 +31,10 @@ export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeFullResult(withoutValues(recorded, bytesMax)) }
 }
 
-/** Strips the notes from a result. Returns the same object if it has no notes. */
+/** Strips the notes and the output of `log` from a result. Returns the same object if it has neither. */
 export function withoutNotes(result: Result): Result {
-  if (result.notes === undefined) return result
-  const { notes: _, ...rest } = result
+  if (result.notes === undefined && result.logs === undefined) return result
+  const { notes: _, logs: __, ...rest } = result
   return rest
 }
 

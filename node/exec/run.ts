@@ -137,9 +137,10 @@ export function failureOf(error: unknown): Failure {
 
 /** Estimates the memory used by a result that is waiting to be sent. */
 export function responseBytes(result: Result): number {
-  if (result.type === 'failed') return 0
+  const logged = result.logs?.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0) ?? 0
+  if (result.type === 'failed') return logged
   if (result.type === 'committed' && result.rows !== undefined) return result.rows.bytes
-  let bytes = Math.min(valueBytes(result.value), DEEP_BYTES)
+  let bytes = logged + Math.min(valueBytes(result.value), DEEP_BYTES)
   for (const [key, value] of result.reads) bytes += key.length + Math.min(valueBytes(value), DEEP_BYTES)
   return bytes
 }

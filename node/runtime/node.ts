@@ -23,6 +23,7 @@ import type { Store } from '../store/index.ts'
 import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
 import { LagMonitor, reportsChosen } from './lag.ts'
+import { type OnCall, observeCall } from './observed-call.ts'
 import { RecentEvents, SAMPLE_MS, sampleOf } from './recent-events.ts'
 import { statusOf } from './status.ts'
 import { Ticker } from './ticker.ts'
@@ -48,6 +49,7 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   readonly wallClockMs?: () => number
   /** Collects the node's metrics. If omitted, nothing is measured. */
   readonly observer?: Observer | undefined
+  readonly onCall?: OnCall | undefined
 }
 
 /** How long a stopping leader waits for its last decree to be chosen and for a successor to take over. */
@@ -197,7 +199,10 @@ export class Node implements ApiHandler {
 
   submit(request: Request, respond: Respond): void {
     this.#store.noteRequest()
-    this.engine.submit(request, this.#calls.submitted(request, respond))
+    const { onCall } = this.#options
+    const timed = this.#calls.submitted(request, respond)
+    if (onCall === undefined) this.engine.submit(request, timed)
+    else this.engine.submit(...observeCall(request, timed, onCall))
   }
 
   load(): LoadStatus {

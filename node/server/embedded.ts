@@ -8,8 +8,9 @@ import { type ServerEnd, ServerRun } from './server-run.ts'
 export type { Network } from '../peer/index.ts'
 export { PostgresRejection } from '../postgres/failures.ts'
 // Entry point for servers embedded in an application. This is the only module in `node/` that `client/server.ts`
-// imports.
+// and `decree-client dev` import.
 export type { Log } from '../runtime/node.ts'
+export type { OnCall } from '../runtime/observed-call.ts'
 export { UsageError } from '../settings/index.ts'
 export { type SettingOptions, withOptionNames } from '../settings/options.ts'
 export type { Storage } from '../store/index.ts'

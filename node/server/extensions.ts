@@ -1,4 +1,5 @@
 import type { Network } from '../peer/index.ts'
+import type { OnCall } from '../runtime/observed-call.ts'
 import type { Storage } from '../store/index.ts'
 
 /** Parts of a server that an application can replace. */
@@ -7,4 +8,6 @@ export interface Extensions {
   readonly storage?: Storage
   /** Custom transport for messages between nodes, used in place of gRPC. Clients still use gRPC. */
   readonly network?: Network
+  /** Lets `decree-client dev` print calls. `startServer` does not offer it. */
+  readonly onCall?: OnCall
 }

@@ -170,6 +170,7 @@ export class ServerRun {
         deletedFiles: this.#deletedFiles,
       }),
       observer: metrics?.observer,
+      onCall: settings.onCall,
       onFatal: (why, error, isRemoved) => this.#onFatal(why, error, isRemoved ?? false),
     })
     this.#hasLeader = () => node.leader !== null

@@ -62,6 +62,12 @@ it('shows the writes of a dry run as a diff, without committing', async () => {
   expect(await stage.db.get('tried')).toBe('old')
 })
 
+it.each(['return 1;', 'return 1 / len([]);'])('shows the log of a program that ends with %s', async (ending) => {
+  const page = await openWithProgram(`log("sum", 1 + 2); ${ending}`)
+  await page.getByRole('button', { name: 'Dry run' }).press('Enter')
+  await page.getByRole('region', { name: 'Result' }).getByText('line 1: sum 3').waitFor()
+})
+
 it('explains a program as it is typed, and highlights errors', async () => {
   const page = await openWithProgram('put "a" get "b";')
   await page.getByText('can write').waitFor()

@@ -137,6 +137,10 @@ class Checker implements NaiveFacts {
       case 'getStatement':
         return this.#get(statement.get)
       case 'callStatement':
+        if (statement.call.name === 'log') {
+          const declared = [...(this.#programs ?? []), ...this.#keys, ...this.#indexes]
+          if (declared.every(({ name }) => name !== 'log')) return this.#expressions(statement.call.args)
+        }
         if (!this.#programs?.some(({ name }) => name === statement.call.name)) {
           this.faults.push(new NaiveFault('syntax_error', statement.at))
         }

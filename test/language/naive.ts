@@ -384,7 +384,7 @@ class Run {
     if (declaration !== undefined) return this.#declaredKey(declaration, node, args)
     const { program } = this.#case
     const callee = program.type === 'module' ? program.programs.find(({ name }) => name === node.name) : undefined
-    const builtin = naiveBuiltins.get(node.name)
+    const builtin = node.name === 'log' ? { call: () => null } : naiveBuiltins.get(node.name)
     if (callee === undefined) {
       if (builtin === undefined) throw new Error(`${node.name} was not checked`)
       const result = builtin.call(args, node.at, this.#world)

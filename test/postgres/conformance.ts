@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto'
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectSession } from '../../client/connect.ts'
-import { openOwned } from '../../client/in-process/channel.ts'
 import type { Database } from '../../client/index.ts'
 import { LOCK } from '../../client/lock/programs.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
@@ -17,6 +16,7 @@ import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { expireBehindBacklog } from '../support/expiry-backlog.ts'
 import { waitFor } from '../support/wait.ts'
+import { clientOf } from './open-store.ts'
 
 const PATIENT = { timeoutMs: 30_000 }
 
@@ -82,10 +82,8 @@ export function describeConformance(
     let engine: PostgresEngine
     let both: readonly [Database, Database]
     beforeAll(async () => {
-      const clientOf = (own: PostgresEngine) =>
-        openOwned({ servers: 'postgres', timeoutMs: 30_000 }, dialEngine(own), () => own.stop())
       engine = await open()
-      both = [await clientOf(engine), await clientOf(await open())]
+      both = [await clientOf(engine, 30_000), await clientOf(await open(), 30_000)]
       return () => Promise.all(both.map((db) => db.close()))
     })
 

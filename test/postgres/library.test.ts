@@ -4,7 +4,6 @@ import { restoreBackup } from '../../client/admin/backup/restore.ts'
 import { createThrottledRequest } from '../../client/admin/prefix/programs.ts'
 import { writeOwned } from '../../client/admin/prefix/writes.ts'
 import { connectSession } from '../../client/connect.ts'
-import { openOwned } from '../../client/in-process/channel.ts'
 import { type Database, DecreeError, type Lock, type Transaction } from '../../client/index.ts'
 import { startCluster } from '../../client/local.ts'
 import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
@@ -17,6 +16,7 @@ import { REVISIONS_PER_TRANSACTION, statementsFor } from '../../node/postgres/st
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
+import { clientOf } from './open-store.ts'
 
 const LONG_TIMEOUT = { timeoutMs: 30_000 }
 
@@ -346,7 +346,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
   'on %s, a second backup can be restored after the first',
   async (kind) => {
     const engine = await PostgresEngine.open({ url: server.url(), schema: `restored on ${kind}`, engine: kind })
-    await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
+    await using db = await clientOf(engine)
     const restore = async (revision: number): Promise<bigint> => {
       const entries = Array.from({ length: 1_500 }, (_, n) => {
         return {
@@ -392,7 +392,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
 /** Opens a store that uses the SQL statements for `kind`. */
 async function openAs(kind: Engine, schema: string, more: Partial<EngineOptions> = {}): Promise<Database> {
   const engine = await PostgresEngine.open({ url: server.url(), schema, engine: kind, ...more })
-  const db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
+  const db = await clientOf(engine)
   open.push(db)
   return db
 }

@@ -4,7 +4,8 @@ import { scan } from '../../../lang/parse/scan.ts'
 import { withoutPosition } from '../../../lang/source.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { compileChecked, normalizeSource } from '../modules/modules.ts'
+import { convertLanguageErrors } from '../../program/tools.ts'
+import { compile, compileChecked, normalizeSource } from '../modules/modules.ts'
 
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
 export const PROGRESS_PREFIX = 'migration/'
@@ -131,8 +132,10 @@ const RESERVED_NAMES = ['entry', 'starts', BATCH]
 export type BatchProgram = Awaited<ReturnType<typeof compileBatch>>
 
 /** Appends a program that runs a batch to a migration's module. Throws a `DecreeError` if the module is unsuitable. */
-export async function compileBatch(source: string, isDryRun: boolean) {
-  const module = await compileChecked(normalizeSource(source), 'run')
+export async function compileBatch(source: string, isDryRun: boolean, shared?: string) {
+  const own = normalizeSource(source)
+  const borrowed = shared === undefined ? '' : await borrowDeclarations(own, normalizeSource(shared))
+  const module = await compileChecked(own + borrowed, 'run')
   const [program, second] = module.programs
   if (second !== undefined || program?.parameters.length !== 2) {
     const example = 'export program upgrade(name: string, value: any) { … }'
@@ -154,22 +157,49 @@ export async function compileBatch(source: string, isDryRun: boolean) {
       const located = position === undefined ? withoutPosition(error.message) : error.message
       const why = located.replace(new RegExp(`${BATCH}(, in ${name} \\(called at line \\d+\\))?`), name)
       const message = `the migration stopped at the key ${JSON.stringify(key)}: ${why}`
-      return new DecreeError(error.code, message, { subject: key, position, cause: error })
+      return new DecreeError(error.code, message, { subject: key, position, logs: error.logs, cause: error })
     },
   }
 }
 
+/** Returns the types, keys and indexes of `shared` that `own` mentions, directly or indirectly, and does not declare. */
+async function borrowDeclarations(own: string, shared: string): Promise<string> {
+  await compile(shared).catch((error: unknown) => {
+    throw invalid(`the module with the keys and types does not compile: ${DecreeError.from(error).message}`)
+  })
+  const declared = convertLanguageErrors(() => declarationsOf(own))
+  const offered = declarationsOf(shared).filter(
+    ({ kind, name }) => kind !== 'program' && declared.every((each) => each.name !== name),
+  )
+  const mentioned = new Set(declared.flatMap(({ words }) => words))
+  let borrowed = ''
+  for (const word of mentioned) {
+    for (const { words, from, to } of offered.filter(({ name }) => name === word)) {
+      borrowed += `\n${shared.slice(from, to)}`
+      for (const each of words) mentioned.add(each)
+    }
+  }
+  return borrowed
+}
+
 /** Turns the exported program into a helper. Every token keeps its line and column. */
 function withoutExport(text: string): string {
-  const tokens: { readonly start: number; readonly word: string }[] = []
-  scan(text, { token: (start, end) => tokens.push({ start, word: text.slice(start, end) }) })
   let result = text
-  for (const { kind, start, nameAt, hasModifier } of splitDeclarations(tokens.map(({ word }) => word))) {
-    const [name, offset] = [tokens[nameAt]?.word ?? '', tokens[start]?.start ?? 0]
+  for (const { kind, name, from, hasModifier } of declarationsOf(text)) {
     if (kind !== 'type' && RESERVED_NAMES.includes(name))
       throw invalid(`a migration cannot contain ${kind === 'index' ? 'an' : 'a'} ${kind} named ${name}; rename it`)
-    if (kind === 'program' && hasModifier)
-      result = text.slice(0, offset) + text.slice(offset).replace('export', '      ')
+    if (kind === 'program' && hasModifier) result = text.slice(0, from) + text.slice(from).replace('export', '      ')
   }
   return result
+}
+
+/** Splits a module without parsing it. `from` and `to` are offsets in the text. */
+function declarationsOf(text: string) {
+  const tokens: { readonly from: number; readonly to: number }[] = []
+  scan(text, { token: (from, to) => tokens.push({ from, to }) })
+  const words = tokens.map(({ from, to }) => text.slice(from, to))
+  return splitDeclarations(words).map(({ kind, start, end, nameAt, hasModifier }) => {
+    const [from, to] = [tokens[start]?.from ?? 0, tokens[end - 1]?.to ?? 0]
+    return { kind, hasModifier, name: words[nameAt] ?? '', words: words.slice(start, end), from, to }
+  })
 }

@@ -1,10 +1,12 @@
+import { limits } from '../../../lang/limits.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
-import { DecreeError, isCompileError, type PartialChange } from '../../errors.ts'
+import { DecreeError, isCompileError, type LogLine, type PartialChange } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { isProgramFailure, withinLimits } from '../../program/batches.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
+import { warn } from '../../program/note-warnings.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { createRequester } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
@@ -13,9 +15,11 @@ import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { BackgroundSession, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
 import { BatchSize } from './batch-size.ts'
+import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
 export interface MigrateOptions extends CallOptions {
@@ -23,6 +27,13 @@ export interface MigrateOptions extends CallOptions {
   readonly dryRun?: boolean | undefined
   /** The key that records the progress. Default: `migration/` followed by the module's name. */
   readonly progressKey?: string | undefined
+  /** The source of a module whose types, keys and indexes the migration can use without declaring them. */
+  readonly module?: string | undefined
+  /**
+   * Called before the first write if the migration makes records unreadable for a deployed module. Throw to stop the
+   * migration. By default, a process warning is emitted.
+   */
+  readonly onUnreadable?: ((examples: readonly UnreadableWrite[]) => void | Promise<void>) | undefined
   /** Called before the first batch and after each batch. */
   readonly onProgress?: ((progress: Migration) => void) | undefined
 }
@@ -45,6 +56,10 @@ export interface Migration {
   readonly revisionBefore?: number
   /** For a dry run, the number of writes and the first 20 of them. */
   readonly writes?: { readonly count: number; readonly first: readonly DryRunWrite[] }
+  /** For a dry run, the first 100 lines that the program printed with `log`. Absent if there are none. */
+  readonly logs?: readonly LogLine[]
+  /** Up to 10 of the records that become unreadable for a deployed module. Absent if none were found. */
+  readonly unreadable?: readonly UnreadableWrite[]
 }
 
 export interface Migrator {
@@ -65,6 +80,16 @@ interface Hooks {
   readonly reportOnExit?: ReportOnExit
 }
 
+/** Lets a dry run check its writes. */
+interface Inspection {
+  readonly inspect?: (change: KeyChange) => void
+  /** Whether to return early, given the number of keys that this run has visited. */
+  readonly hasSeenEnough?: (keys: number) => boolean
+}
+
+/** The trial run before a migration stops after this many keys, so that it delays a large migration only briefly. */
+const TRIAL_KEYS_MAX = 100_000
+const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
 
@@ -76,23 +101,47 @@ const REPLACE_STATE = 'if get $at == $state { put $at $next; } return get $at;'
 const NEXT_KEY = 'for pair in scan $prefix after $after limit 1 { return pair[0]; }'
 
 /** Implements `Migrator`. */
-export function createMigrator(withSession: WithSession, hooks: Hooks = {}): Migrator['migrate'] {
+export function createMigrator(
+  withSession: WithSession,
+  modules: AdminModules,
+  hooks: Hooks = {},
+): Migrator['migrate'] {
   return async (prefix, source, options = {}) => {
     checkObject(options, 'the options')
     const { dryRun = false, timeoutMs, signal } = options
+    const { onUnreadable = (examples) => warn(describeUnreadableWrites(examples)) } = options
     rejectMisspelledDryRun(options)
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
-    const program = await compileBatch(source, dryRun)
+    const program = await compileBatch(source, dryRun, options.module)
     const run = (record: (change: PartialChange) => void) => {
       const onProgress = (progress: Migration): void => {
         if (program.isStored) record({ changed: progress.keys, revisionBefore: progress.revisionBefore })
         options.onProgress?.(progress)
       }
       return cancellable({ timeoutMs, signal }, () =>
-        withSession({ timeoutMs, signal }, (session, cluster) => {
+        withSession({ timeoutMs, signal }, async (session, cluster) => {
           const background = new BackgroundSession(session, cluster && leaderCallCounter(cluster))
-          return migrate(background, prefix, program, { ...options, ...hooks, onProgress })
+          const readers = await fetchReaders(modules, { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal })
+          const unreadable: UnreadableWrite[] = []
+          const inspect = (change: KeyChange): void => {
+            const room = UNREADABLE_EXAMPLES_MAX - unreadable.length
+            if (room > 0) unreadable.push(...findUnreadable(readers, change).slice(0, room))
+          }
+          const runAll = () => migrate(background, prefix, program, { ...options, ...hooks, onProgress, inspect })
+          const tried = dryRun ? await runAll() : undefined
+          if (program.isStored && readers.size > 0) {
+            const hasSeenEnough = (keys: number) => unreadable.length > 0 || keys >= TRIAL_KEYS_MAX
+            const trial = { ...options, dryRun: true, onProgress: undefined, inspect, hasSeenEnough }
+            await migrate(background, prefix, await compileBatch(source, true, options.module), trial).catch(
+              (error: unknown) => {
+                // The real run migrates the keys before the one that fails, and then reports the failure.
+                if (!isCausedByKeys(error)) throw error
+              },
+            )
+          }
+          if (unreadable.length > 0) await onUnreadable(unreadable)
+          return { ...(tried ?? (await runAll())), ...(unreadable.length > 0 && { unreadable }) }
         }),
       )
     }
@@ -104,7 +153,7 @@ async function migrate(
   session: BackgroundSession,
   prefix: string,
   program: BatchProgram,
-  options: MigrateOptions & Hooks,
+  options: MigrateOptions & Hooks & Inspection,
 ): Promise<Migration> {
   const { dryRun, timeoutMs = TIMEOUT_MS, signal, progressKey: at = PROGRESS_PREFIX + program.module } = options
   const waiting = { timeoutMs, signal }
@@ -129,6 +178,8 @@ async function migrate(
   let state = checkState(found, prefix, at)
 
   const writes = { count: 0, first: [] as DryRunWrite[] }
+  const logs: LogLine[] = []
+  const keysBefore = state.keys
   const before = {
     wasFinished: state.finished,
     hasProgramChanged: state.hash !== hash,
@@ -145,7 +196,8 @@ async function migrate(
       const encoded = encodeProgram(request, { at, state, hash, size, chunkAt: chunkKey(at, state) })
       const result = await session.execute(encoded, mayWrite(request), waiting)
       if (result.$case === 'committed') return result
-      throw invalid(`the program aborted with ${formatValue(result.value.value, 'spaced')}`)
+      const message = `the program aborted with ${formatValue(result.value.value, 'spaced')}`
+      throw new DecreeError('invalid_argument', message, { logs: result.value.logs?.lines })
     }
     if (!program.isStored || state.pass !== 'visit' || state.unwritten !== state.keys) return send(text)
     // Only a dry run reveals whether the program writes. If it does not, the dry run counts as the visit.
@@ -164,7 +216,7 @@ async function migrate(
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
-    if (finished) return progress
+    if (finished || options.hasSeenEnough?.(keys - keysBefore)) return { ...progress, ...(logs.length > 0 && { logs }) }
     // Shrinking finds both a size that fits the limits and a key for which the program fails.
     const [response, count] = await withinLimits(size.keys, runBatch, isCausedByKeys).catch(async (error: unknown) => {
       if (!isCausedByKeys(error)) throw error
@@ -176,6 +228,8 @@ async function migrate(
     if (state.pass !== pass) size = new BatchSize(state.pass)
     const changes = writesIn(response) ?? []
     writes.count += changes.length
+    for (const change of changes) options.inspect?.(change)
+    if (dryRun) logs.push(...(response.value.logs?.lines.slice(0, limits.logLinesMax - logs.length) ?? []))
     for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
       writes.first.push(decodeWrite(change))
       options.onWrite?.(change)

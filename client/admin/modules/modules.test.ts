@@ -139,3 +139,13 @@ test('a leader of version 0.3.0 does not receive a module with declared keys', a
   }, EMPTY_STORE)
   await expect(modules.deploy(`${version(1)} key other("other"): int;`)).rejects.toThrow('without declared keys')
 })
+
+test('allowBreaking and allowUnreadable each waive only their own check', async () => {
+  const typed = (type: string) => `module t; key n("n"): ${type}; export program p(v: ${type}) { put n() v; }`
+  const deploy = (options: object) => db.modules.deploy(typed('string'), { ...options, noteWarnings: false })
+  await db.modules.deploy(typed('int'))
+  await db.put('n', 1)
+  await expect(deploy({ allowBreaking: true })).rejects.toThrow(/^the new version of t cannot read/)
+  await expect(deploy({ allowUnreadable: true })).rejects.toThrow('could break its callers')
+  expect(await deploy({ allowBreaking: true, allowUnreadable: true })).toMatchObject({ unreadable: [{ misfits: 1 }] })
+})

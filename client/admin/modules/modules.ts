@@ -54,7 +54,7 @@ export interface AdminModules {
    * - The compiler warns about probable mistakes.
    * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
-   * - The module replaces another version, could break its callers or make stored records unreadable, and `force` is not set.
+   * - The module replaces another version, could break its callers or make stored records unreadable, and no option allows that.
    * - The stored records violate a new unique index, or exceed a limit of indexes. The new indexes are then removed.
    * - A concurrent deployment changed the module first.
    */
@@ -90,6 +90,10 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
    * default, the deployment is unconditional.
    */
   readonly ifHash?: string | null | undefined
+  /** Accepts signatures that could break existing callers. The stored records are still checked. Default false. */
+  readonly allowBreaking?: boolean | undefined
+  /** Accepts a version that cannot read some stored records, and reports them in `unreadable`. Default false. */
+  readonly allowUnreadable?: boolean | undefined
   /** Skips the comparison of signatures and the check of stored records. Default false. */
   readonly force?: boolean | undefined
   /** Whether to report the deployment's `warnings`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
@@ -110,7 +114,7 @@ export interface Deployment {
   readonly previousHash: string | null
   /** The type errors that did not prevent the deployment. Absent if there are none. */
   readonly warnings?: readonly Note[]
-  /** The declarations of a new module that cannot read some existing records. Absent if there are none. */
+  /** The declarations that cannot read some existing records. Absent if there are none. */
   readonly unreadable?: readonly KeyVerification[]
   /** The names of the indexes that this call has built. Absent if there are none. */
   readonly builtIndexes?: readonly string[]
@@ -156,16 +160,22 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
    * before, so its unreadable records are returned instead.
    */
   const checkCompatible = async (current: StoredModule | undefined, next: Module, options: DeployOptions) => {
-    const changes = breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
+    const changes =
+      options.allowBreaking === true
+        ? []
+        : breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
     const previous = await deployedKeys(current?.source ?? '')
     const { keys } = await cancellable(options, () => verifyRecords(withSession, next.keys, previous, options))
     const unreadable = keys.filter((key) => key.misfits > 0)
-    if (current === undefined || changes.length + unreadable.length === 0) return unreadable
+    const harmsData = unreadable.length > 0 && options.allowUnreadable !== true
+    if (current === undefined || (changes.length === 0 && !harmsData)) return unreadable
     const subject = `the new version of ${next.name}`
     const problems = [
       changes.length > 0 && [`${subject} could break its callers:`, ...changes].join('\n  '),
-      unreadable.length > 0 && `${describeUnreadable(subject, unreadable)}\n${CHANGE_ADVICE}`,
-      'To deploy it anyway, use --force, or the option force.',
+      harmsData && `${describeUnreadable(subject, unreadable)}\n${CHANGE_ADVICE}`,
+      changes.length > 0 && 'To accept the signatures, use deploy --allow-breaking, or the option allowBreaking.',
+      harmsData && 'To accept unreadable records, use deploy --allow-unreadable, or the option allowUnreadable.',
+      'To skip both checks, use deploy --force, or the option force.',
     ]
     throw invalid(problems.filter(Boolean).join('\n'))
   }

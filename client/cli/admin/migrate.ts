@@ -1,11 +1,15 @@
+import { programName } from '../../../lang/module/names.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { withCluster } from '../../admin/diagnosis.ts'
+import { PROGRESS_PREFIX } from '../../admin/migration/batch-program.ts'
 import { createMigrator, type Migration } from '../../admin/migration/migrate.ts'
+import { describeUnreadableWrites } from '../../admin/migration/readability.ts'
+import { modulesOf } from '../../admin/modules/transports.ts'
 import { countText } from '../../admin/words.ts'
-import { NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
+import { confirm, NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
 import { readSource } from '../modules/check-file.ts'
-import { describeWrites } from '../output.ts'
+import { describeLogs, describeWrites } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
@@ -15,16 +19,18 @@ const CHANGED = 'the program has changed since the previous run; keys that were 
 const PERMANENT = 'the program removes an expiry time or owner; to keep it, write "put … ttl keep"'
 
 export function addMigrateCommand(define: Define, streams: Streams): void {
-  define<SharedOptions & { readonly progressKey?: string }>(
+  define<SharedOptions & { readonly progressKey?: string; readonly module?: string; readonly yes?: boolean }>(
     'migrate <prefix> <file>',
     "calls a module's program once for each key that starts with PREFIX; resumes if it was interrupted",
     (given, [text = '', file = '']) => {
       const { dryRun, progressKey } = given
       const [prefix, source] = [checkArgument(text, 'the prefix'), readSource(file, given.encoding)]
+      const module = given.module === undefined ? undefined : readSource(given.module, given.encoding)
       return runAndReport(given, streams, async (progress) => {
-        const { onProgress, onCounted } = createDisplay(progress, streams)
+        const { onProgress, onCounted, warn } = createDisplay(progress, streams)
         const changes: KeyChange[] = []
-        const migrate = createMigrator(({ timeoutMs }, act) => withCluster(clusterOf(given), timeoutMs, act), {
+        const access = clusterOf(given)
+        const migrate = createMigrator(({ timeoutMs }, act) => withCluster(access, timeoutMs, act), modulesOf(access), {
           onCounted: progress === NO_PROGRESS ? undefined : onCounted,
           onWrite: (change) => changes.push(change),
           reportOnExit: reportOnSignal(streams),
@@ -33,14 +39,27 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
           dryRun,
           progressKey,
           onProgress,
+          module,
+          async onUnreadable(examples) {
+            warn(describeUnreadableWrites(examples))
+            const asks = streams.stdin.isTTY && !dryRun && !given.yes && !given.json
+            if (asks) await confirm('Calls that read these records will fail.', 'migrate', false, streams)
+          },
           timeoutMs: explicitTimeoutOf(given),
         })
         const diff = done.writes === undefined ? [] : describeWrites(changes, done.writes.count)
-        const result = { text: [summaryOf(done, prefix), ...diff].join('\n'), fields: done }
+        const at = progressKey ?? PROGRESS_PREFIX + (programName(source)?.split('.')[0] ?? 'MODULE')
+        const result = {
+          text: [summaryOf(done, prefix, at), ...describeLogs(done.logs), ...diff].join('\n'),
+          fields: done,
+        }
         return withRevisionBefore(result, done.wasFinished ? undefined : done.revisionBefore)
       })
     },
-  ).option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')
+  )
+    .option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')
+    .option('--module <file>', 'let the migration use the types, keys and indexes of the module in this file')
+    .option('--yes', 'do not ask for confirmation if records become unreadable for a deployed module')
 }
 
 /** Shows a progress bar, and prints each warning as soon as it applies. */
@@ -54,6 +73,7 @@ function createDisplay(progress: Progress, { stderr }: Streams) {
     stderr.write(`warning: ${warning}\n`)
   }
   return {
+    warn,
     onCounted(count: number): void {
       all = Math.max(1, count)
     },
@@ -67,9 +87,11 @@ function createDisplay(progress: Progress, { stderr }: Streams) {
   }
 }
 
-function summaryOf({ keys, skipped, madePermanent, wasFinished, wroteNothing }: Migration, prefix: string): string {
+function summaryOf(done: Migration, prefix: string, progressKey: string): string {
+  const { keys, skipped, madePermanent, wasFinished, wroteNothing } = done
   const visited = `${countText(keys, 'key')} of ${quoted(prefix)} visited`
-  if (wasFinished) return `nothing to do: the migration has already finished, with ${visited}`
+  const advice = `To run a corrected migration on all keys, delete the key ${quoted(progressKey)}, or pass a new --progress-key.`
+  if (wasFinished) return `nothing to do: the migration has already finished, with ${visited}\n${advice}`
   return [
     visited,
     ...(wroteNothing ? ['the program wrote nothing'] : []),

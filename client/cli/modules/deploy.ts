@@ -17,13 +17,15 @@ import { showChecked } from './verify.ts'
 interface ModuleCommandOptions extends SharedOptions {
   readonly ifHash?: string
   readonly force?: boolean
+  readonly allowBreaking?: boolean
+  readonly allowUnreadable?: boolean
   readonly yes?: boolean
 }
 
 export function addDeployCommand(define: Define, streams: Streams): void {
   const description = 'builds the indexes of a module, stores the module, and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
-    const { encoding, force, ifHash, json } = given
+    const { encoding, force, allowBreaking, allowUnreadable, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
@@ -32,6 +34,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       const deployment = await modules
         .deploy(source, {
           ...options,
+          allowBreaking,
+          allowUnreadable,
           noteWarnings: false,
           onProgress: showChecked(progress),
           onIndexProgress: showIndexProgress(progress),
@@ -50,7 +54,9 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     }
   })
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
-    .option('--force', 'allow changes that could break existing callers or make stored records unreadable')
+    .option('--allow-breaking', 'accept signatures that could break existing callers')
+    .option('--allow-unreadable', 'only warn if the new version cannot read some stored records')
+    .option('--force', 'check neither the signatures nor the stored records')
 }
 
 /** Registers the `modules` subcommands. */

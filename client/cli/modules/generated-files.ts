@@ -17,7 +17,7 @@ export function generate(module: Module, options: OutputOptions): string {
   return options.openapi ? `${JSON.stringify(openApiOf(module), null, 2)}\n` : typeScriptOf(module, options)
 }
 
-export function outputPath(file: string, { name }: Module, { openapi, out }: OutputOptions): string {
+export function outputPath(file: string, { name }: Pick<Module, 'name'>, { openapi, out }: OutputOptions): string {
   return out?.replaceAll('{name}', name) ?? `${file}${openapi ? '.openapi.json' : '.ts'}`
 }
 
@@ -30,10 +30,10 @@ export function originOf(path: string): (OutputOptions & { readonly name: string
 }
 
 /**
- * Reports the generated files of a module that are out of date. For `bank.decree`, it checks the files in `outs`, the
- * default files, and any other `bank.*` in the same directory that was generated from the module.
+ * Lists the generated files of a module. For `bank.decree`, these are the files in `outs`, the default files that exist,
+ * and any other `bank.*` in the same directory that was generated from the module.
  */
-export function outdatedFiles(file: string, module: Module, outs: readonly string[]): readonly Problem[] {
+export function generatedPaths(file: string, module: Pick<Module, 'name'>, outs: readonly string[]): readonly string[] {
   const { dir, name } = parse(file)
   const defaults = [false, true].map((openapi) => outputPath(file, module, { openapi }))
   const siblings = readdirSync(resolve(dir))
@@ -41,14 +41,19 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
     .map((each) => join(dir, each))
     .filter((path) => originOf(path)?.name === module.name && !path.includes('.decree.', dir.length))
   const paths = [...siblings, ...outs.map((out) => outputPath(file, module, { out })), ...defaults.filter(existsSync)]
-  return [...new Map(paths.map((path) => [resolve(path), path])).values()].flatMap((path) => {
+  return [...new Map(paths.map((path) => [resolve(path), path])).values()]
+}
+
+/** Reports the generated files of a module that are out of date. */
+export function outdatedFiles(file: string, module: Module, outs: readonly string[]): readonly Problem[] {
+  return generatedPaths(file, module, outs).flatMap((path) => {
     const options: OutputOptions = originOf(path) ?? { openapi: path.endsWith('.json') }
     const exists = existsSync(path)
     if (exists && withCurrentKeyType(readSource(path)) === generate(module, options)) return []
     const flags = [
       options.openapi && '--openapi',
       options.int && '--int number',
-      !defaults.includes(path) && `--out ${path}`,
+      path !== outputPath(file, module, options) && `--out ${path}`,
     ]
     const command = ['decree-client types', ...flags.filter(Boolean), file].join(' ')
     return fileError(path, `this file is ${exists ? 'out of date' : 'missing'}; run: ${command}`)

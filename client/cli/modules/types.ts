@@ -43,14 +43,14 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
   return reportProblems(found, json, streams, { written })
 }
 
-function checkReplaceable(path: string, written: readonly string[]): void {
+export function checkReplaceable(path: string, written: readonly string[]): void {
   if (written.includes(path)) throw new UsageError(`two modules would be written to ${path}; use {name} in --out.`)
   if (existsSync(path) && originOf(path) === undefined) {
     throw new UsageError(`${path} is not a generated file; delete it, or choose another name.`)
   }
 }
 
-function writeFile(path: string, content: string): void {
+export function writeFile(path: string, content: string): void {
   try {
     mkdirSync(dirname(path), { recursive: true })
     replaceFiles([{ path, content }])

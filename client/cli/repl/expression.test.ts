@@ -12,3 +12,7 @@ test.each(['get "a";', 'put "a" 1', 'x = 1', '1 +', '"open', '// note', '1; dele
   '%j is not an expression',
   (text) => expect(isExpression(text)).toBe(false),
 )
+
+test('log(…) begins a program', () => {
+  expect(isExpression('log(1);')).toBe(false)
+})

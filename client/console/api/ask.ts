@@ -59,6 +59,7 @@ export class Problem extends Error {
   readonly revision: Described['revision'] | undefined
   /** The key prefixes that the access token may read. Set when a program was denied access. */
   readonly readable: Described['readable'] | undefined
+  readonly logs: Described['logs']
 
   constructor(described: Partial<Described>) {
     super(described.detail ?? 'the node gave no reason')
@@ -67,6 +68,7 @@ export class Problem extends Error {
     this.position = described.position
     this.revision = described.revision
     this.readable = described.readable
+    this.logs = described.logs
   }
 }
 

@@ -16,6 +16,8 @@ import { type Run, run } from './run.ts'
 /** The outcome of the last run. */
 export function ResultView() {
   const now = run.value
+  const problem = now.is === 'failed' && now.error instanceof Problem ? now.error : undefined
+  const logs = now.is === 'done' ? now.result.logs : problem?.logs
   return (
     <section class="stack result" aria-label="Result" aria-busy={now.is === 'running'}>
       {now.is === 'none' && (
@@ -27,6 +29,12 @@ export function ResultView() {
       {(now.is === 'done' || now.is === 'failed') && now.program !== program.value && <Source text={now.program} />}
       {now.is === 'failed' && <Failure error={now.error} repeat={now.repeat} />}
       {now.is === 'done' && <Done key={now.startedMs} {...now} />}
+      {logs !== undefined && (
+        <div class="json-text">
+          <h2>Log</h2>
+          <pre>{logs.map(({ line, text }) => `line ${line}: ${text}`).join('\n')}</pre>
+        </div>
+      )}
     </section>
   )
 }

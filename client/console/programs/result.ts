@@ -1,3 +1,4 @@
+import type { LogLine } from '../../../lang/source.ts'
 import { itemsOf, membersOf, typeOf } from '../api/json-text.ts'
 
 /** The result of a program. Values are JSON texts. */
@@ -19,6 +20,7 @@ export interface Result {
   readonly cost?: number
   /** A warning that the program is near a limit. */
   readonly warning?: string
+  readonly logs?: readonly LogLine[]
 }
 
 /** Parses the node's JSON response into a program result. */
@@ -27,6 +29,7 @@ export function parseResult(json: string): Result {
   const writes = members.get('writes')
   const cost = members.get('cost')
   const warning = members.get('warning')
+  const logs = members.get('logs')
   return {
     hasCommitted: members.get('status') === '"committed"',
     revision: members.get('revision'),
@@ -36,6 +39,7 @@ export function parseResult(json: string): Result {
     ...(writes !== undefined && { writes: itemsOf(writes) }),
     ...(cost !== undefined && { cost: Number(cost) }),
     ...(warning !== undefined && { warning: JSON.parse(warning) }),
+    ...(logs !== undefined && { logs: JSON.parse(logs) }),
   }
 }
 

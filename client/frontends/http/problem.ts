@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http'
 import { AdminRejection } from '../../admin/leader-client.ts'
-import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
+import { DecreeError, type ErrorCode, type LogLine, type Note, type Position } from '../../errors.ts'
 import { isInvalidTokenError } from '../shared/rejection.ts'
 
 /** The HTTP-specific error codes that supplement `ErrorCode`, with their statuses. */
@@ -28,6 +28,7 @@ export interface Problem {
   readonly retryAfterMs?: number | undefined
   readonly position?: Position | undefined
   readonly notes?: readonly Note[] | undefined
+  readonly logs?: readonly LogLine[] | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
   readonly indexHash?: string | undefined
@@ -90,7 +91,7 @@ export function problemOf(thrown: unknown): Problem {
   const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable, subject } = error
   const httpStatus = code === 'not_allowed' && isInvalidTokenError(error) ? 401 : STATUSES[code]
   const title = titleOf(httpStatus)
-  const optional = { retryAfterMs, position, notes, readable, subject, indexHash: error.indexHash }
+  const optional = { retryAfterMs, position, notes, readable, subject, indexHash: error.indexHash, logs: error.logs }
   return { status: httpStatus, title, code, detail, outcome, retryable, ...optional }
 }
 

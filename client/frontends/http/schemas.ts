@@ -74,6 +74,12 @@ const NOTES = {
   items: object({ message: text('A human-readable explanation.'), position: POSITION }),
 } as const
 
+const LOGS = {
+  type: 'array',
+  description: "The output of the program's `log` statements. Absent if there is none.",
+  items: object({ line: INTEGER, text: TEXT }),
+} as const
+
 export const RESULT = {
   $id: 'Result',
   ...object(
@@ -86,6 +92,7 @@ export const RESULT = {
       revision: { ...REVISION, description: 'The revision after the transaction. Absent if it was aborted.' },
       complete: { ...BOOLEAN, description: 'False if the result was too large to be kept for a late retry.' },
       notes: NOTES,
+      logs: LOGS,
       warning: text("Present if the program used more than half of its cost budget or of a scan's limit."),
     },
   ),
@@ -106,6 +113,7 @@ export const DRY_RUN_RESULT = object(
   {
     writes: { type: 'array', items: object({ key: TEXT, before: DRY_RUN_ENTRY, after: DRY_RUN_ENTRY }) },
     notes: NOTES,
+    logs: LOGS,
     cost: { ...INTEGER, description: 'The cost units that the program used.' },
     warning: RESULT.properties.warning,
   },
@@ -146,6 +154,7 @@ export const PROBLEM = {
       indexHash: text('For `duplicate`, identifies the unique index by its definition.'),
       position: POSITION,
       notes: NOTES,
+      logs: LOGS,
       readable: {
         type: 'array',
         items: TEXT,

@@ -37,7 +37,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
-  if (!builtins.has(name) && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return
+  const isFunction = builtins.has(name) && name !== 'log'
+  if (!isFunction && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return
   const call = `${name}(`
   context.suspect(at, (_, source) => {
     if (!source.includes(call) || source.token(at) !== name || !source.token(at + 1).startsWith('(')) return undefined

@@ -1,0 +1,25 @@
+import { programName } from '../../../lang/module/names.ts'
+import { escapeInvisible } from '../../../lang/tools/visible.ts'
+import type { OnCall } from '../../../node/server/embedded.ts'
+import { locate, reportProblems } from '../modules/check-file.ts'
+import type { Streams } from '../shared-options.ts'
+import type { Versions } from './project.ts'
+
+/** Prints the logs and failures of the calls to the local node. */
+export function printCalls(versions: Versions, streams: Streams): OnCall {
+  const print = (line: string, to = streams.stdout) => to.write(`${escapeInvisible(line)}\n`)
+  return (call, result) => {
+    if (result.type !== 'failed' && result.logs === undefined) return
+    // Clients try a stored program as a read first, and repeat the call as a write after this error.
+    if (call.type === 'call' && result.type === 'failed' && result.code === 'protocol_error') return
+    const name = (call.type === 'call' ? call.name : programName(call.text)) ?? 'program'
+    const [file = name, version] = [...versions].find(([, each]) => name.startsWith(`${each.name}.`)) ?? []
+    for (const { line, text } of result.logs ?? []) print(`${file}:${line}: log: ${text}`)
+    if (result.type !== 'failed') return
+    // A sent program has the lines of its module, but may be older than the file.
+    const source = call.type === 'call' ? version?.source : call.text
+    const message = `${result.code}: ${result.message}`
+    if (source === undefined || result.position === undefined) print(`${name}: error: ${message}`, streams.stderr)
+    else reportProblems(locate(file, source, 'error', [{ ...result, message }]), false, streams)
+  }
+}
