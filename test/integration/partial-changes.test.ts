@@ -109,3 +109,14 @@ it('a signal makes an import print the revision before it', async () => {
   expect(await stderr).toContain('imported so far: at least')
   expect(revisionIn(await stderr)).toEqual(revisionBefore)
 })
+
+it('a finished migration explains how to run a corrected one', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-migration-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const [app, up] = [join(directory, 'app.decree'), join(directory, 'up.decree')]
+  writeFileSync(app, 'module app; type N = int;')
+  writeFileSync(up, 'module up; export program p(k: string, v: N) { put k v + 1; }')
+  const migrate = async () => (await client('migrate', 'n/', up, '--module', app)).stdout
+  expect(await migrate()).toContain('visited')
+  expect(await migrate()).toMatch(/^nothing to do.*\nTo run a corrected.*"migration\/up"/)
+})

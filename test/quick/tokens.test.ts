@@ -78,3 +78,9 @@ describe('a retry after a lost response', () => {
     expect(await names()).toEqual(['ops', 'app'])
   })
 })
+
+it('a token that cannot read the deployed modules can run a migration', async () => {
+  const { secret } = await admin.tokens.add({ name: 'migrator', read: [''], write: [''] })
+  const source = 'module m; export program up(k: string, v: int) { put k v + 1; }'
+  expect(await administer({ servers: server.address, token: secret }).migrate('n/', source)).toMatchObject({ keys: 0 })
+})

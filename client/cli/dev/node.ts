@@ -5,6 +5,7 @@ import { startEmbedded } from '../../../node/server/embedded.ts'
 import { describeListenError } from '../../../proto/util/listen-error.ts'
 import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { credentialsOf } from '../../access.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { invalid } from '../../arguments.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
@@ -26,7 +27,7 @@ export async function startDevNode(
   { port = NODE_PORT, http = '8080', verbose = false },
   versions: Versions,
   streams: Streams,
-) {
+): Promise<{ readonly access: ClusterAccess; readonly failed: AbortSignal; stop(): Promise<void> }> {
   const { stdout, stderr } = streams
   const address = await findAddress(parseCount(port, '--port', PORT_MAX))
   const web = await findAddress(parseCount(http, '--http', PORT_MAX), address)
