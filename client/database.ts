@@ -69,6 +69,8 @@ import type { Transaction } from './transaction/attempt.ts'
 import { ConflictQueues, getMany, transact } from './transaction/transact.ts'
 import { decodeValue, type Input, type Storable, type StorableParameters, type Value } from './value.ts'
 import { iterate } from './watch/iterate.ts'
+import { iterateLive, type LiveResult } from './watch/live.ts'
+import type { LiveOptions } from './watch/live-query.ts'
 import type { WatchBatch, WatchOptions } from './watch/options.ts'
 import { Watches } from './watch/watches.ts'
 
@@ -336,6 +338,42 @@ export class Database implements AsyncDisposable {
   watch<T extends Value>(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch<T>>
   watch(prefix: string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
     return iterate(this.#watches, prefix, options)
+  }
+
+  /**
+   * Yields a read-only program's result, and yields it again whenever it changes. Takes a text or a template, like `run`.
+   *
+   * The subscription starts and stops with the iteration. Its first result includes all writes that were acknowledged
+   * before. Results never go backwards, but intermediate ones can be skipped. During an outage the iteration waits, and
+   * `onStatus` reports that the result is stale.
+   *
+   * An `abort` is a result. The iteration throws a `DecreeError` if a run fails, or with one of these codes:
+   * - `invalid_argument` if the program can write, or calls `uuid()`.
+   * - `limit_exceeded` if there are too many live queries, or if this one reads too many keys.
+   * - `cancelled`, `closed` or `version_mismatch`, as for `watch`.
+   */
+  live<Returned = Value>(program: Program, options?: LiveOptions): AsyncIterable<LiveResult<Returned>>
+  live<Returned = Value, P extends object = Parameters>(
+    text: string,
+    parameters?: StorableParameters<P>,
+    options?: LiveOptions,
+  ): AsyncIterable<LiveResult<Returned>>
+  live(program: Program | string, second?: Parameters | LiveOptions, third?: LiveOptions): AsyncIterable<LiveResult> {
+    const { live } = this.#watches
+    return typeof program === 'string'
+      ? iterateLive(live, () => ({ text: program, parameters: second as Parameters | undefined }), third)
+      : iterateLive(live, () => ({ ...program }), second as LiveOptions | undefined)
+  }
+
+  /** Like `live`, with the arguments of `call`. A deployment of the program's module runs the query again. */
+  liveCall<Returned = Value>(
+    program: string | ModuleProgram,
+    args?: object,
+    options?: LiveOptions,
+  ): AsyncIterable<LiveResult<Returned>>
+  liveCall(program: string | ModuleProgram, args: object = {}, options?: LiveOptions): AsyncIterable<LiveResult> {
+    const describe = () => ({ text: callText(program), parameters: definedArguments(args) })
+    return iterateLive(this.#watches.live, describe, options)
   }
 
   /**

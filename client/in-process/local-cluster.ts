@@ -236,6 +236,7 @@ export class LocalCluster implements Cluster {
     const node: LocalNode = new LocalNode({
       address,
       addresses: () => [...this.#nodes.keys()],
+      nodeAt: (peer) => this.#nodes.get(peer),
       network: this.#network,
       place: placeOf(address),
       rotateMs,

@@ -4,6 +4,7 @@ import type { DecreeError } from '../errors.ts'
 import { lifetimeOf, writesIn } from '../program/dry-run.ts'
 import { notesIn } from '../program/notes.ts'
 import type { ProgramResult } from '../session/call.ts'
+import type { EncodedLiveResult } from '../watch/live-query.ts'
 import type { WholeBatch } from '../watch/parts.ts'
 import { formatEntries, formatValue } from './value.ts'
 
@@ -15,6 +16,10 @@ export function* batchJson({ revision, changes, merged, reset }: WholeBatch): Ge
   yield `{"revision":${revision},"changes":[`
   for (const [index, change] of changes.entries()) yield `${index === 0 ? '' : ','}${changeJson(change)}`
   yield `],"merged":${merged},"reset":${reset}}`
+}
+
+export function liveJson({ status, value }: EncodedLiveResult): string {
+  return `{"status":"${status}","value":${formatValue(value, 'compact')}}`
 }
 
 /** Formats an entry or a change. */

@@ -1,4 +1,4 @@
-import type { WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import type { Program, WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
@@ -22,6 +22,10 @@ export interface FeedConsumer {
    */
   readonly exact?: boolean
   readonly previous?: boolean
+  /** Makes the watch a live query. */
+  readonly program?: Program
+  /** Returns an error if the part reports that the server has ended the watch. */
+  rejectionIn?(part: WatchBatch): DecreeError | undefined
   received(part: WatchBatch): void
   /** Called when the server has confirmed that the watch is up to date as of `revision`. */
   progressed(revision: number): void
@@ -104,16 +108,24 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   const write = (to: FrameStream<WatchRequest>): void => {
-    const begin = [...begins].flatMap((id): readonly WatchBegin[] => {
-      const watch = all.get(id)
-      if (watch === undefined) return []
-      const { prefix, after, cluster, exact, previous } = watch.consumer
-      return [{ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }) }]
-    })
-    for (let from = 0; from < begin.length || ends.length > 0; from += WATCHES_PER_REQUEST_MAX) {
-      to.write({ begin: begin.slice(from, from + WATCHES_PER_REQUEST_MAX), end: ends })
+    let begin: WatchBegin[] = []
+    let bytes = 0
+    const send = (): void => {
+      if (begin.length + ends.length > 0) to.write({ begin, end: ends })
+      begin = []
       ends = []
+      bytes = 0
     }
+    for (const id of begins) {
+      const watch = all.get(id)
+      if (watch === undefined) continue
+      const { prefix, after, cluster, exact, previous, program } = watch.consumer
+      const size = program === undefined ? 0 : programBytes(program)
+      if (begin.length === WATCHES_PER_REQUEST_MAX || bytes + size > LIMITS.frameBytesMax) send()
+      begin.push({ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }), program })
+      bytes += size
+    }
+    send()
     begins.clear()
     if (asked.length > 0 || toAsk.length === 0) return
     asked = toAsk.splice(0)
@@ -189,9 +201,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     const watch = all.get(id)
     // The watch may have been cancelled while this part was in flight.
     if (watch === undefined) return
-    if (part.refused !== '') {
-      return refused(new DecreeError('not_allowed', part.refused), watch, (error) => watch.consumer.end(error))
-    }
+    const rejection =
+      part.refused === '' ? watch.consumer.rejectionIn?.(part) : new DecreeError('not_allowed', part.refused)
+    if (rejection !== undefined) return refused(rejection, watch, (error) => watch.consumer.end(error))
     credit(watch)
     watch.rejections = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
@@ -316,6 +328,15 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     },
   }
 }
+
+/** An upper bound on a program's encoded size. */
+export function programBytes({ text, parameters }: Program): number {
+  let bytes = FIELDS_BYTES + Buffer.byteLength(text)
+  for (const { name, value } of parameters) bytes += FIELDS_BYTES + name.length + (value?.length ?? 0)
+  return bytes
+}
+
+const FIELDS_BYTES = 16
 
 /** The maximum number of watches started per request. With prefixes of up to 1 KiB, a request stays under 1 MiB. */
 const WATCHES_PER_REQUEST_MAX = 800

@@ -31,24 +31,33 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   }
 }
 
-/** Cancels the watches of iterators that were garbage-collected without a call to `return`. */
-const ABANDONED_ITERATORS = new FinalizationRegistry<Watching>((watching) => watching.end())
+/** A watch or a live query. `next` returns undefined after the end. */
+interface Source<T> {
+  next(): Promise<T | undefined>
+  end(): void
+}
+
+/** Ends the sources of iterators that were garbage-collected without a call to `return`. */
+const ABANDONED_ITERATORS = new FinalizationRegistry<Source<unknown>>((source) => source.end())
 
 function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void, undefined> {
-  const iteration: AsyncIterableIterator<WatchBatch, void, undefined> = {
+  return iteratorOf(watching, (batch) => decodeBatch(batch, watching.isShared))
+}
+
+/** Unlike a generator, the iterator can `return` while a call of `next` is waiting. */
+export function iteratorOf<T, Item>(source: Source<T>, decode: (next: T) => Item) {
+  const iteration: AsyncIterableIterator<Item, void, undefined> = {
     async next() {
-      const batch = await watching.next().catch(rethrowWithCaller)
-      return batch === undefined
-        ? { done: true, value: undefined }
-        : { done: false, value: decodeBatch(batch, watching.isShared) }
+      const next = await source.next().catch(rethrowWithCaller)
+      return next === undefined ? { done: true, value: undefined } : { done: false, value: decode(next) }
     },
     async return() {
-      watching.end()
+      source.end()
       return { done: true, value: undefined }
     },
     [Symbol.asyncIterator]: () => iteration,
   }
-  ABANDONED_ITERATORS.register(iteration, watching)
+  ABANDONED_ITERATORS.register(iteration, source)
   return iteration
 }
 
@@ -61,6 +70,6 @@ function rethrowWithCaller(error: unknown): never {
 }
 
 // biome-ignore lint/correctness/useYield: the generator exists only to throw on the first call to `next`.
-async function* failing(error: unknown): AsyncGenerator<never, void, undefined> {
+export async function* failing(error: unknown): AsyncGenerator<never, void, undefined> {
   throw error
 }

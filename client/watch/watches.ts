@@ -3,6 +3,7 @@ import { LIMITS } from '../limits.ts'
 import { onAbort } from '../session/cancellation.ts'
 import type { Connection } from '../session/connection.ts'
 import { type Feed, type FeedEvents, openFeed } from './feed.ts'
+import { LiveFeed } from './live-query.ts'
 import { Pacer } from './pacer.ts'
 import { Watching } from './watching.ts'
 
@@ -21,6 +22,7 @@ export interface WatchStart {
 export class Watches {
   readonly #session: Connection
   readonly feed: Feed
+  readonly live: LiveFeed
   readonly #pacer = new Pacer()
   readonly #all = new Set<Watching>()
   readonly #onClose = new Set<(error: DecreeError) => void>()
@@ -29,6 +31,7 @@ export class Watches {
   constructor(session: Connection, events?: FeedEvents) {
     this.#session = session
     this.feed = openFeed(session, events)
+    this.live = new LiveFeed(session)
   }
 
   /**
@@ -80,6 +83,7 @@ export class Watches {
   /** Fails all watches with `closed`. */
   close(): void {
     this.#isClosed = true
+    this.live.close(closed())
     for (const watching of this.#all) watching.end(closed())
     for (const end of this.#onClose) end(closed())
   }

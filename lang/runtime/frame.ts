@@ -29,7 +29,8 @@ export class Frame implements CallContext, Meter {
   /** Whether the program is part of a module. Modules follow stricter rules, such as those for null operands. */
   readonly isStrict: boolean
   readonly notes = new RunNotes()
-  readonly nowMs: number
+  readonly #nowMs: number
+  readonly #onNow: (() => void) | undefined
   readonly caller: string | undefined
   readonly costMax: number
   readonly scanEntriesMax: number
@@ -81,7 +82,8 @@ export class Frame implements CallContext, Meter {
     this.literals = literals
     this.parameters = parameters
     this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined
-    this.nowMs = options.nowMs ?? 0
+    this.#nowMs = options.nowMs ?? 0
+    this.#onNow = options.onNow
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
     this.caller = options.caller
     this.#uuid = options.uuid
@@ -89,6 +91,11 @@ export class Frame implements CallContext, Meter {
     this.#onProgress = options.onProgress
     this.#checkAt = Math.min(this.costMax, PROGRESS_UNITS)
     this.transaction = new Transaction(view, this, options, defers)
+  }
+
+  get nowMs(): number {
+    this.#onNow?.()
+    return this.#nowMs
   }
 
   /** See `RunUsage`. */

@@ -149,6 +149,8 @@ export interface RunOptions {
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
   readonly nowMs?: number
+  /** Called whenever the program reads the time. */
+  readonly onNow?: () => void
   /** The result of `caller()`. Default: null. */
   readonly caller?: string | undefined
   /** Generates the result of each `uuid()` call. If this option is absent, calling `uuid()` is an error. */

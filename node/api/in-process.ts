@@ -3,6 +3,7 @@ import { ClientFrame, ServerFrame, WatchRequest, WatchResponse } from '../../pro
 import { setImmediate } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { ApiHandler } from './handler.ts'
+import type { LiveRunner } from './live.ts'
 import { PausableCall } from './pausable-call.ts'
 import type { Rejection, StreamCall } from './response-stream.ts'
 import { type Streams, serveStreams } from './streams.ts'
@@ -123,8 +124,8 @@ export class InProcessServer {
   readonly #streams: Streams
   readonly #calls = new Set<InProcessCall | InProcessWatch>()
 
-  constructor(handler: ApiHandler) {
-    this.#streams = serveStreams(handler)
+  constructor(handler: ApiHandler, runner?: LiveRunner) {
+    this.#streams = serveStreams(handler, undefined, runner)
   }
 
   open(client: InProcessClient): InProcessCall {

@@ -1,7 +1,8 @@
 import { status } from '@grpc/grpc-js'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
-import type { ApiHandler } from './handler.ts'
+import { type ApiHandler, submitTo } from './handler.ts'
 import { Intake } from './intake.ts'
+import type { LiveRunner } from './live.ts'
 import type { StreamCall } from './response-stream.ts'
 import { SessionStream } from './session.ts'
 import { WatchCalls } from './watch.ts'
@@ -9,13 +10,17 @@ import { WatchCalls } from './watch.ts'
 /** Tracks the request streams and watch streams that clients have open on a node. */
 export type Streams = ReturnType<typeof serveStreams>
 
+function forwardingRunner(handler: ApiHandler): LiveRunner {
+  return { nowMs: () => handler.nowMs(), submit: (request, respond) => submitTo(handler, request, respond, true) }
+}
+
 /**
  * Serves clients' request streams and watch streams. Pass `intake` to share one request queue with the node's other
  * services.
  */
-export function serveStreams(handler: ApiHandler, intake = new Intake()) {
+export function serveStreams(handler: ApiHandler, intake = new Intake(), runner = forwardingRunner(handler)) {
   const sessions = new Set<SessionStream>()
-  const watches = new WatchCalls(handler.watches ?? null, handler.gatekeeper ?? null)
+  const watches = new WatchCalls(handler.watches ?? null, runner, handler.gatekeeper ?? null)
   handler.onMembership?.(() => {
     for (const session of sessions) session.sendMembers()
   })

@@ -14,7 +14,7 @@ let calls: WatchCalls
 
 beforeEach(async () => {
   node = await TestNode.open()
-  calls = new WatchCalls(node.watches)
+  calls = new WatchCalls(node.watches, { submit: vi.fn(), nowMs: () => 0 })
 })
 
 /**

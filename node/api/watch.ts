@@ -10,13 +10,17 @@ import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import type { ServedCall, WatchService } from '../watch/index.ts'
+import type { LiveProgram, ServedCall, WatchService } from '../watch/index.ts'
 import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
+import { type LiveRunner, SubscribedProgram } from './live.ts'
 import type { StreamCall } from './response-stream.ts'
 
 /** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
 type RequestSteps = Generator<void, string | null, void>
+
+/** A `WatchBegin` whose program is still encoded. */
+type Begin = Omit<WatchBegin, 'program'> & { program?: Uint8Array }
 
 /** The cost of decoding, starting or cancelling one watch, in the work units of `SlicedWork`. */
 const STEP_UNITS = 1_024
@@ -24,13 +28,15 @@ const STEP_UNITS = 1_024
 /** The open `Watch` calls of a node. */
 export class WatchCalls {
   readonly #watches: WatchService | null
+  readonly #runner: LiveRunner
   readonly #gatekeeper: Gatekeeper | null
   readonly #streams = new Set<ServedCall>()
   readonly #work = new SlicedWork()
   #isClosed = false
 
   /** `watches` is null if the host does not support watches. `gatekeeper` is null if access is unrestricted. */
-  constructor(watches: WatchService | null, gatekeeper: Gatekeeper | null = null) {
+  constructor(watches: WatchService | null, runner: LiveRunner, gatekeeper: Gatekeeper | null = null) {
+    this.#runner = runner
     this.#watches = watches
     this.#gatekeeper = gatekeeper
   }
@@ -61,7 +67,7 @@ export class WatchCalls {
         )
       },
       reject: (why) => {
-        this.#streams.delete(stream as ServedCall)
+        end()
         reject(status.UNAVAILABLE, why)
       },
     })
@@ -97,9 +103,11 @@ export class WatchCalls {
       endIfDone()
       return spent
     }
+    const caller = call.metadata && callerOf(call.metadata)
+    const programOf = (program: Uint8Array) => new SubscribedProgram(program, caller, this.#runner)
     call.on('data', (message) => {
       if (!this.#streams.has(stream)) return
-      requests.push(processRequest(message, watches, stream, (prefix) => this.#mayWatch(call, prefix)))
+      requests.push(processRequest(message, watches, stream, (prefix) => this.#mayWatch(call, prefix), programOf))
       call.pause()
       this.#work.add(slice)
     })
@@ -138,8 +146,9 @@ function* processRequest(
   watches: WatchService,
   stream: ServedCall,
   mayWatch: (prefix: string) => boolean,
+  programOf: (program: Uint8Array) => LiveProgram,
 ): RequestSteps {
-  const begins: WatchBegin[] = []
+  const begins: Begin[] = []
   const ends: number[] = []
   let wantsProgress = false
   try {
@@ -168,15 +177,16 @@ function* processRequest(
     stream.remove(id)
     yield
   }
-  for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
+  for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous, program } of begins) {
     // The client's last known revision may belong to a different cluster, e.g. one that used to run at this address. In
     // that case, restart the watch from 0, because revisions are not comparable across clusters.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
-    const problem = stream.has(id) ? `the call already has a watch ${id}.` : validatePrefix(prefix)
+    const problem = stream.has(id) ? `the call already has a watch ${id}.` : program ? null : validatePrefix(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
       return `a call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
-    if (prefix === ALL_ENTRIES && !watches.servesBackups)
+    if (program !== undefined) watches.subscribe(stream, id, programOf(program))
+    else if (prefix === ALL_ENTRIES && !watches.servesBackups)
       stream.deny(id, 'continuous backups are not available on PostgreSQL')
     else if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
@@ -186,8 +196,8 @@ function* processRequest(
   return null
 }
 
-function readBegin(reader: WireReader, end: number): WatchBegin {
-  const begin: WatchBegin = { id: 0, prefix: '' }
+function readBegin(reader: WireReader, end: number): Begin {
+  const begin: Begin = { id: 0, prefix: '' }
   reader.message(end, (tag) => {
     if (tag === WatchBeginTag.id) begin.id = reader.count()
     else if (tag === WatchBeginTag.prefix) begin.prefix = reader.string()
@@ -195,6 +205,7 @@ function readBegin(reader: WireReader, end: number): WatchBegin {
     else if (tag === WatchBeginTag.cluster) begin.cluster = reader.string()
     else if (tag === WatchBeginTag.exact) begin.exact = reader.bool()
     else if (tag === WatchBeginTag.previous) begin.previous = reader.bool()
+    else if (tag === WatchBeginTag.program) begin.program = reader.bytes()
     else return false
     return true
   })

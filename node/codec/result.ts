@@ -66,6 +66,8 @@ export type Result =
       readonly complete: boolean
       /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
+      /** An encoded `ReadSet`, if the request has `recordsReads`. It is not part of the result's encoding. */
+      readonly readSet?: Uint8Array
       /** The page that a range read found: its approximate size, and a function that encodes it as `Rows`. */
       readonly rows?: { readonly bytes: number; write(writer: BinaryWriter, revisionMax: number): void }
       readonly notes?: readonly Note[]
@@ -73,6 +75,7 @@ export type Result =
     }
   | {
       readonly type: 'aborted'
+      readonly readSet?: Uint8Array
       readonly value: Value
       readonly reads: ReadonlyMap<string, Value>
       readonly notes?: readonly Note[]

@@ -20,6 +20,7 @@ import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { awaitingDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
+import { runRecorded } from './read-recorder.ts'
 import { tryRespondFromRecord } from './recorded.ts'
 import { overloadedFailure } from './rejections.ts'
 import {
@@ -400,7 +401,7 @@ function runStored(
 /** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
   { layers, tokens }: LeaderState,
-  { caller }: Request,
+  { caller, recordsReads }: Request,
   call: ProgramCall | NamedCall,
   program: Program,
   guard: Guard | undefined,
@@ -445,6 +446,7 @@ function runCall(
     // An SQL store notices that a record has expired only by fetching it.
     if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
+    if (recordsReads) return runRecorded(program, overdue?.skippedIn(view) ?? view, call, given)
     return run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
   })
   if (needsLostCatalog(layers, ran.writes)) return runWithoutWrites(LOST_CATALOG)

@@ -33,6 +33,8 @@ export interface Request {
   readonly backing?: Backing | undefined
   /** Reserves the caller's id for this request. `session` must be `claimedSession(claim)`. */
   readonly claim?: Claim | undefined
+  /** Set for a run of a live query, whose result must include its read set. */
+  readonly recordsReads?: boolean | undefined
   readonly kind:
     | ProgramCall
     | NamedCall

@@ -39,7 +39,7 @@ export const FORWARD_PROTOCOL_VERSION = 1
  * `backing` contains this node's promised ballot, which helps the leader confirm its leadership before serving a read.
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
-  const { acked, number, deadlineMs, kind } = request
+  const { acked, number, deadlineMs, kind, recordsReads } = request
   // Sessionless reads are queued under a placeholder session id, called a lane. Send the lane in a separate field,
   // because a leader running an older version would mistake it for a real session.
   const isLane = isOfKind('reads', request.session)
@@ -51,7 +51,10 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
     const passed = writer.uint32(ForwardFrameTag.requests).fork()
     const { node = '', promised } = backing ?? {}
     const fromEtcd = request.caller?.isEtcd
-    ForwardedRequest.encode({ id, session, acked, request: undefined, lane, token, node, promised, fromEtcd }, passed)
+    ForwardedRequest.encode(
+      { id, session, acked, request: undefined, lane, token, node, promised, fromEtcd, recordsReads },
+      passed,
+    )
     WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(ForwardedRequestTag.request).fork())
     if ('parameters' in kind) writeProgram(writer, kind, request)
     writer.join().join()
@@ -60,7 +63,7 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
 
 /** Decodes a forwarded request. If the request is invalid, throws a ProtocolError with a one-sentence explanation. */
 export function decodeForwarded(
-  { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
+  { session, lane, acked, request, token, node, promised, fromEtcd, recordsReads }: ForwardedRequest,
   nowMs: number,
 ): Request {
   if (request === undefined) throw new ProtocolError('the forwarded message is not a request.')
@@ -75,6 +78,8 @@ export function decodeForwarded(
     deadlineMs: nowMs + timeoutMs(request.timeoutMs),
     caller: program?.managesLeases ? managingLeases(caller) : caller,
     claim,
+    // `serveForwardStream` verifies `node`.
+    ...(recordsReads && node !== '' && { recordsReads }),
     ...(node !== '' && { backing: { node: decodeNodeId(node), promised: decodeBallot(promised) } }),
     kind:
       program === undefined
@@ -85,7 +90,7 @@ export function decodeForwarded(
 
 /** Encodes `ForwardAnswers` with one response. Pass `result` if the response is already encoded. */
 export function encodeForwardedResponse(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
-  return encodeToSharedBuffer((writer) =>
+  return encodeToSharedBuffer((writer) => {
     writer
       .uint32(ForwardAnswersTag.responses)
       .fork()
@@ -93,8 +98,9 @@ export function encodeForwardedResponse(id: number, response: Response, result =
       .uint64(id)
       .uint32(ForwardedResponseTag.response)
       .bytes(result)
-      .join(),
-  )
+    if ('readSet' in response) writer.uint32(ForwardedResponseTag.readSet).bytes(response.readSet)
+    writer.join()
+  })
 }
 
 /** A response from the leader. */
@@ -117,14 +123,17 @@ export function* decodeResponses(frame: Uint8Array): Generator<ForwardedResponse
 
 function decodeForwardedResponse(reader: WireReader, end: number): ForwardedResponse {
   let id = 0
+  let readSet: Uint8Array | undefined
   let encoded: Uint8Array = new Uint8Array()
   reader.message(end, (tag) => {
     if (tag === ForwardedResponseTag.id) id = reader.count()
     else if (tag === ForwardedResponseTag.response) encoded = reader.bytes()
+    else if (tag === ForwardedResponseTag.readSet) readSet = reader.bytes()
     else return false
     return true
   })
-  return { id, response: decodeResponse(encoded), encoded }
+  const response = decodeResponse(encoded)
+  return { id, response: readSet !== undefined && 'value' in response ? { ...response, readSet } : response, encoded }
 }
 
 function decodeResponse(encoded: Uint8Array): Response {

@@ -88,7 +88,8 @@ function serveForwardStream(
     }
     const { backing } = request
     const isBacked = backing === undefined || isProved(backing.node)
-    handler.submit(isBacked ? request : { ...request, backing: undefined }, responses.expect(id))
+    // Only members may see a read set, because it reveals the keys that a stored program uses.
+    handler.submit(isBacked ? request : { ...request, backing: undefined, recordsReads: false }, responses.expect(id))
   }
   call.on('data', (bytes: Buffer) => {
     if (responses.isOver) return

@@ -101,6 +101,14 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   sessions: gauge('Client session records.', ({ status }) => status.held.sessions),
   streams: gauge('Open client session streams.', ({ streams }) => streams),
   watches: gauge('Open client watches.', ({ status }) => status.held.watches),
+  live_queries: gauge('Distinct live queries. Each subscription also counts as a watch.', ({ live }) => live.queries),
+  live_runs_total: {
+    type: 'counter',
+    help: 'Runs of live queries that the node has started.',
+    read: (r) => r.live.runs,
+  },
+  live_lag_seconds: gauge('Longest current wait of a live query for a new result.', ({ live }) => live.lagMs / 1_000),
+  live_bytes: gauge('Memory that counts toward the limit for live queries.', ({ live }) => live.bytes),
   connections: gauge("Clients' connections.", ({ status }) => status.process?.clients ?? null),
   connections_max: gauge('Maximum number of client connections under the limit on open files.', ({ status }) =>
     finite(status.process?.clientsMax),

@@ -1,9 +1,9 @@
 import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { LoadStatus, NodeStatus } from '../api/index.ts'
+import type { ApiHandler, LoadStatus, NodeStatus } from '../api/index.ts'
 
 /** What the exporter reads from a node on each scrape. */
-export interface ReadableNode {
+export interface ReadableNode extends Pick<ApiHandler, 'watches'> {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
   /** The number of slots that are known to be chosen but have not yet been durably applied on this node. */
@@ -41,6 +41,7 @@ export async function readNode({ node, countStreams }: RunningNode, dataDirector
     underWay: load?.waiting ?? 0,
     heavyPrograms: load?.heavy ?? [],
     streams: countStreams(),
+    live: node.watches?.liveStats ?? { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
     maxBytes,
     disk: dataDirectory === null ? null : await readDisk(dataDirectory).catch(ignoreIfDeleted),
   }

@@ -1,3 +1,4 @@
+import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { failureKindOf } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
@@ -5,6 +6,13 @@ import type { ChangeQuery } from './ordering.ts'
 
 /** Maximum attempts per read in case of conflicts or broken connections. */
 const TRIES_MAX = 10
+
+/** Makes a query for `changes` or `names` continue after the page `previous`, which is empty for the first page. */
+export function pageAfter(previous: readonly Row[], query: ChangeQuery): ChangeQuery {
+  // If there are stripes, they are read one after another.
+  const last = previous.toSorted((a, b) => Number(a.stripe ?? 0) - Number(b.stripe ?? 0)).at(-1)
+  return { ...query, last, values: [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0), ...query.values] }
+}
 
 /**
  * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot. A

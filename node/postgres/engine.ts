@@ -347,7 +347,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     for (const { respond } of this.#preparation.takeExpired(this.nowMs()))
       this.#respond({ respond, response: PARSER_EXITED })
     this.#sweeper.tick()
-    this.watches.tick(this.nowMs())
+    this.watches.tick(this.nowMs(), TICK_MS)
   }
 
   #onCommitted({ responses, unparsed, tokens, hasWritten }: BatchResult): void {

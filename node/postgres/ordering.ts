@@ -39,7 +39,7 @@ export interface ChangeQuery {
   readonly name: 'changes' | 'names' | 'range'
   /** The revisions to read, for `changes` and `names`. */
   readonly unseen?: readonly Range[]
-  /** The row at which the previous page of `changes` ended. */
+  /** The row at which the previous page of `changes` or `names` ended. */
   readonly last?: Row | undefined
   /** The remaining parameters. */
   readonly values: readonly unknown[]

@@ -254,13 +254,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             WHERE revision BETWEEN greatest(first, $3::int8) AND last AND (revision, key) > ($3::int8, $4::bytea)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
-    /**
-     * Returns up to `$3` keys whose revisions are in the given ranges. The arrays `$1` and `$2` contain the first and
-     * last revision of each range.
-     */
-    names: prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
-            SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
-          LIMIT $3::int8`),
+    /** Like `changes`, for all keys and without their values. `$5` is the row limit. */
+    names: prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
+            SELECT key, revision FROM ${entries}
+            WHERE revision BETWEEN greatest(first, $3::int8) AND last AND (revision, key) > ($3::int8, $4::bytea)
+            ORDER BY revision, key LIMIT $5::int8) AS changed
+          ORDER BY revision, key LIMIT $5::int8`),
     /**
      * Reports which transactions have finished and which are still running:
      * - `ms`, `store`, `revision`, `reading`: the same as in `readingHead`.

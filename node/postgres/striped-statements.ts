@@ -104,8 +104,13 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
       /** Raises the stripes in the array `$1` to the block `$3`, unless they have passed the lower block `$2`. */
       raiseIdle: prepared(`UPDATE ${stripes} SET block = $3::int8 WHERE id = ANY($1::int8[]) AND block <= $2::int8`),
       range: withHorizon(common.range.text, 'key'),
-      /** Returns up to `$1` keys with unseen revisions. */
-      names: withHorizon(`SELECT key FROM ${entries} WHERE ${isUnseen(2)} LIMIT $1::int8`, 'key'),
+      /** Like `changes`, for all keys and without their values. `$3` is the row limit. */
+      names: withHorizon(
+        `SELECT key, revision, stripe FROM ${entries}
+          WHERE (${isUnseen(4)}) AND (revision <> $1::int8 OR key > $2::bytea)
+          ORDER BY stripe, revision, key LIMIT $3::int8`,
+        'revision, key',
+      ),
       /**
        * Returns up to `$5` entries and tombstones with unseen revisions and `$3 <= key < $4`. Pages follow the order of
        * the index. `$1` and `$2` are the revision and key at which the previous page ended.

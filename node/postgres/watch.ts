@@ -3,7 +3,7 @@ import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { FIRST_USER_KEY, prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
-import type { ChangeReader } from './change-reader.ts'
+import { type ChangeReader, pageAfter } from './change-reader.ts'
 import type { Row } from './connection.ts'
 import type { Horizon, Range, SeenChanges } from './horizons.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
@@ -42,12 +42,8 @@ export function postgresWatch(
 
   /** Reads the page of changes with `unseen` revisions that follows the page `previous`. */
   const changesIn = (unseen: readonly Range[], previous: readonly Row[] = []) => {
-    // If there are stripes, they are read one after another.
-    const last = previous.toSorted((a, b) => Number(a.stripe ?? 0) - Number(b.stripe ?? 0)).at(-1)
-    const from = toBytes(maxKey(prefix, FIRST_USER_KEY))
-    const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
-    const values = [...behind, from, prefixUpperBound(toBytes(prefix)), ROWS_MAX]
-    return reader.read({ name: 'changes', unseen, last, values })
+    const range = [toBytes(maxKey(prefix, FIRST_USER_KEY)), prefixUpperBound(toBytes(prefix))]
+    return reader.read(pageAfter(previous, { name: 'changes', unseen, values: [...range, ROWS_MAX] }))
   }
 
   /**

@@ -1,6 +1,17 @@
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
-import { DEFAULT_WATCH_OPTIONS, type ServedCall, type StreamHub, type WatchCall, WatchStream } from '../watch/index.ts'
-import { changeReader } from './change-reader.ts'
+import { nextTurn, setImmediate } from '../../proto/util/timers.ts'
+import {
+  DEFAULT_WATCH_OPTIONS,
+  type LiveProgram,
+  LiveQueries,
+  type ServedCall,
+  STALE_MS,
+  type StreamHub,
+  type WatchCall,
+  WatchStream,
+} from '../watch/index.ts'
+import { changeReader, pageAfter } from './change-reader.ts'
+import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { allFrom, type SeenChanges } from './horizons.ts'
 import { toName } from './rows.ts'
@@ -13,11 +24,10 @@ import { type PostgresWatch, postgresWatch } from './watch.ts'
 const POLL_MS = 100
 /** Clients expect at least one heartbeat per second, so this interval is slightly shorter than a second. */
 const HEARTBEAT_INTERVAL_MS = 900
-/**
- * Maximum number of changed keys that a poll fetches. A poll that gets this many may have missed some keys, so it wakes
- * all watches.
- */
+/** The number of changed keys in a page. A full page wakes all watches. Only live queries need the further pages. */
 const POLLED_KEYS_MAX = 1_000
+/** If a poll has more pages, all live queries run again. */
+const POLLED_PAGES_MAX = 50
 
 /** Serves clients that watch for changes. Stays idle while no watch is open. */
 export type PostgresWatches = ReturnType<typeof postgresWatches>
@@ -32,6 +42,9 @@ export function postgresWatches(connector: Connector) {
   let known: SeenChanges = { ended: 0, unseen: [allFrom(0)] }
   let [nextPollMs, nextBeatMs] = [0, 0]
   let isPolling = false
+  /** How long the current poll has taken, counted in ticks. */
+  let pollingMs = 0
+  const live = new LiveQueries(DEFAULT_WATCH_OPTIONS, setImmediate)
 
   const hubFor = (own: Set<PostgresWatch>): StreamHub<PostgresWatch> => ({
     options: DEFAULT_WATCH_OPTIONS,
@@ -59,33 +72,62 @@ export function postgresWatches(connector: Connector) {
   }
   const fail = (): void => reject('the database cannot be reached.')
 
-  /** Wakes the watches whose keys have changed. */
+  const readNames = ({ unseen }: SeenChanges, previous: readonly Row[]) =>
+    reader.read(pageAfter(previous, { name: 'names', unseen, values: [POLLED_KEYS_MAX] }))
+
+  /**
+   * Reports the changes after `seen` to the live queries. A key that is written again between two pages may be in
+   * neither. The next poll finds it, because that poll starts at the horizon of the `first` page.
+   */
+  const reportPages = async (seen: SeenChanges, first: Awaited<ReturnType<typeof readNames>>): Promise<void> => {
+    for (let page = first, count = 1; live.size > 0; page = await readNames(seen, page.rows), count += 1) {
+      if (seen.ended < page.forgotten || count > POLLED_PAGES_MAX) return live.changedAll()
+      let rows = 0
+      for (const step of live.changed(page.rows.map(({ key }) => toName(key)))) {
+        rows += step
+        if (rows < DEFAULT_WATCH_OPTIONS.rowsAtOnce) continue
+        rows = 0
+        await nextTurn()
+      }
+      if (page.rows.length < POLLED_KEYS_MAX) return
+    }
+  }
+
+  /** Wakes the watches and live queries whose keys have changed. */
   const pollOnce = async (): Promise<void> => {
-    const { ended, unseen } = known
-    const { horizon, forgotten, rows } = await reader.read({ name: 'names', unseen, values: [POLLED_KEYS_MAX] })
+    const seen = known
+    const first = await readNames(seen, [])
+    const { horizon, forgotten, rows } = first
     known = horizon
     const changed = rows.map(({ key }) => toName(key))
-    const areAllNamed = rows.length < POLLED_KEYS_MAX && ended >= forgotten
+    const areAllNamed = rows.length < POLLED_KEYS_MAX && seen.ended >= forgotten
     for (const watch of watches) {
       if (!areAllNamed || changed.some((key) => key.startsWith(watch.prefix))) watch.poll()
       else watch.skipTo(horizon)
     }
+    await reportPages(seen, first)
   }
 
   const poll = (): void => {
-    if (isPolling || watches.size === 0) return
+    if (isPolling || watches.size + live.size === 0) return
     isPolling = true
     pollOnce()
       .catch(fail)
       .finally(() => {
         isPolling = false
+        pollingMs = 0
       })
   }
 
   return {
     get size(): number {
-      return watches.size
+      return watches.size + live.size
     },
+    get liveStats(): LiveQueries['stats'] {
+      return live.stats
+    },
+    subscribe: (stream: WatchStream<PostgresWatch>, id: number, program: LiveProgram): void =>
+      live.subscribe(stream, id, program),
     accept: (call: WatchCall): ServedCall => {
       const own = new Set<PostgresWatch>()
       const stream = new WatchStream(hubFor(own), work, call)
@@ -109,9 +151,12 @@ export function postgresWatches(connector: Connector) {
       poll()
     },
     /**
-     * Polls for changes and sends heartbeats when they are due. Call this about every 20 ms with the monotonic time.
+     * Polls for changes and sends heartbeats when they are due. Call this every `intervalMs` with the monotonic time.
      */
-    tick: (nowMs: number): void => {
+    tick: (nowMs: number, intervalMs: number): void => {
+      live.tick(intervalMs)
+      if (isPolling) pollingMs += intervalMs
+      if (pollingMs >= STALE_MS) live.disconnect('the database is not reporting its changes in time.')
       if (nowMs >= nextPollMs) {
         nextPollMs = nowMs + POLL_MS
         poll()

@@ -14,6 +14,7 @@ import {
   type Store,
   StoreError,
 } from '../store/index.ts'
+import { localForwarder } from './local-forwarder.ts'
 import { type Log, Node } from './node.ts'
 
 // Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
@@ -34,6 +35,7 @@ export interface LocalNodeOptions {
   readonly address: string
   /** Returns the addresses of all nodes of the cluster. */
   readonly addresses: () => readonly string[]
+  readonly nodeAt: (address: string) => LocalNode | undefined
   readonly network: DividedNetwork
   readonly place: DataLocation
   /** Leader rotation interval, in ms. 0 disables rotation. */
@@ -203,13 +205,18 @@ export class LocalNode {
           else this.#onFailed(() => run, why, error)
         },
       })
-      run = createRun(node, store, connected)
+      run = createRun(node, store, connected, (peer) => this.#reach(peer))
       return run
     } catch (error) {
       await connected?.close()
       await store.close()
       throw error
     }
+  }
+
+  #reach(address: string): Node | null {
+    const peer = this.#options.nodeAt(address)
+    return peer === undefined || peer.isIsolated || this.isIsolated ? null : peer.running
   }
 
   #serialize(act: () => Promise<void>): Promise<void> {
@@ -259,8 +266,8 @@ export class LocalNode {
 /** One run of a node, from start to stop or crash. */
 type Run = ReturnType<typeof createRun>
 
-function createRun(node: Node, store: Store, peers: NetworkPeers) {
-  const server = new InProcessServer(node)
+function createRun(node: Node, store: Store, peers: NetworkPeers, reach: (address: string) => Node | null) {
+  const server = new InProcessServer(node, localForwarder(node, reach))
   let end: () => void = () => {}
   /** Resolves when the node has stopped or crashed. */
   const ended = new Promise<null>((resolve) => {

@@ -109,6 +109,8 @@ export const LIMITS = {
   queryRangesMax: 4_096,
   /** Maximum number of watches on one gRPC stream. */
   callWatchesMax: 10_000,
+  /** Maximum size of the keys and range bounds that one run of a live query reads. */
+  readSetBytesMax: 256 * KiB,
   /**
    * Maximum number of unanswered requests that a node has forwarded to the leader. Further requests are rejected as
    * `overloaded`.

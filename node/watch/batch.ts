@@ -12,6 +12,8 @@ export interface Batch {
   readonly reset?: boolean
   readonly more?: boolean
   readonly again?: boolean
+  /** For a live query, an encoded `Response`. */
+  readonly result?: Uint8Array
 }
 
 /** The result of asking a watch for its next batches. */
@@ -50,13 +52,14 @@ export class EncodedBatches {
     this.revision = batches.at(-1)?.revision ?? 0
     this.more = batches.at(-1)?.more === true
     this.#encoded = encodedBy((writer) => {
-      for (const { revision, changes, merged, reset, more, again } of batches) {
+      for (const { revision, changes, merged, reset, more, again, result } of batches) {
         writer.fork().uint32(WatchBatchTag.revision).uint64(revision)
         for (const change of changes) writer.uint32(WatchBatchTag.changes).bytes(change)
         if (merged) writer.uint32(WatchBatchTag.merged).bool(true)
         if (reset) writer.uint32(WatchBatchTag.reset).bool(true)
         if (more) writer.uint32(WatchBatchTag.more).bool(true)
         if (again) writer.uint32(WatchBatchTag.again).bool(true)
+        if (result) writer.uint32(WatchBatchTag.result).bytes(result)
         if (prefix === ALL_ENTRIES) writer.uint32(WatchBatchTag.timeMs).uint64(timeMs)
         writer.join()
       }

@@ -1,8 +1,10 @@
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { History } from '../history/index.ts'
+import { TICK_MS } from '../shared/tick.ts'
 import { BatchCache } from './batch-cache.ts'
 import { KEY_COST_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps, timeOf } from './decree-changes.ts'
+import { LiveQueries } from './live.ts'
 import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 import { RecentChanges } from './recent-changes.ts'
@@ -39,6 +41,7 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
+  readonly live: LiveQueries
   /** The hub has notified the watches of all changes up to this revision. */
   revision = 0
   ticks = 0
@@ -78,21 +81,26 @@ export class WatchHub {
     this.options = { ...DEFAULT_WATCH_OPTIONS, ...options }
     this.rows = rows
     this.#soon = soon
+    this.live = new LiveQueries(this.options, soon)
     this.mergedBatches = new MergedBatches(this)
     this.recent = new RecentChanges(this.options)
     this.isActive = this.options.quietTicksMax === Number.POSITIVE_INFINITY
   }
 
   get size(): number {
-    return this.#watches.size
+    return this.#watches.size + this.live.size
+  }
+
+  /** Starts tracking decrees, if necessary. `merged` is the node's current progress. */
+  activate(merged: MergeProgress): void {
+    if (this.isActive) return
+    this.isActive = true
+    this.#restart(merged)
   }
 
   /** Starts a watch (see `Watch`). `merged` is the node's current progress. The caller must `close` the watch. */
   open(prefix: string, after: number | null, merged: MergeProgress, wake: () => void, detail: WatchDetail = {}): Watch {
-    if (!this.isActive) {
-      this.isActive = true
-      this.#restart(merged)
-    }
+    this.activate(merged)
     // The hub may still have a backlog of decrees to decode. Find where the backlog ends, so that a watch for future
     // changes can start after that point.
     const backlogRevision = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
@@ -129,7 +137,8 @@ export class WatchHub {
     this.ticks += 1
     if (this.ticks % this.options.lagTicks === 0) this.cache.clear()
     this.mergedBatches.dropUnused()
-    this.#quietTicks = this.#watches.size > 0 ? 0 : this.#quietTicks + 1
+    this.live.tick(TICK_MS)
+    this.#quietTicks = this.size > 0 ? 0 : this.#quietTicks + 1
     if (!this.isActive || this.#quietTicks < this.options.quietTicksMax) return
     this.isActive = false
     this.#clearPending()
@@ -195,6 +204,8 @@ export class WatchHub {
       // Waking the watches can take several event loop turns. The decree must already be in `recent`, or a watch that
       // starts or catches up in the meantime would miss it.
       yield* this.#wake(decree)
+      if (decree.beginsRestore) this.live.changedAll()
+      else if (this.live.size > 0) for (const { keys } of decree.blocks) yield* this.live.changed(keys)
       this.revision = decree.revision
       this.#wakeWaiting()
       yield 1
@@ -251,6 +262,7 @@ export class WatchHub {
         body === null ? 0 : timeOf(body),
       )
       this.revision = this.recent.revision
+      this.live.changedAll()
     }
     if (wasReady) for (const watch of this.#watches) watch.continue(slot, revision)
     if (this.isReady) this.#wakeWaiting()

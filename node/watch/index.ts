@@ -1,6 +1,7 @@
 export { type Batch, EncodedBatches, type Progress } from './batch.ts'
 export { revisionOf } from './decree-changes.ts'
 export type { MergeProgress } from './hub.ts'
+export { type LiveProgram, LiveQueries, type RunOutcome, STALE_MS } from './live.ts'
 export { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 export { type StreamedWatch, type StreamHub, type WatchCall, WatchStream } from './stream.ts'
 export type { WatchDetail } from './watch.ts'

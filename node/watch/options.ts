@@ -33,6 +33,16 @@ export interface WatchOptions {
   readonly responseBytes: number
   /** We pause the watches on a stream when the client has left about this many bytes unread. */
   readonly unreadBytesMax: number
+  /** The memory limit for the programs, arguments and read sets of live queries, in bytes. */
+  readonly liveBytesMax: number
+  /** The number of live queries that can run concurrently. More runs would take the leader's time from writers. */
+  readonly liveRunsMax: number
+  /** The minimum time between the starts of a live query's runs. */
+  readonly liveIntervalMs: number
+  /** If more keys change during a run of a live query, the query runs again regardless of its read set. */
+  readonly journalKeysMax: number
+  /** Above this total size, results are not kept for full streams. Their queries run again later instead. */
+  readonly unsentBytesMax: number
 }
 
 export const DEFAULT_WATCH_OPTIONS: WatchOptions = {
@@ -46,4 +56,9 @@ export const DEFAULT_WATCH_OPTIONS: WatchOptions = {
   nearSlots: 64,
   responseBytes: 128 * 1024,
   unreadBytesMax: 1024 * 1024,
+  liveBytesMax: 128 * 1024 * 1024,
+  liveRunsMax: 16,
+  liveIntervalMs: 50,
+  journalKeysMax: 10_000,
+  unsentBytesMax: 64 * 1024 * 1024,
 }

@@ -33,6 +33,11 @@ const SHARED_IDS_MAX = 100_000
 /** The part of a `Watch` that a `WatchStream` uses. */
 export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
 
+/** A subscription to a live query. It does not belong to the hub, and never waits for a decree. */
+export interface StreamedQuery extends StreamedWatch {
+  unsubscribe(): void
+}
+
 /** The part of a `WatchHub` that a `WatchStream` uses. */
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
@@ -45,7 +50,7 @@ export interface StreamHub<W> {
 
 interface OpenWatch<W> {
   readonly id: number
-  readonly watch: W
+  readonly watch: W | StreamedQuery
 }
 
 /** Multiplexes all the watches of one streaming call onto its response stream. */
@@ -85,11 +90,11 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    * Adds a watch to the stream. `begin` creates the watch. The watch must call `wake` whenever it has something to
    * send.
    */
-  add(id: number, begin: (wake: () => void) => W): void {
+  add(id: number, begin: (wake: () => void) => W | StreamedQuery): void {
     const wake = (): void => {
       this.#waiting.delete(open)
       this.#ready.add(open)
-      if (this.#hasRoom) this.#work.add(this.#slice)
+      if (this.hasRoom) this.#work.add(this.#slice)
     }
     const open: OpenWatch<W> = { id, watch: begin(wake) }
     this.#open.set(id, open)
@@ -111,7 +116,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#open.delete(id)
     this.#ready.delete(open)
     this.#waiting.delete(open)
-    this.#hub.close(open.watch)
+    if ('unsubscribe' in open.watch) open.watch.unsubscribe()
+    else this.#hub.close(open.watch)
   }
 
   /** Closes all watches. Nothing is sent afterwards. */
@@ -137,7 +143,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   /** Schedules a progress notification. Once every watch has caught up, the client receives the current revision. */
   requestProgress(): void {
     this.#isProgressDue = true
-    if (this.#hasRoom) this.#work.add(this.#slice)
+    if (this.hasRoom) this.#work.add(this.#slice)
   }
 
   /** Makes the client resume its watches on another node. */
@@ -183,11 +189,12 @@ export class WatchStream<W extends StreamedWatch = Watch> {
       this.#isProgressDue = false
       this.#send([])
     }
-    if (this.#ready.size > 0 && this.#hasRoom) this.#work.add(this.#slice)
+    if (this.#ready.size > 0 && this.hasRoom) this.#work.add(this.#slice)
     return spent
   }
 
-  get #hasRoom(): boolean {
+  /** Whether the client has read enough for the stream to send more. */
+  get hasRoom(): boolean {
     return this.#unreadBytes < this.#hub.options.unreadBytesMax
   }
 
@@ -201,7 +208,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (progress === 'idle') return null
     if (progress === 'waiting') {
       this.#waiting.add(open)
-      this.#hub.await(open.watch)
+      if (!('unsubscribe' in open.watch)) this.#hub.await(open.watch)
       return null
     }
     // Requeue at the back, so that every watch gets its turn.

@@ -2,6 +2,7 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { History } from '../history/index.ts'
 import { type MergeProgress, WatchHub } from './hub.ts'
+import type { LiveProgram, LiveQueries } from './live.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
@@ -45,6 +46,9 @@ export interface WatchService {
    * 0, the watch starts with all existing entries. If it is null, the watch reports only future changes.
    */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
+  /** Adds a live query to `call`. */
+  subscribe(call: ServedCall, id: number, program: LiveProgram): void
+  readonly liveStats: LiveQueries['stats']
   /** Called when the client has ended the call. */
   end(call: ServedCall): void
 }
@@ -92,6 +96,15 @@ export class Watches implements WatchService {
 
   begin(stream: WatchStream, id: number, prefix: string, after: number | null, detail?: WatchDetail): void {
     stream.add(id, (wake) => this.#hub.open(prefix, after, this.#host.merged(), wake, detail))
+  }
+
+  subscribe(stream: WatchStream, id: number, program: LiveProgram): void {
+    this.#hub.activate(this.#host.merged())
+    this.#hub.live.subscribe(stream, id, program)
+  }
+
+  get liveStats(): LiveQueries['stats'] {
+    return this.#hub.live.stats
   }
 
   end(stream: WatchStream): void {

@@ -27,6 +27,9 @@ export function markedSyntax(keys: Pick<ReadonlySet<string>, 'has'>): SyntaxFeat
  */
 export const ALL_ENTRIES = '\0'
 
+/** The prefix of a live query. Nodes up to 0.5.0 reject it, whereas they would ignore the program and start a watch. */
+export const LIVE_PREFIX = '\0live'
+
 export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }

@@ -38,6 +38,7 @@ const HEALTHY: Reading = {
   },
   lagSlots: 1,
   underWay: 0,
+  live: { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
   heavyPrograms: [],
   streams: 1,
   maxBytes: 100_000,

@@ -4,7 +4,7 @@ import { responseJson } from '../../json/response.ts'
 import { parseValue } from '../../json/value.ts'
 import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
-import { encodeProgram } from '../../program/program.ts'
+import { encodeProgram, type Parameters } from '../../program/program.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
@@ -26,19 +26,33 @@ type Arguments = ReadonlyMap<string, Argument>
 
 export function addCallCommand(define: Define, streams: Streams): void {
   const description = 'calls a stored program'
-  define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {
-    const args = parseCallArguments(words, given)
-    const connect = createConnector(given, streams)
-    const timeoutMs = timeoutOf(given)
-    const response = await withConnection(await connect(false), (session) =>
-      callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
-    )
-    streams.stdout.write(
-      `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
-    )
-    if (!given.json) for (const note of describeRemarks(response)) streams.stderr.write(`${note}\n`)
-    return response.$case === 'committed' ? 0 : 1
-  })
+  define<SharedOptions & { readonly live?: boolean }>(
+    'call <program> [name=value...]',
+    description,
+    async (given, [name = '', ...words]) => {
+      const args = parseCallArguments(words, given)
+      const connect = createConnector(given, streams)
+      if (given.live) {
+        if (given.dryRun) throw new UsageError('--live cannot be combined with --dry-run.')
+        // Loaded lazily, so that other commands start faster.
+        const { printLiveResults } = await import('./call-live.ts')
+        return withConnection(await connect(false), (session) =>
+          withArguments(args, (parameters) =>
+            printLiveResults(session, encodeProgram(callText(name), parameters), { name, json: given.json }, streams),
+          ),
+        )
+      }
+      const timeoutMs = timeoutOf(given)
+      const response = await withConnection(await connect(false), (session) =>
+        callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
+      )
+      streams.stdout.write(
+        `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
+      )
+      if (!given.json) for (const note of describeRemarks(response)) streams.stderr.write(`${note}\n`)
+      return response.$case === 'committed' ? 0 : 1
+    },
+  ).option('--live', "print a read-only program's result whenever it changes, until Ctrl-C")
 }
 
 /**
@@ -72,31 +86,35 @@ function jsonOrString(text: string): Input {
   }
 }
 
+export function callProgram(
+  session: Session,
+  name: string,
+  args: Arguments,
+  options: CallOptions & { readonly dryRun?: boolean | undefined },
+): Promise<ProgramResult> {
+  return withArguments(args, (parameters) =>
+    session.execute(encodeProgram(requestText(callText(name), options.dryRun), parameters), true, options),
+  )
+}
+
 /**
  * Calls a stored program. An argument such as `code=123` could be a number or a string, so we try the JSON value first.
  * If the server rejects the argument's type before running the program, we retry with a string.
  *
  * We cannot look up the expected type, because only administrators can read a program's signature.
  */
-export async function callProgram(
-  session: Session,
-  name: string,
-  args: Arguments,
-  options: CallOptions & { readonly dryRun?: boolean | undefined },
-): Promise<ProgramResult> {
+async function withArguments<T>(args: Arguments, call: (parameters: Parameters) => Promise<T>): Promise<T> {
   const parameters = Object.fromEntries([...args].map(([parameter, { value }]) => [parameter, value]))
   try {
-    return await session.execute(encodeProgram(requestText(callText(name), options.dryRun), parameters), true, options)
+    return await call(parameters)
   } catch (error) {
     const parameter = mistypedParameter(error) ?? ''
     const text = args.get(parameter)?.text
     if (text === undefined) throw error
-    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
-      (second: unknown) => {
-        // If the retry also fails with a type error for this parameter, report the original error.
-        throw mistypedParameter(second) === parameter ? error : second
-      },
-    )
+    return withArguments(new Map(args).set(parameter, { value: text }), call).catch((second: unknown) => {
+      // If the retry also fails with a type error for this parameter, report the original error.
+      throw mistypedParameter(second) === parameter ? error : second
+    })
   }
 }
 

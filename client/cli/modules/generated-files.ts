@@ -4,6 +4,7 @@ import type { Module } from '../../../lang/module/module.ts'
 import { fileError, type Problem, readSource } from './check-file.ts'
 import { openApiOf } from './openapi.ts'
 import { type TypeScriptOptions, typeScriptOf, typeScriptOrigin } from './typescript.ts'
+import { withoutLiveCode } from './typescript-live.ts'
 import { withCurrentKeyType } from './typescript-support.ts'
 
 /** The options of the `types` command. */
@@ -44,7 +45,8 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
   return [...new Map(paths.map((path) => [resolve(path), path])).values()].flatMap((path) => {
     const options: OutputOptions = originOf(path) ?? { openapi: path.endsWith('.json') }
     const exists = existsSync(path)
-    if (exists && withCurrentKeyType(readSource(path)) === generate(module, options)) return []
+    const current = generate(module, options)
+    if (exists && [current, withoutLiveCode(current)].includes(withCurrentKeyType(readSource(path)))) return []
     const flags = [
       options.openapi && '--openapi',
       options.int && '--int number',

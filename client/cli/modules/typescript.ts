@@ -4,6 +4,7 @@ import type { ModulePart } from '../../../lang/module/outline.ts'
 import { isWord, shortestPrefix } from '../../../lang/module/signature.ts'
 import { keysUnder } from '../../../lang/module/stored-records.ts'
 import { renaming } from './names.ts'
+import { liveCode } from './typescript-live.ts'
 import { DRY_RUN_CHECK, duplicateCode, errorsCode, KEYS_CODE, programCode, safeIntsCode } from './typescript-support.ts'
 
 /**
@@ -77,6 +78,7 @@ export function typeScriptOf(
   const context: Context = { int, typeName, undeclared: 'never' }
   const methodName = renaming(programs, RESERVED_METHODS)
   const methods = programs.map((program) => methodsOf(name, methodName(program.name), program, context))
+  const liveMethods = methods.flatMap(({ forLive }) => forLive)
   const object = (members: readonly string[]) => indent(`return {\n${indent(members.join('\n\n'))}\n}`)
   const clientDoc = `${doc}\n\nEach method returns the program's value, and throws \`${prefix}Abort\` if it aborts.${indexes.length > 0 ? DEPLOY_FIRST : ''}`
   const sections = [
@@ -95,6 +97,7 @@ ${object(methods.map(({ forValue }) => forValue))}
 ${DRY_RUN_CHECK}
 ${object(methods.map(({ forResult }) => forResult))}
 }`,
+    ...(liveMethods.length > 0 ? [liveCode(name, object(liveMethods), int !== undefined)] : []),
     `export type ${prefix}AbortCode =\n${indent([...parts.flatMap(abortCodeLines), '| never'].join('\n'))}`,
     errorsCode(prefix),
     ...(unique.length > 0 ? [duplicateCode(name, prefix, unique)] : []),
@@ -150,7 +153,11 @@ ${indent(`args${parameters.every(isOptional) ? '?' : ''}: ${objectType(parameter
   const value = result === null ? 'null' : typeOf(result, { ...context, undeclared: 'decree.Value' })
   const fullName = `'${module}.${name}'`
   const call = `db.call(stored ? ${fullName} : $program('program ${name}'), args, options)`
+  const live = `${head.replace(/decree\.CallOptions(?=,\n\)$)/, '$$LiveOptions')}: globalThis.AsyncIterable<${value}> {
+  return $live(${fullName}, ${call.replace('db.call', 'db.liveCall')})
+},`
   return {
+    forLive: program.canWrite ? [] : [live],
     forResult: `${head}: Promise<decree.CallResult<${value}>> {
   return ${context.int ? `$safe(${fullName}, ${call})` : call}
 },`,

@@ -25,6 +25,7 @@ import { addHandOffRoute } from './hand-off.ts'
 import { bodyType, mayBeJson, parseBody } from './json-body.ts'
 import { type HttpLimits, LIMITS } from './limits.ts'
 import { addListRoute } from './list.ts'
+import { addLiveRoutes } from './live.ts'
 import { addMemberRoutes } from './members.ts'
 import { rejectUnsupportedMethods } from './methods.ts'
 import { addModuleRoutes } from './modules.ts'
@@ -49,6 +50,7 @@ const ROUTES: readonly AddRoutes[] = [
   addFolderRoutes,
   addProgramRoutes,
   addWatchRoute,
+  addLiveRoutes,
   addStatusRoute,
   addTopRoute,
   addTokenRoutes,

@@ -16,9 +16,9 @@ export function sendEvents(reply: FastifyReply, chunks: AsyncIterable<string>): 
   return reply.send(Readable.from(chunks, { objectMode: false }))
 }
 
-/** Formats an error as the `problem` event that ends a failed stream. */
-export function problemEvent(error: unknown): string {
-  return `event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`
+/** Formats an error as an event. The type `problem` ends a failed stream. */
+export function problemEvent(error: unknown, type: 'problem' | 'stale' = 'problem'): string {
+  return `event: ${type}\ndata: ${JSON.stringify(problemOf(error))}\n\n`
 }
 
 /**

@@ -30,9 +30,13 @@ const WARNINGS = {
   type: 'boolean',
   description: 'With false, a run near a limit is not reported in `warning`, by `doctor` or in metrics. Default: true.',
 } as const
-const BODY = {
+export const BODY = {
   ...object({ program: PROGRAM }, { parameters: PARAMETERS, reads: READS }),
   additionalProperties: false,
+} as const
+export const CALL = {
+  params: object({ name: text('The module and the program, separated by a dot.') }),
+  body: { ...PARAMETERS, type: ['object', 'null'], description: 'The arguments by name.' },
 } as const
 
 /** Adds the routes that run programs. */
@@ -59,8 +63,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     ...schema,
     operationId: 'call',
     summary: 'Call a stored program as one transaction',
-    params: object({ name: text('The module and the program, separated by a dot.') }),
-    body: { ...PARAMETERS, type: ['object', 'null'], description: 'The arguments by name.' },
+    ...CALL,
   } as const
   app.post('/v1/call/:name', { schema: calling, config: { valueDepth: 1 } }, async (request, reply) => {
     const program = { text: callText(request.params.name), parameters: request.body ?? {}, isOfClient: true }
@@ -82,13 +85,11 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 
-  const { params, body } = calling
   const dryCall = {
     ...trying,
     operationId: 'dryRunCall',
     summary: 'Call a stored program without committing',
-    params,
-    body,
+    ...CALL,
   }
   app.post('/v1/dry-run/:name', { schema: dryCall, config: { valueDepth: 1 } }, async (request, reply) => {
     const program = {

@@ -1,0 +1,50 @@
+/**
+ * The generated function for a module's live queries. `body` returns its methods. The library's types are spelled out,
+ * so that the file still compiles with a library that lacks them.
+ */
+export function liveCode(module: string, body: string, checksInts: boolean): string {
+  const result = checksInts ? 'await $safe(program, globalThis.Promise.resolve(result))' : 'result'
+  return `type $LiveOptions = {
+  readonly signal?: decree.CallOptions['signal']
+  readonly onStatus?: ((status: 'current' | 'stale', reason?: decree.DecreeError) => void) | undefined
+}
+
+type $LiveResults = globalThis.AsyncIterable<{ readonly status: string; readonly value: unknown }>
+
+/** Each method yields a read-only program's value whenever it changes, and throws if the program aborts. */
+export function ${module}Live(
+  db: { liveCall(program: string | decree.ModuleProgram, args?: object, options?: $LiveOptions): $LiveResults },
+  { stored }: decree.ModuleOptions = {},
+) {
+${body}
+}
+
+function $live<T>(program: string, results: $LiveResults): globalThis.AsyncIterable<T> {
+  return {
+    [globalThis.Symbol.asyncIterator]() {
+      const source = results[globalThis.Symbol.asyncIterator]()
+      const stop = async () => {
+        await source.return?.()
+        return { done: true as const, value: undefined }
+      }
+      const next = async () => {
+        const step = await source.next()
+        if (step.done) return stop()
+        const result = { ...step.value, complete: step.value.status === 'committed' } as decree.CallResult<T>
+        try {
+          return { done: false as const, value: $value(program, ${result}) }
+        } catch (error) {
+          await stop()
+          throw error
+        }
+      }
+      return { next, return: stop }
+    },
+  }
+}`
+}
+
+/** Lets a file that 0.5.0 generated count as up to date, although it has no live queries. */
+export function withoutLiveCode(generated: string): string {
+  return generated.replace(/^type \$LiveOptions = .*?^function \$live<.*?^\}\n\n/ms, '')
+}
