@@ -13,6 +13,7 @@ import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
 import { large } from './large.ts'
 import { LIGHT_LOAD, light } from './light.ts'
+import { live } from './live/rounds.ts'
 import { modules } from './modules.ts'
 import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
@@ -36,6 +37,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   documents: rounds,
   idle,
   light,
+  live,
   modules,
   applications,
   'scale-out': scaleOut,
@@ -126,6 +128,8 @@ function workloadLine(options: Options): string {
       )
       return `Application transactions by ${Math.max(...callers)} callers (${scale.join(', ')}); ${options.rounds} rounds of ${times}`
     }
+    case 'live':
+      return `${keys} live queries on one follower, each reading five records through an index; ${options.rounds} rounds of ${times}`
     case 'queue':
       return 'The queue of docs/recipes.md: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
     case 'oneShots':

@@ -48,7 +48,7 @@ const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'loadMinutes'] as c
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out', 'applications'] as const
+const NAMED_MODES = ['watch', 'live', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out', 'applications'] as const
 
 /** The options specified on the command line. */
 interface CommandLineOptions extends Partial<ApplicationOptions> {
@@ -120,6 +120,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   http: HTTP,
   idle: IDLE,
   light: LIGHT,
+  live: { callers: [32], rounds: 5, warmUp: 3, seconds: 1 },
   modules: MODULES,
   applications: { callers: [32], warmUp: 15, seconds: 5 },
   'scale-out': { callers: [4], warmUp: 3 },
@@ -146,6 +147,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         'through the client library, with durable writes. Every response is verified, and so is every key at the end.\n' +
         '`npm run bench -- lang` measures the language alone;\n' +
         '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
+        '`npm run bench -- live` measures the cost of as many live queries as --keys, and with --checkout, of having none;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +
         '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
@@ -229,7 +231,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   const selected = [...named, ...FLAG_MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
   if (other !== undefined) throw new UsageError(`${formatMode(mode)} and ${formatMode(other)} cannot be used together.`)
-  const special = APPLICATION_OPTIONS.find((option) => option.attributeName() in given)
+  const special = APPLICATION_OPTIONS.find((option) => option.attributeName() in given && !(mode === 'live' && option.long === '--checkout'))
   if (special && mode !== 'applications') throw new UsageError(`${special.long} can only be used with applications.`)
   const options: Options = {
     ...DEFAULTS,
@@ -252,7 +254,7 @@ function formatMode(mode: Mode): string {
 }
 
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
-  if (mode === 'watch') return ['put']
+  if (mode === 'watch' || mode === 'live') return ['put']
   if (mode === 'idle' || mode === 'modules' || mode === 'scale-out' || mode === 'applications') return []
   if (mode === 'light') return ['rmw']
   if (mode === 'http') return ['read', 'put']
@@ -280,6 +282,7 @@ function findOptionConflict(
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
+  if (mode === 'live' && keys > 10_000) return 'With live, --keys can be up to 10000.'
   if (mode === 'light' && callers.join() !== '1') return '--callers and light cannot be used together.'
   if (mode !== 'watch' && watchers !== undefined) return '--watchers can only be used with watch.'
   if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections can only be used with watch.'

@@ -6,7 +6,9 @@ import { difference, ratio, sum } from '../../test/harness/statistics.ts'
 import { projectRoot } from '../../test/support/commands.ts'
 import type { Options } from '../options.ts'
 import type { Findings, ReportProgress } from '../report.ts'
+import { mebibytes } from '../resource-usage.ts'
 import type { Stage } from '../stage.ts'
+import { startBackground } from './background.ts'
 import { checkConsistency, checkEqual } from './checks.ts'
 import { type Client, startClient } from './client.ts'
 import type { Target, Task } from './client-process.ts'
@@ -24,6 +26,7 @@ interface Application {
   readonly database: Database
   readonly target: Target
   readonly client: Client
+  readonly describeBackground: (() => string) | null
 }
 
 /** Benchmarks application transactions. The method is described in bench/results/README.md. */
@@ -36,8 +39,11 @@ export async function applications(stage: Stage, options: Options, say: ReportPr
   const tables = [await load(databases, options, say)]
   const all: Application[] = []
   for (const database of databases)
-    for (const [name, target] of database.targets)
-      all.push({ name, database, target, client: await startClient(stage, target) })
+    for (const [name, target] of database.targets) {
+      const hasBackground = options.background !== undefined && 'servers' in target
+      const describeBackground = hasBackground ? await startBackground(stage, target.servers, options) : null
+      all.push({ name, database, target, describeBackground, client: await startClient(stage, target) })
+    }
   const clientsOf = (database: Database) => all.filter((each) => each.database === database).map(({ client }) => client)
   const notes = ['CPU times are means over all rounds, and the other figures are medians.']
   if (databases.length > 1) {
@@ -107,6 +113,9 @@ async function runPhase(
       each.rounds.push(round)
       const cost = format(ratio(round.serversUs, round.count))
       say(`round ${n}: ${each.name}, ${phase}: ${format(round.perSecond)}/s, servers ${cost} µs`)
+      if (each.describeBackground === null) continue
+      const latency = `p50 ${format(round.p50Ms, 1)} ms, p99 ${format(round.p99Ms, 1)} ms`
+      say(`  ${latency}; nodes ${round.memoryBytes.map(mebibytes).join(', ')} MiB; ${each.describeBackground()}`)
     }
   }
   return phaseTable(phase, series)

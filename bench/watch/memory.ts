@@ -10,7 +10,7 @@ import type { Stage } from '../stage.ts'
 const WATCHES = 10_000
 /** The number of gRPC streams to spread the watches over: a single stream, or many to simulate many clients. */
 const STREAM_COUNTS = [1, 1_000]
-const WITH_PROBE = ['/usr/bin/env', `NODE_OPTIONS=--import=${new URL('memory-probe.js', import.meta.url)}`]
+export const WITH_PROBE = ['/usr/bin/env', `NODE_OPTIONS=--import=${new URL('memory-probe.js', import.meta.url)}`]
 
 /** A node's live memory before and after opening the watches. */
 interface WatchMemory {
@@ -69,7 +69,7 @@ async function open(address: string, watches: number, calls: number): Promise<()
 }
 
 /** Makes a node collect its garbage, and returns the size of the remaining objects and buffers. */
-async function liveBytes(nodes: ProcessCluster, address: string): Promise<number> {
+export async function liveBytes(nodes: ProcessCluster, address: string): Promise<number> {
   const offset = nodes.output(address).length
   nodes.signal(address, 'SIGUSR2')
   const findReport = () => /live bytes: (\d+)\n/.exec(nodes.output(address).slice(offset))?.[1]

@@ -4,6 +4,7 @@ import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
 import { listen } from '../../proto/testing/addresses.ts'
 import { callerWith } from '../access/index.ts'
 import type { NodeStatus } from '../api/status.ts'
+import { decodeNodeId } from '../codec/records.ts'
 import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { encodeResult } from '../exec/results.ts'
@@ -69,9 +70,9 @@ class FakeNode implements ForwardingNode {
 const cleanups: (() => void | Promise<void>)[] = []
 
 /** Starts a server that delivers forwarded requests to `node`. */
-async function serve(node: FakeNode): Promise<{ readonly address: string; stop(): void; close(): void }> {
+async function serve(node: FakeNode, addressOfMember?: () => undefined): Promise<{ readonly address: string; stop(): void; close(): void }> {
   const server = new Server(SERVER_OPTIONS)
-  const served = serveForwarded(server, node)
+  const served = serveForwarded(server, node, addressOfMember)
   const address = await listen(server)
   const stop = () => server.forceShutdown()
   cleanups.push(stop)
@@ -118,6 +119,25 @@ describe('a node that forwards requests', () => {
     // The leader receives the time that remains until the deadline.
     expect(deadlineMs - performance.now()).toBeGreaterThan(3_000)
     expect(deadlineMs - performance.now()).toBeLessThanOrEqual(TIMEOUT_MS + 1)
+  })
+
+  it.each([
+    ['a member', true, undefined, true],
+    ['an anonymous sender', false, undefined, false],
+    ['an unverified sender', true, () => undefined, false],
+  ])("decides whether %s gets a read set, which is never in the client's bytes", async (_, isNamed, verify, gets) => {
+    const readSet = Buffer.from('a private key')
+    const leader = new FakeNode(({ recordsReads }) => ({ ...DONE, ...(recordsReads && { readSet }) }))
+    const { address } = await serve(leader, verify)
+    const follower = new FakeNode(() => redirect(address))
+    const node = decodeNodeId('000000000000000a')
+    if (isNamed) follower.backing = { node, promised: { counter: 1, node } }
+    const request = { ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS, recordsReads: true }
+    const [response, encoded] = await new Promise<Parameters<Respond>>((resolve) =>
+      forwarder(follower).forward(request, (...args) => resolve(args)),
+    )
+    expect([response.type, 'readSet' in response]).toEqual(['committed', gets])
+    expect(Buffer.from(encoded!).includes(readSet)).toBe(false)
   })
 
   it('attaches its promised ballot, so that the leader can confirm reads', async () => {

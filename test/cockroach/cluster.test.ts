@@ -9,6 +9,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
 import { SHOP, user } from '../indexes/shop.ts'
 import { describeServers } from '../indexes/suite.ts'
+import { describeLiveServers } from '../live/suite.ts'
 import { describeConformance } from '../postgres/conformance.ts'
 import { mirror } from '../postgres/mirror.ts'
 import { openStore } from '../postgres/open-store.ts'
@@ -52,20 +53,23 @@ async function contentOf(db: Database): Promise<readonly unknown[]> {
 
 describe('on three nodes,', () => describeConformance((process) => cluster.url(process), {}, rounds(1, 40)))
 
-describe('with indexes,', () => {
+describe.each([
+  ['indexes', 'indexed', describeServers],
+  ['live queries', 'live', describeLiveServers],
+] as const)('with %s,', (_, schema, describeSuite) => {
   let servers: ProcessCluster
   beforeAll(async () => {
     const addresses = await freeAddresses(2)
     const launch = (address: string) => ({
       prefix: [],
       options: [],
-      store: cluster.url(addresses.indexOf(address), 'indexed'),
+      store: cluster.url(addresses.indexOf(address), schema),
     })
     servers = new ProcessCluster(addresses, launch)
     for (const address of addresses) servers.start(address)
     return () => servers.stop()
   })
-  describeServers(() => servers.addresses)
+  describeSuite(() => servers.addresses)
 })
 
 test('the first index locks out a running server of 0.4.0', async () => {

@@ -10,6 +10,7 @@ export type Checker =
   | 'liveness'
   | 'comparison'
   | 'watches'
+  | 'live queries'
   | 'history'
   | 'access'
   | 'modules'

@@ -19,7 +19,7 @@ import type { ReadView } from '../../node/store/store.ts'
 import { runToCompletion } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
 import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/segments.ts'
-import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
+import type { WatchCall, WatchDetail, Watches, WatchOptions } from '../../node/watch/index.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
 import { checkChangedKeys } from './catching-up.ts'
@@ -464,6 +464,15 @@ export class Machine {
       end = () => watches.end(stream)
     })
     return () => this.#ifAlive(generation, () => end())
+  }
+
+  /** Calls `use` in the server's process, if it is listening. `act` runs a function in the same process later. */
+  useWatches(use: (watches: Watches, act: (run: () => void) => void) => void): void {
+    if (!this.#isRunning) return
+    const generation = this.#generation
+    this.#act(() => {
+      if (this.#engine !== null) use(this.#engine.watches, (run) => this.#ifAlive(generation, run))
+    })
   }
 
   /**

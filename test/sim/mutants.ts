@@ -1,6 +1,7 @@
 import { CATCH_UP_MUTANTS } from './catch-up-mutants.ts'
 import { DAMAGE_MUTANTS } from './damage-mutants.ts'
 import { INDEX_MUTANTS } from './index-mutants.ts'
+import { LIVE_MUTANTS } from './live-mutants.ts'
 
 /** A single text replacement in the body of a function. */
 export interface Edit {
@@ -1099,6 +1100,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DAMAGE_MUTANTS,
   ...CATCH_UP_MUTANTS,
   ...INDEX_MUTANTS,
+  ...LIVE_MUTANTS,
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -11,6 +11,7 @@ import { Failure } from './failure.ts'
 import { canRepairWithout } from './good-copies.ts'
 import { HistoryReader } from './history-reader.ts'
 import { IndexUsers, indexedBackup } from './index-users.ts'
+import { LiveUsers } from './live-users.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
 import { ModuleCallers } from './module-callers.ts'
@@ -63,6 +64,8 @@ const MODULES_SHARE = 0.25
 const INDEX_SEED_ENDINGS = [
   1, 3, 11, 12, 20, 23, 32, 38, 39, 40, 49, 50, 61, 64, 68, 70, 73, 81, 83, 88, 90, 91, 93, 94, 96,
 ]
+/** Likewise for the seeds with live queries. */
+const LIVE_SEED_ENDINGS = [3, 16, 37, 48, 62, 72, 75, 84, 92, 98]
 /** Likewise for the seeds in which reads yield early (see `ReadStreak`). */
 const READ_STREAK_SEED_ENDINGS = [
   1, 3, 11, 12, 16, 20, 23, 32, 37, 38, 39, 40, 48, 50, 62, 64, 68, 70, 72, 73, 75, 81, 83, 84, 88, 90, 91, 92, 93, 94,
@@ -93,6 +96,7 @@ class Run {
   readonly #tenants: Tenants | null
   readonly #moduleCallers: ModuleCallers | null
   readonly #indexUsers: IndexUsers | null
+  readonly #liveUsers: LiveUsers | null
   #processes = 0
   #isUndecided = false
 
@@ -105,8 +109,9 @@ class Run {
     const hasTenants = access.chance(TENANTS_SHARE)
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
+    const hasLive = LIVE_SEED_ENDINGS.includes(seed % 100)
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
-    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules ? 1_200 : 700)
+    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
     this.#swarm = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
@@ -154,6 +159,7 @@ class Run {
     this.#indexUsers = hasIndexes
       ? new IndexUsers(this.#world, random.stream('indexes'), isTimely, bounds.renewalMs === 0)
       : null
+    this.#liveUsers = hasLive ? new LiveUsers(this.#world, random.stream('live queries')) : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
@@ -167,6 +173,7 @@ class Run {
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#indexUsers?.begin()
+      this.#liveUsers?.begin()
       this.#runSequentially(setup, () => {
         this.#world.isSetUp = true
         for (const client of this.#clients) client.begin(() => (this.#world.isStorm ? this.#nextCall() : null))
@@ -175,6 +182,7 @@ class Run {
     if (this.#restores.chance(RESTORE_SHARE)) this.#restore(begin)
     else begin()
     for (const watcher of this.#watchers) watcher.begin()
+    for (const subscriber of this.#liveUsers?.subscribers ?? []) subscriber.connect()
     if (this.#swarm.hasHistory) this.#historyReader.begin()
     for (const { fault, everyMs } of this.#swarm.faults) this.#scheduleFault(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)
@@ -309,7 +317,8 @@ class Run {
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
     // Wait until the nodes and the watchers are all up to date at the same moment. Separate waits would not be enough,
     // because an expiring session or key could produce a new decree in between.
-    const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
+    const watchers = [...this.#watchers, ...(this.#liveUsers?.subscribers ?? [])]
+    const knowAll = () => watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => hasConverged(machines, truth) && knowAll()
     await this.#await('only members are running, and all members and watchers have caught up', areAllComplete)
     this.#historyReader.calm()
@@ -324,7 +333,7 @@ class Run {
       await this.#await('the leader of the idle cluster is removed', () => leaving.isRemoved && areAllComplete())
       this.#world.witness.record('idle leader removed after failed handoffs')
     }
-    for (const watcher of this.#watchers) watcher.end()
+    for (const watcher of watchers) watcher.end()
     const able = remainingMachines(machines, truth)
     const isStranded = (machine: Machine) =>
       !machine.isRemoved && !able.includes(machine) && !knowsMember(machine, truth)

@@ -100,6 +100,19 @@ test('the client returns values, and throws for aborts and unsafe ints', async (
   await expect(save(2 ** 53)).rejects.toMatchObject({ outcome: 'none' })
 })
 
+test('the live client has the read-only programs, yields values, and throws like the client', async () => {
+  await using db = await openLocal()
+  expect(Object.keys(load(BANK).bankLive!(db))).toEqual(['find', 'quote', 'fail'])
+  const { plansLive, PlansAbort, PlansResultError } = load(PLANS, { int: 'number' })
+  const first = async (name: string, args?: object) => {
+    for await (const value of plansLive!(db)[name]!(args) as unknown as AsyncIterable<unknown>) return value
+    return undefined
+  }
+  expect(await first('twice', { n: 2 })).toBe(4)
+  await expect(first('other')).rejects.toBeInstanceOf(PlansAbort)
+  await expect(first('twice', { n: 2 ** 52 })).rejects.toBeInstanceOf(PlansResultError)
+})
+
 test('a lost result is an error only if the program returns a value', async () => {
   const call = vi.fn().mockResolvedValue({ status: 'committed', complete: false, value: null })
   const client = load(PLANS).plansClient!({ call })
@@ -184,7 +197,7 @@ test('generated code warns of an undeployed unique index, and recognizes it unde
 
 const APPLICATION = `import { connect } from 'decree'
 import { bank } from './bank.mts'
-import { type Plan, PlansAbort, plansClient } from './plans.mts'
+import { type Plan, PlansAbort, plansClient, plansLive } from './plans.mts'
 import { seatKey, seatPrefix } from './seats.mts'
 import { usersDuplicate } from './users.mts'
 // @ts-expect-error: a misspelled index
@@ -197,6 +210,7 @@ await db.put(seatKey('a', 1), { tier: 'box' })
 await db.put(seatKey('a', 1), { tier: 1 })
 // @ts-expect-error: a whole key is not a prefix
 seatPrefix('a', 1)
+for await (const n of plansLive(db).twice({ n: 1 }, { onStatus: (_, reason) => reason?.code })) n satisfies number
 const plans = plansClient(await connect())
 const plan: Plan = await plans.save({ plan: { seats: 1, status: 'active', 'x-y': 'z' } })
 await plans.save({ plan: { ...plan, seats: plan.seats + 1 } }).catch((error: unknown) => {
