@@ -95,7 +95,7 @@ export class ResolvedModule {
       (node.type === 'scan' && (node.yields ?? node.offset) !== undefined) ||
       (node.type === 'logic' && node.operands.at(-1)?.type === 'abort') ||
       (node.type === 'map' && node.entries.some(({ isShort }) => isShort)) ||
-      (node.type === 'call' && node.name === 'first' && !declared.has(node.name))
+      (node.type === 'call' && (node.name === 'first' || node.name === 'log') && !declared.has(node.name))
     return (
       [...this.types.keys()].some(({ definition }) => 'base' in definition) ||
       [...this.indexes.values()].some(({ count }) => count) ||

@@ -20,6 +20,7 @@ import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { awaitingDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
+import { runRecorded } from './read-recorder.ts'
 import { tryRespondFromRecord } from './recorded.ts'
 import { overloadedFailure } from './rejections.ts'
 import {
@@ -401,7 +402,7 @@ function runStored(
 /** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
   { layers, tokens }: LeaderState,
-  { caller }: Request,
+  { caller, recordsReads }: Request,
   call: ProgramCall | NamedCall,
   program: Program,
   guard: Guard | undefined,
@@ -450,7 +451,10 @@ function runCall(
     // An SQL store notices that a record has expired only by fetching it.
     if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
     const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
-    const attempt = run(program, overdue?.skippedIn(view) ?? view, call.parameters, given)
+    const current = overdue?.skippedIn(view) ?? view
+    const attempt = recordsReads
+      ? runRecorded(program, current, call, given)
+      : run(program, current, call.parameters, given)
     return logs === undefined ? attempt : { ...attempt, result: { ...attempt.result, logs } }
   })
   if (needsLostCatalog(layers, ran.writes)) return runWithoutWrites(LOST_CATALOG)

@@ -35,6 +35,8 @@ export interface Request {
   readonly claim?: Claim | undefined
   /** Receives the result of each run of a stored program, before it is redacted for the caller. */
   readonly onUnredacted?: (result: Result) => void
+  /** Set for a run of a live query, whose result must include its read set. */
+  readonly recordsReads?: boolean | undefined
   readonly kind:
     | ProgramCall
     | NamedCall
