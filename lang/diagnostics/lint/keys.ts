@@ -37,7 +37,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
-  const isFunction = builtins.has(name) && name !== 'log'
+  // This note prevents a deployment, and 0.5.0 had no functions with these names.
+  const isFunction = builtins.has(name) && name !== 'log' && name !== 'first'
   if (!isFunction && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return
   const call = `${name}(`
   context.suspect(at, (_, source) => {
