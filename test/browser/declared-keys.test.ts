@@ -40,6 +40,17 @@ describe('the table of a folder with declared keys', () => {
     await stage.leave(page)
   })
 
+  it('shows a key part and an equal field as one column, until they differ', async () => {
+    await modules().deploy('module club; key member(id: int): {id: int, name: string};')
+    await stage.db.put(key('member', 1), { id: 1, name: 'Ada' })
+    const page = await visit('member/')
+    const table = tableIn(page, 'club.member')
+    await expect.poll(headings(table), POLL).toEqual(['id', 'name', 'Size', 'Expires'])
+    await stage.db.put(key('member', 1), { id: 2, name: 'Ada' })
+    await expect.poll(headings(table), POLL).toEqual(['id', 'id', 'name', 'Size', 'Expires'])
+    await stage.leave(page)
+  })
+
   it('shows timestamps as local times, and keeps the exact numbers reachable', async () => {
     await stage.db.put(key('reminder', START_MS, 'ada'), { text: 'Call back' })
     const page = await visit(`issue/${ACME}/`)

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
+import { key } from '../../key.ts'
 import { timeText } from '../ui/format.ts'
-import { CELL_LENGTH, COLUMNS_MAX, cellText, columnsOf, timestampText } from './cells.ts'
+import { CELL_LENGTH, COLUMNS_MAX, cellText, columnsOf, repeatsKeyPart, timestampText } from './cells.ts'
 
 it.each([
   ['"say \\"a,b\\""', 'say "a,b"'],
@@ -62,4 +63,20 @@ it.each([
   ['createdAt', '"1772442000000"'],
 ])('does not mistake %s: %s for a time', (name, json) => {
   expect(timestampText(name, json)).toBeUndefined()
+})
+
+it.each([
+  [7, { id: '7' }, true],
+  [-(2n ** 62n), { id: '-4611686018427387904' }, true],
+  ['a/"é"', { id: '"a/\\"é\\""' }, true],
+  [7, { id: '8' }, false],
+  [7, { id: '"7"' }, false],
+  [7, { count: '7' }, false],
+  ['truncated', { id: '"trunc' }, false],
+])('the key part %s shares a column with a field of %j: %s', (part, fields, isShared) => {
+  const rows = [
+    { key: key('user', 1), fields: Object.entries({ id: '1' }) },
+    { key: key('user', part), fields: Object.entries(fields) },
+  ]
+  expect(repeatsKeyPart(rows, 'id', 1)).toBe(isShared)
 })

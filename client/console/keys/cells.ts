@@ -1,3 +1,4 @@
+import { parseKey } from '../../../lang/key-parts.ts'
 import type { TableRow } from '../../frontends/http/folders.ts'
 import { typeOf, type ValueType } from '../api/json-text.ts'
 import { timeText } from '../ui/format.ts'
@@ -34,6 +35,15 @@ export function columnsOf(
   }))
   const others = columns.splice(declared.length)
   return [...columns, ...others.sort((a, b) => a.rank - b.rank || a.name.localeCompare(b.name))]
+}
+
+/** Whether, in every row, the field `name` equals the key's part at the position `at`. */
+export function repeatsKeyPart(rows: readonly Pick<TableRow, 'key' | 'fields'>[], name: string, at: number): boolean {
+  return rows.every(({ key, fields }) => {
+    const part = parseKey(key)[at]
+    const json = typeof part === 'string' ? JSON.stringify(part) : String(part)
+    return fields.some((field) => field[0] === name && field[1] === json)
+  })
 }
 
 const EVENTS = 'created|updated|modified|deleted|opened|closed|started|finished|seen|login|expires|expiry|due'

@@ -4,7 +4,7 @@ import type { TableRow } from '../../frontends/http/folders.ts'
 import { navigate } from '../route.ts'
 import { bytesText, timeText } from '../ui/format.ts'
 import { Table } from '../ui/table.tsx'
-import { cellText, cellType, columnsOf, timestampText } from './cells.ts'
+import { cellText, cellType, columnsOf, repeatsKeyPart, timestampText } from './cells.ts'
 import type { Group } from './groups.ts'
 import { type Choice, isHidden } from './hidden-columns.tsx'
 import { abbreviateAll, keyLabels } from './key-text.ts'
@@ -48,14 +48,15 @@ export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page:
     )
   // The folder's name already shows the first parts.
   const depth = folder.split('/').length - 1
-  const parts = (layout?.parts ?? [])
-    .flatMap((part, at) => (typeof part === 'string' || at < depth ? [] : [{ ...part, at }]))
-    .map(({ name, type, at }, index, { length }) => {
-      const values = rows.map(({ key }) => String(parseKey(key)[at]))
-      const isNumeric = type.kind === 'int' || type.kind === 'float'
-      const labels = isNumeric ? values.map((value) => timestampText(name, value) ?? value) : abbreviateAll(values)
-      return keyColumn(name, isNumeric ? 'code number' : 'code', labels, index === length - 1)
-    })
+  const namedParts = (layout?.parts ?? []).flatMap((part, at) =>
+    typeof part === 'string' || at < depth ? [] : [{ ...part, at }],
+  )
+  const parts = namedParts.map(({ name, type, at }, index, { length }) => {
+    const values = rows.map(({ key }) => String(parseKey(key)[at]))
+    const isNumeric = type.kind === 'int' || type.kind === 'float'
+    const labels = isNumeric ? values.map((value) => timestampText(name, value) ?? value) : abbreviateAll(values)
+    return keyColumn(name, isNumeric ? 'code number' : 'code', labels, index === length - 1)
+  })
   const keys = [...rows, ...page].map(({ key }) => key)
   const link = parts.pop() ?? keyColumn('Key', '', keyLabels(keys, folder), true)
 
@@ -85,7 +86,9 @@ export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page:
       )}
     </td>
   ))
-  const columns = [...parts, ...(fields.length > 0 ? fields : [value]), size, expires]
+  const repeated = namedParts.filter(({ name, at }) => repeatsKeyPart(rows, name, at)).map(({ name }) => name)
+  const distinct = fields.filter(({ name }) => !repeated.includes(name))
+  const columns = [...parts, ...(fields.length > 0 ? distinct : [value]), size, expires]
   const name = layout?.name ?? (rows.length < page.length ? 'Undeclared keys' : 'Entries')
   return { layout, rows, name, link, columns }
 }
