@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { readPage, tableRows } from '../test/docs/blocks.ts'
 import { administer } from './admin.ts'
 import { parseAddresses } from './arguments.ts'
-import { connect } from './connect.ts'
+import { type ConnectOptions, connect } from './connect.ts'
 import type { ServerEvent } from './session/server-listener.ts'
 import { closeAll, failure, join, serve } from './testing/connections.ts'
 import { committed, programs, type ReceivedRequest } from './testing/fake-server.ts'
@@ -62,6 +63,41 @@ describe('connect without the servers option', () => {
     expect(await failure(connect())).toMatchObject(expected)
     expect(() => administer()).toThrow(expect.objectContaining(expected))
   })
+})
+
+type OtherOptions = Omit<ConnectOptions, 'servers'>
+
+test.each(
+  Object.entries({
+    'as an option': (servers: string, options: OtherOptions) => connect({ servers, ...options }),
+    'as a string': (servers: string, options: OtherOptions) => connect(servers, options),
+    'as a list': (servers: string, options: OtherOptions) => connect([servers], options),
+    'in the environment': (servers: string, options: OtherOptions) => {
+      vi.stubEnv('DECREE_SERVER_IP', servers)
+      return connect(options)
+    },
+  }),
+)('connect takes every documented option if the servers are given %s', async (_, open) => {
+  const server = await serve(programs(() => {}))
+  server.token = 'secret'
+  const options: Required<OtherOptions> = {
+    timeoutMs: 10_000,
+    callTimeoutMs: 17,
+    tls: undefined,
+    token: () => 'secret',
+    signal: new AbortController().signal,
+    onServer: vi.fn(),
+    noteWarnings: false,
+  }
+  const documented = tableRows(readPage('docs/reference/library.md'), '`connect`').map(([name]) => name)
+  expect(documented).toEqual(['servers', ...Object.keys(options)].map((name) => `\`${name}\``))
+  const db = await open(server.address, options)
+  expect(options.onServer).toHaveBeenCalledWith({ status: 'found', address: server.address })
+  // The signal would cancel the call before the default deadline.
+  expect((await failure(db.get('k', { signal: AbortSignal.timeout(4_000) }))).code).toBe('timeout')
+  await db.close()
+  expect((await failure(open(server.address, { signal: AbortSignal.abort() }))).code).toBe('cancelled')
+  expect((await failure(open(server.address, { tls: { ca: 'nowhere.pem' } }))).message).toContain('nowhere.pem')
 })
 
 test('onServer is called once when a server is lost and once when it returns', async () => {

@@ -32,7 +32,7 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption, CallT
 }
 
 /**
- * Connects to a cluster, and resolves once a server has responded. Takes either server addresses or an options object.
+ * Connects to a cluster, and resolves once a server has responded. Takes server addresses, an options object, or both.
  * If `servers` is omitted, the addresses, certificates and token come from the environment, as they do for the `client`
  * command. An open connection keeps the process alive, so call `close` or declare the database with `await using`.
  *
@@ -43,6 +43,7 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption, CallT
  * - `cancelled` if `signal` is aborted.
  */
 export function connect(): Promise<Database>
+export function connect(servers: ConnectOptions['servers'], options: Omit<ConnectOptions, 'servers'>): Promise<Database>
 export function connect(
   options: ConnectOptions | ConnectOptions['servers'] | Omit<ConnectOptions, 'servers'>,
 ): Promise<Database>

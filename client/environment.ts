@@ -48,6 +48,7 @@ export function misspelledVariable(): string | undefined {
  */
 const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
   'timeoutMs',
+  'callTimeoutMs',
   'signal',
   'tls',
   'token',
@@ -70,7 +71,11 @@ export function withServers<T extends AccessOptions & { readonly servers: string
   what: string,
 ): T {
   const [options] = args.length === 0 ? [{}] : args
-  if (typeof options === 'string' || Array.isArray(options)) return { servers: options } as unknown as T
+  if (typeof options === 'string' || Array.isArray(options)) {
+    // The second argument need not be an object: `addresses.map(connect)` passes an index.
+    rejectDryRun(args[1])
+    return { ...Object(args[1]), servers: options }
+  }
   rejectDryRun(checkObject(options, what))
   if ('servers' in (options as object)) return options as T
   const unknown = Object.keys(options as object).find((name) => !OPTIONS_WITHOUT_SERVERS.has(name))
