@@ -3,6 +3,7 @@ import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
 import type { Position } from '../lang/source.ts'
 import { escapeInvisible } from '../lang/tools/visible.ts'
+import { brand } from '../proto/util/brand.ts'
 import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
 
 export type { Note, Position }
@@ -142,6 +143,7 @@ export class DecreeError extends Error {
     return new DecreeError('internal', message, { cause: error, outcome: 'unknown' })
   }
 }
+brand(DecreeError, 'DecreeError')
 
 /** Returns a copy of the error with a new stack trace, and with `changes` applied. */
 export function copyError(error: DecreeError, changes: DecreeErrorDetails = {}): DecreeError {

@@ -3,6 +3,7 @@ import '../proto/transport/load-grpc.ts'
 import { createHash } from 'node:crypto'
 import { keyProblem } from '../lang/keys.ts'
 import { TTL_MS_MAX } from '../lang/runtime/ttl.ts'
+import { brand } from '../proto/util/brand.ts'
 import type { Database } from './database.ts'
 import { inBatches, withinLimits } from './program/batches.ts'
 import type { Value } from './value.ts'
@@ -183,6 +184,7 @@ export class KeyvDecree {
     return `${this.#namespacePrefix}#keyv-decree-sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
   }
 }
+brand(KeyvDecree, 'KeyvDecree')
 
 /** Extracts the original key and value from an entry that is stored under a hashed key. */
 function unwrap(stored: Value | undefined): [key: string, value: unknown] | undefined {

@@ -2,6 +2,7 @@ import { isUint8Array } from 'node:util/types'
 import { abbreviate } from '../lang/diagnostics/abbreviate.ts'
 import { limits } from '../lang/limits.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../proto/gen/decree/v1/value.tags.ts'
+import { brand } from '../proto/util/brand.ts'
 import { decodeKey, decodeString } from '../proto/wire/wire-text.ts'
 import type { WireValue } from '../proto/wire/wire-value.ts'
 import { DecreeError } from './errors.ts'
@@ -51,6 +52,7 @@ export class Float {
     this.value = value
   }
 }
+brand(Float, 'Float')
 
 /**
  * Marks a number as a float: `float(4)` is stored as 4.0, while a plain 4 is stored as an int. Throws

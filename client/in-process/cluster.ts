@@ -1,4 +1,5 @@
 import { LocalNode, type NodeStatus } from '../../node/runtime/local.ts'
+import { brand } from '../../proto/util/brand.ts'
 import type { AdminTokens } from '../admin/administer.ts'
 import type { Migrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
@@ -46,6 +47,7 @@ export interface ClusterNode {
 }
 /** Exported only for `instanceof` checks. Nodes are created by `startCluster` and `Cluster.add`. */
 export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNode
+brand(ClusterNode, 'ClusterNode')
 
 /** An in-process cluster, created by `startCluster`. */
 export interface Cluster extends AsyncDisposable, Migrator {

@@ -52,19 +52,17 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
     text += /^\w/.test(following) ? `$p${index} ${following}` : `$p${index}${following}`
     parameters.push([`p${index}`, value])
   })
-  const made = { text, parameters: Object.fromEntries(parameters) }
-  templates.add(made)
-  return made
+  return Object.defineProperty({ text, parameters: Object.fromEntries(parameters) }, TEMPLATE, { value: true })
 }
 
 /**
- * Tracks the templates created by `program()`. Checking an object's fields would not identify a template, because an
- * ordinary map can have the same fields.
+ * Marks the templates created by `program()`, in any copy of the library. Checking an object's fields would not identify
+ * a template, because an ordinary map can have the same fields.
  */
-const templates = new WeakSet<object>()
+const TEMPLATE = Symbol.for('decree.template')
 
 function isTemplate(value: Input): boolean {
-  return typeof value === 'object' && value !== null && templates.has(value)
+  return typeof value === 'object' && value !== null && TEMPLATE in value
 }
 
 /**

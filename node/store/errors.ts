@@ -1,3 +1,4 @@
+import { brand } from '../../proto/util/brand.ts'
 import { reasonOf } from '../shared/reason.ts'
 import type { Row, Table } from './tables.ts'
 
@@ -20,6 +21,7 @@ export class StoreError extends Error {
     this.code = code
   }
 }
+brand(StoreError, 'StoreError')
 
 /** One row cannot be read. The store keeps working, and has recorded the row for repair. */
 export class DamagedRowError extends StoreError {
@@ -35,6 +37,8 @@ export class DamagedRowError extends StoreError {
     this.key = Buffer.from(key).toString()
   }
 }
+// A `directoryStorage` throws this error, and can come from another copy of the library than its node.
+brand(DamagedRowError, 'DamagedRowError')
 
 /** Returns the result of `read`, or of `instead` if `read` needs a damaged row. */
 export function unlessDamaged<T, U>(read: () => T, instead: (error: DamagedRowError) => U): T | U {

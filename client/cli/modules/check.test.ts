@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { runClient } from '../../testing/run-client.ts'
+import { withoutBrands } from './typescript-support.ts'
 
 const BANK = 'module bank;\n\n/// Grüße\nexport program greet(): string {\n  return "two\nlines";\n}\n'
 const PASSED = { status: 0, stdout: '', stderr: '' }
@@ -54,6 +55,16 @@ test.each([
   save('bank.decree', BANK.replace('greet', 'welcome'))
   const stderr = expect.stringContaining(`${file}${suffix}:1:1: error: this file is out of date`)
   expect(await runClient(['check', file])).toEqual({ status: 1, stdout: '', stderr })
+})
+
+test('check accepts a file from 0.5.0, whose error classes have no brands', async () => {
+  const file = save('bank.decree', BANK)
+  await runClient(['types', file])
+  const older = withoutBrands(readFileSync(`${file}.ts`, 'utf8'))
+  expect(older).not.toContain('$brand')
+  expect(older).toContain("'BankResultError'\n}\n\nfunction $value")
+  save('bank.decree.ts', older)
+  expect(await runClient(['check', file])).toEqual(PASSED)
 })
 
 test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export program f() { put "k" 1 ttl 30; }'])(

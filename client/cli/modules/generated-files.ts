@@ -4,7 +4,7 @@ import type { Module } from '../../../lang/module/module.ts'
 import { fileError, type Problem, readSource } from './check-file.ts'
 import { openApiOf } from './openapi.ts'
 import { type TypeScriptOptions, typeScriptOf, typeScriptOrigin } from './typescript.ts'
-import { withCurrentKeyType } from './typescript-support.ts'
+import { withCurrentKeyType, withoutBrands } from './typescript-support.ts'
 
 /** The options of the `types` command. */
 export interface OutputOptions extends TypeScriptOptions {
@@ -44,7 +44,8 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
   return [...new Map(paths.map((path) => [resolve(path), path])).values()].flatMap((path) => {
     const options: OutputOptions = originOf(path) ?? { openapi: path.endsWith('.json') }
     const exists = existsSync(path)
-    if (exists && withCurrentKeyType(readSource(path)) === generate(module, options)) return []
+    if (exists && withoutBrands(withCurrentKeyType(readSource(path))) === withoutBrands(generate(module, options)))
+      return []
     const flags = [
       options.openapi && '--openapi',
       options.int && '--int number',

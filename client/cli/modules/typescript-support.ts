@@ -6,8 +6,25 @@ import { DRY_RUN_NAME } from '../../arguments.ts'
 // The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the
 // library. It reaches globals through `globalThis`, because a module can have a name such as `Error`.
 
+/** The equivalent of proto/util/brand.ts. */
+const BRAND_CODE = `/** Makes \`instanceof\` also accept errors from other copies of this file, which frameworks load. */
+function $brand(type: { readonly prototype: object }, name: string): void {
+  const mark = globalThis.Symbol.for(name)
+  Object.defineProperty(type.prototype, mark, { value: true })
+  Object.defineProperty(type, globalThis.Symbol.hasInstance, {
+    value(this: typeof type, value: object): boolean {
+      return this === type ? mark in Object(value) : Object.prototype.isPrototypeOf.call(this.prototype, value)
+    },
+  })
+}`
+
+/** Removes the brands, which 0.5.0 did not generate. A file without them still counts as up to date. */
+export function withoutBrands(generated: string): string {
+  return generated.replace(`${BRAND_CODE}\n\n`, '').replace(/^\$brand\(.*\n/gm, '')
+}
+
 /** The error classes, and the function that unwraps a result. `prefix` is the module's name, capitalized. */
-export function errorsCode(prefix: string): string {
+export function errorsCode(module: string, prefix: string): string {
   return `/** The program aborted, and wrote nothing. */
 export class ${prefix}Abort extends globalThis.Error {
   override readonly name = '${prefix}Abort'
@@ -25,11 +42,15 @@ export class ${prefix}Abort extends globalThis.Error {
     this.value = value
   }
 }
+$brand(${prefix}Abort, 'decree.${module}.Abort')
 
 /** The transaction committed, but its result cannot be returned. Calling again would run the program again. */
 export class ${prefix}ResultError extends globalThis.Error {
   override readonly name = '${prefix}ResultError'
 }
+$brand(${prefix}ResultError, 'decree.${module}.ResultError')
+
+${BRAND_CODE}
 
 function $value<T>(program: string, result: decree.CallResult<T>, hasValue = true): T {
   if (result.status === 'aborted') throw new ${prefix}Abort(program, result.value)

@@ -96,7 +96,7 @@ ${DRY_RUN_CHECK}
 ${object(methods.map(({ forResult }) => forResult))}
 }`,
     `export type ${prefix}AbortCode =\n${indent([...parts.flatMap(abortCodeLines), '| never'].join('\n'))}`,
-    errorsCode(prefix),
+    errorsCode(name, prefix),
     ...(unique.length > 0 ? [duplicateCode(name, prefix, unique)] : []),
     ...(int ? [safeIntsCode(prefix)] : []),
     programCode(carriesUniqueIndexes),

@@ -301,10 +301,23 @@ export class ShopAbort extends globalThis.Error {
     this.value = value
   }
 }
+$brand(ShopAbort, 'decree.shop.Abort')
 
 /** The transaction committed, but its result cannot be returned. Calling again would run the program again. */
 export class ShopResultError extends globalThis.Error {
   override readonly name = 'ShopResultError'
+}
+$brand(ShopResultError, 'decree.shop.ResultError')
+
+/** Makes `instanceof` also accept errors from other copies of this file, which frameworks load. */
+function $brand(type: { readonly prototype: object }, name: string): void {
+  const mark = globalThis.Symbol.for(name)
+  Object.defineProperty(type.prototype, mark, { value: true })
+  Object.defineProperty(type, globalThis.Symbol.hasInstance, {
+    value(this: typeof type, value: object): boolean {
+      return this === type ? mark in Object(value) : Object.prototype.isPrototypeOf.call(this.prototype, value)
+    },
+  })
 }
 
 function $value<T>(program: string, result: decree.CallResult<T>, hasValue = true): T {
