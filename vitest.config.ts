@@ -48,6 +48,8 @@ const LONG = [
   // These need kube-apiserver, or SeaweedFS and rclone, and download them if necessary.
   'test/kubernetes/*.test.ts',
   'test/docs/object-storage.test.ts',
+  // This installs Next.js, and builds an application with it.
+  'test/package/next.test.ts',
   // These repeat, with many processes, what other tests check in one process.
   'test/cluster/{backup,following,http,http-admin,metrics,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',

@@ -48,7 +48,7 @@ export async function bundle(directory) {
   await build({
     ...options,
     input: { ...library, ...Object.fromEntries(ENTRY_POINTS.map((name) => [name, `${name}.ts`])) },
-    plugins: [...plugins, esmExternalRequirePlugin({ external: DEPENDENCIES })],
+    plugins: [...plugins, esmExternalRequirePlugin({ external: DEPENDENCIES }), hideCreateRequire()],
     output: { ...output, format: 'esm', chunkFileNames: `${PACKAGE_DIRECTORY}/shared/[name].js` },
   })
   // Also build a CommonJS version. Node.js can `require` an ES module, but Jest cannot.
@@ -155,15 +155,29 @@ function preserveModuleUrls() {
     transform(code, id) {
       const file = relative('.', id)
       if (file.includes('node_modules')) return undefined
+      // Rolldown's runtime needs a location only to `require` built-in modules.
+      if (id.startsWith('\0')) return code.replaceAll('import.meta.url', '(import.meta.url ?? process.execPath)')
       return code.replaceAll('import.meta.url', `__moduleUrl(${JSON.stringify(file.replace(/\.ts$/, '.js'))})`)
     },
     renderChunk(code, { fileName }, { format }) {
       return code.replaceAll(/__moduleUrl\("([^"]+)"\)/g, (_, file) => {
         const path = JSON.stringify(posix.relative(dirname(fileName), file))
         if (format === 'cjs') return `new URL(${path}, require("node:url").pathToFileURL(__filename)).href`
+        // Turbopack and webpack treat `new URL(path, import.meta.url)` as an import, but the file is not in the package.
         // An application's bundler may replace `import.meta` with an empty object.
-        return `(import.meta.url && new URL(${path}, import.meta.url).href)`
+        return `(import.meta.url && Reflect.construct(URL, [${path}, import.meta.url]).href)`
       })
     },
   }
+}
+
+/**
+ * Returns a plugin that hides `createRequire` from an application's bundler. webpack replaces the calls that it cannot
+ * analyze with `undefined`.
+ * @returns {Plugin}
+ */
+function hideCreateRequire() {
+  const imported = 'import { createRequire } from "node:module";'
+  const hidden = 'const { createRequire } = process.getBuiltinModule("node:module");'
+  return { name: 'hide-create-require', renderChunk: (code) => code.replace(imported, hidden) }
 }

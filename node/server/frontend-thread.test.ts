@@ -17,7 +17,7 @@ const OPTIONS: ServingOptions = {
 function threadOf(code: string) {
   const logged: string[] = []
   const say = (_fields: object, message: string) => void logged.push(message)
-  const script = new URL(`data:text/javascript,${encodeURIComponent(`${IMPORT_PARENT_PORT}${code}`)}`)
+  const script = `data:text/javascript,${encodeURIComponent(`${IMPORT_PARENT_PORT}${code}`)}`
   return { thread: new FrontendThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), logged }
 }
 

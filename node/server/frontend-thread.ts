@@ -32,8 +32,8 @@ const YOUNG_MIB_MAX = 12
  * frontend in log messages.
  */
 export const FRONTENDS = {
-  http: { name: 'HTTP', script: new URL('../../client/frontends/http/thread.js', import.meta.url) },
-  etcd: { name: "etcd's clients", script: new URL('../../client/frontends/etcd/thread.js', import.meta.url) },
+  http: { name: 'HTTP', script: '../../client/frontends/http/thread.js' },
+  etcd: { name: "etcd's clients", script: '../../client/frontends/etcd/thread.js' },
 }
 
 type Frontend = (typeof FRONTENDS)['http']
@@ -86,7 +86,8 @@ export class FrontendThread {
       // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
       // affects other processes that share it.
       const output = { stdout: true, stderr: true }
-      const worker = new Worker(this.#frontend.script, { workerData: this.#options, resourceLimits, ...output })
+      const script = new URL(this.#frontend.script, import.meta.url)
+      const worker = new Worker(script, { workerData: this.#options, resourceLimits, ...output })
       this.#worker = worker
       let isListening = false
       let why: Error | null = null

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -6,6 +6,7 @@ import { build } from 'esbuild'
 import { rolldown } from 'rolldown'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { differentStatements } from '../../lang/testing/large.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
 import { run } from '../support/commands.ts'
 
 const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
@@ -17,6 +18,7 @@ const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
 const APPLICATION = `
 import { explain, format } from ${JSON.stringify(`${LIBRARY}index.js`)}
 import { openLocal } from ${JSON.stringify(`${LIBRARY}local.js`)}
+import { startServer } from ${JSON.stringify(`${LIBRARY}server.js`)}
 
 async function main() {
   const text = 'put "n" get "n" + 1;'
@@ -26,6 +28,8 @@ async function main() {
   console.log(await db.get('n'))
   await db.close()
   await openLocal({ directory: process.argv[2] }).catch(({ code, message }) => console.log(code, message))
+  const server = await startServer({ myIp: process.argv[3], nodeIps: [process.argv[3]], memory: true })
+  await server.stop()
 }
 if (globalThis.require !== undefined) throw new Error('the library has left a global require')
 main()
@@ -61,11 +65,17 @@ test.each([
   writeFileSync(source, APPLICATION)
   const file = join(directory, 'alone', format === 'esm' ? 'application.mjs' : 'application.cjs')
   await bundle(source, file, format)
-  const { status, stdout, stderr } = await run(file, [join(directory, 'data')])
+  const { status, stdout, stderr } = await run(file, [join(directory, 'data'), await freeAddress()])
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   const [tools, count, refusal] = stdout.split('\n')
   expect([tools, count]).toEqual(['true true', '1'])
   expect(refusal).toMatch(
     /^invalid_argument .*data cannot be used: the package lmdb, which has native code, cannot be loaded/,
   )
+})
+
+test('the package contains nothing that webpack or Turbopack would try to resolve, and fail', () => {
+  const unresolvable = /new URL\("[^"]*", import\.meta\.url|import\("lmdb"\)|import \{ createRequire\b/
+  const files = readdirSync(LIBRARY, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.js'))
+  expect(files.filter((name) => unresolvable.test(readFileSync(LIBRARY + name, 'utf8')))).toEqual([])
 })

@@ -124,7 +124,8 @@ export async function openTables(directory: string, noSync = false): Promise<Lmd
  */
 async function loadOpen(directory: string): Promise<typeof open> {
   try {
-    return (await import('lmdb')).open
+    // The annotation keeps webpack and Turbopack from bundling lmdb, which would then not find its native code.
+    return (await import(/* webpackIgnore: true */ 'lmdb')).open
   } catch (thrown) {
     const [reason] = reasonOf(thrown).split('\n')
     const message = `${directory} cannot be used: the package lmdb, which has native code, cannot be loaded (${reason}).`
