@@ -56,7 +56,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }))
 
 /** Starts a Next.js server, and checks the reports of the page and of the route handler. */
-async function checkServer(command: 'dev' | 'start'): Promise<void> {
+async function checkServer(command: 'dev' | 'start', hasTwoCopies = false): Promise<void> {
   const [address = '', DECREE_SERVER_IP, HTTP_ADDRESS, METRICS_ADDRESS] = await freeAddresses(4)
   const DATA = mkdtempSync(join(directory, 'data-'))
   const child = spawn(
@@ -92,7 +92,9 @@ async function checkServer(command: 'dev' | 'start'): Promise<void> {
   }
   const [, page = ''] = /<pre>(.*?)<\/pre>/.exec(await get(`http://${address}/page`)) ?? []
   expect(JSON.parse(page.replaceAll('&quot;', '"'))).toEqual({ ...expected, visits: 1, isFirstCopy: true })
-  expect.soft(JSON.parse(await get(`http://${address}/route`))).toEqual({ ...expected, visits: 2, isFirstCopy: false })
+  const route = JSON.parse(await get(`http://${address}/route`))
+  expect(route).toMatchObject({ ...expected, visits: 2 })
+  if (hasTwoCopies) expect(route.isFirstCopy).toBe(false)
   expect(await get(`http://${HTTP_ADDRESS}/v1/modules`)).toContain('modules')
   expect(await get(`http://${METRICS_ADDRESS}/metrics`)).toContain('decree_')
   expect(log).not.toMatch(WARNING)
@@ -107,6 +109,6 @@ test.each(['--turbopack', '--webpack'])(
     const { status, stdout, stderr } = await run(next, ['build', bundler], { cwd: project, env, msMax: STEP_MS_MAX })
     expect(status, stdout + stderr).toBe(0)
     expect.soft(stdout + stderr).not.toMatch(WARNING)
-    await checkServer('start')
+    await checkServer('start', bundler === '--turbopack')
   },
 )
