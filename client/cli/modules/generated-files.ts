@@ -5,7 +5,7 @@ import { fileError, type Problem, readSource } from './check-file.ts'
 import { openApiOf } from './openapi.ts'
 import { type TypeScriptOptions, typeScriptOf, typeScriptOrigin } from './typescript.ts'
 import { withoutLiveCode } from './typescript-live.ts'
-import { withCurrentKeyType } from './typescript-support.ts'
+import { withCurrentKeyType, withoutBrands } from './typescript-support.ts'
 
 /** The options of the `types` command. */
 export interface OutputOptions extends TypeScriptOptions {
@@ -50,8 +50,9 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
   return generatedPaths(file, module, outs).flatMap((path) => {
     const options: OutputOptions = originOf(path) ?? { openapi: path.endsWith('.json') }
     const exists = existsSync(path)
-    const current = generate(module, options)
-    if (exists && [current, withoutLiveCode(current)].includes(withCurrentKeyType(readSource(path)))) return []
+    const current = withoutBrands(generate(module, options))
+    if (exists && [current, withoutLiveCode(current)].includes(withoutBrands(withCurrentKeyType(readSource(path)))))
+      return []
     const flags = [
       options.openapi && '--openapi',
       options.int && '--int number',

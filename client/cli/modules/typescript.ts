@@ -99,7 +99,7 @@ ${object(methods.map(({ forResult }) => forResult))}
 }`,
     ...(liveMethods.length > 0 ? [liveCode(name, object(liveMethods), int !== undefined)] : []),
     `export type ${prefix}AbortCode =\n${indent([...parts.flatMap(abortCodeLines), '| never'].join('\n'))}`,
-    errorsCode(prefix),
+    errorsCode(name, prefix),
     ...(unique.length > 0 ? [duplicateCode(name, prefix, unique)] : []),
     ...(int ? [safeIntsCode(prefix)] : []),
     programCode(carriesUniqueIndexes),
