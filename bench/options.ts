@@ -48,7 +48,17 @@ const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'loadMinutes'] as c
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED_MODES = ['watch', 'live', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out', 'applications'] as const
+const NAMED_MODES = [
+  'watch',
+  'live',
+  'http',
+  'idle',
+  'light',
+  'documents',
+  'modules',
+  'scale-out',
+  'applications',
+] as const
 
 /** The options specified on the command line. */
 interface CommandLineOptions extends Partial<ApplicationOptions> {
@@ -231,7 +241,9 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   const selected = [...named, ...FLAG_MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
   if (other !== undefined) throw new UsageError(`${formatMode(mode)} and ${formatMode(other)} cannot be used together.`)
-  const special = APPLICATION_OPTIONS.find((option) => option.attributeName() in given && !(mode === 'live' && option.long === '--checkout'))
+  const special = APPLICATION_OPTIONS.find(
+    (option) => option.attributeName() in given && !(mode === 'live' && option.long === '--checkout'),
+  )
   if (special && mode !== 'applications') throw new UsageError(`${special.long} can only be used with applications.`)
   const options: Options = {
     ...DEFAULTS,

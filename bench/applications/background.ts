@@ -10,7 +10,17 @@ const CONNECTIONS = 3
 class ContinuousBackup extends Processes {
   constructor(servers: readonly string[]) {
     super(['the backup'])
-    const args = ['--server-ip', servers.join(), 'backup', this.directory, '--every', '10m', '--keep', '2', '--continuous']
+    const args = [
+      '--server-ip',
+      servers.join(),
+      'backup',
+      this.directory,
+      '--every',
+      '10m',
+      '--keep',
+      '2',
+      '--continuous',
+    ]
     this.run('the backup', [process.execPath, CLIENT, ...args])
   }
 }

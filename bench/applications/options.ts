@@ -37,7 +37,11 @@ export const APPLICATION_OPTIONS: readonly Option[] = [
   option('--systems <list>', 'the systems to measure', listOf(oneOf(SYSTEMS))),
   option('--checkout <path>', 'also measure this built checkout of Decree', resolve),
   option('--postgres-bin <path>', "the directory of PostgreSQL's programs, instead of Debian's", resolve),
-  option('--background <number>', 'keep this many live queries and a continuous backup running', wholeNumber(0, 30_000)),
+  option(
+    '--background <number>',
+    'keep this many live queries and a continuous backup running',
+    wholeNumber(0, 30_000),
+  ),
   option('--phases <list>', 'the workloads to run', listOf(oneOf(PHASES))),
   option('--warehouses <number>', 'warehouses in TPC-C', wholeNumber(1, 100)),
   option('--items <number>', 'items in TPC-C', wholeNumber(100, 1_000_000)),

@@ -88,7 +88,8 @@ export async function deploy(stage: Stage, lists: number, server = SERVER) {
       ),
     /** Waits until the follower has started at least `least` runs, and no query is due. Returns the number of runs. */
     async settledRuns(least = 0): Promise<number> {
-      const isSettled = async () => (await metric('live_runs_total')) >= least && (await metric('live_lag_seconds')) === 0
+      const isSettled = async () =>
+        (await metric('live_runs_total')) >= least && (await metric('live_lag_seconds')) === 0
       await waitFor('the live queries to settle', isSettled, PATIENT.timeoutMs)
       return metric('live_runs_total')
     },

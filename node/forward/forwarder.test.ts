@@ -70,7 +70,10 @@ class FakeNode implements ForwardingNode {
 const cleanups: (() => void | Promise<void>)[] = []
 
 /** Starts a server that delivers forwarded requests to `node`. */
-async function serve(node: FakeNode, addressOfMember?: () => undefined): Promise<{ readonly address: string; stop(): void; close(): void }> {
+async function serve(
+  node: FakeNode,
+  addressOfMember?: () => undefined,
+): Promise<{ readonly address: string; stop(): void; close(): void }> {
   const server = new Server(SERVER_OPTIONS)
   const served = serveForwarded(server, node, addressOfMember)
   const address = await listen(server)

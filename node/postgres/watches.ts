@@ -44,6 +44,8 @@ export function postgresWatches(connector: Connector) {
   let isPolling = false
   /** How long the current poll has taken, counted in ticks. */
   let pollingMs = 0
+  /** Whether polls have been skipped. The backlog may then be the whole store, which is not worth paging through. */
+  let wasIdle = true
   const live = new LiveQueries(DEFAULT_WATCH_OPTIONS, setImmediate)
 
   const hubFor = (own: Set<PostgresWatch>): StreamHub<PostgresWatch> => ({
@@ -81,7 +83,7 @@ export function postgresWatches(connector: Connector) {
    */
   const reportPages = async (seen: SeenChanges, first: Awaited<ReturnType<typeof readNames>>): Promise<void> => {
     for (let page = first, count = 1; live.size > 0; page = await readNames(seen, page.rows), count += 1) {
-      if (seen.ended < page.forgotten || count > POLLED_PAGES_MAX) return live.changedAll()
+      if (seen.ended < page.forgotten) return live.changedAll()
       let rows = 0
       for (const step of live.changed(page.rows.map(({ key }) => toName(key)))) {
         rows += step
@@ -90,6 +92,7 @@ export function postgresWatches(connector: Connector) {
         await nextTurn()
       }
       if (page.rows.length < POLLED_KEYS_MAX) return
+      if (wasIdle || count > POLLED_PAGES_MAX) return live.changedAll()
     }
   }
 
@@ -106,10 +109,13 @@ export function postgresWatches(connector: Connector) {
       else watch.skipTo(horizon)
     }
     await reportPages(seen, first)
+    wasIdle = false
   }
 
   const poll = (): void => {
-    if (isPolling || watches.size + live.size === 0) return
+    const isIdle = watches.size + live.size === 0
+    wasIdle ||= isIdle
+    if (isPolling || isIdle) return
     isPolling = true
     pollOnce()
       .catch(fail)

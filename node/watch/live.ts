@@ -98,7 +98,13 @@ export class LiveQueries implements Publisher {
 
   get stats() {
     const [oldestMs = this.#nowMs] = this.#outdated.values()
-    return { queries: this.#queries.size, outdated: this.#outdated.size, runs: this.#runCount, lagMs: this.#nowMs - oldestMs, bytes: this.#bytes }
+    return {
+      queries: this.#queries.size,
+      outdated: this.#outdated.size,
+      runs: this.#runCount,
+      lagMs: this.#nowMs - oldestMs,
+      bytes: this.#bytes,
+    }
   }
 
   /** Adds a subscriber to `stream`, as the watch `id`. */

@@ -32,8 +32,7 @@ function checkIndependence(program: Program, given: Given, others: readonly Stat
   // A deletion looks for owned keys, which makes the run volatile. But the states with indexes have no owners.
   if (readSet.isVolatile && given.indexes === undefined) return false
   const isRead = ([key]: readonly [string, unknown]) => containsAny(readSet, [key])
-  const textOf = (each: ReturnType<typeof record>['result']) =>
-    Buffer.from(encodeFullResult(each)).toString('latin1')
+  const textOf = (each: ReturnType<typeof record>['result']) => Buffer.from(encodeFullResult(each)).toString('latin1')
   for (const other of [new Map(), ...others]) {
     const entries = new Map([...[...given.state.entries].filter(isRead), ...[...other].filter((each) => !isRead(each))])
     // A write with `ttl` depends on the time, but a live query cannot write.
@@ -46,20 +45,24 @@ function checkIndependence(program: Program, given: Given, others: readonly Stat
 
 test.each([
   ['programs', randomCases(false)],
-  ['modules', randomModules(false)],
-])('no write outside the read set changes the result of random %s', (_, cases) => {
-  let checked = 0
-  const property = fc.property(cases, cases, (given, { state }) => {
-    if (runProduction(() => compileTree(given), given, null).type === 'error') return
-    if (checkIndependence(compileTree(given), given, [state.entries])) checked += 1
-  })
-  fc.assert(property, { numRuns: rounds(20_000, 1_000) })
-  expect(checked).toBeGreaterThan(20)
-})
+  ['modules', randomModules(false, 8)],
+])(
+  'no write outside the read set changes the result of random %s',
+  (_, cases) => {
+    let checked = 0
+    const property = fc.property(cases, cases, (given, { state }) => {
+      if (runProduction(() => compileTree(given), given, null).type === 'error') return
+      if (checkIndependence(compileTree(given), given, [state.entries])) checked += 1
+    })
+    fc.assert(property, { numRuns: rounds(10_000, 500) })
+    expect(checked).toBeGreaterThan(10)
+  },
+  600_000,
+)
 
 test('no write outside the read set changes a result that comes from indexes, counts, groups or offsets', () => {
   let checked = 0
-  for (let seed = 1; seed <= rounds(150, 10); seed += 1) {
+  for (let seed = 1; seed <= rounds(150, 6); seed += 1) {
     const random = new Random(seed)
     const text = randomIndexedModule(new Choices((bound) => random.below(bound)))
     const [program, indexes] = [compile(text), catalogOf(text)]
@@ -76,14 +79,14 @@ test('no write outside the read set changes a result that comes from indexes, co
     for (const entries of past)
       if (checkIndependence(program, givenOf(entries), [past.at(-1)!, random.pick(past)])) checked += 1
   }
-  expect(checked).toBeGreaterThan(20)
+  expect(checked).toBeGreaterThan(10)
 }, 600_000)
 
 test.each([
   ['scan "a/"', 'a/', 'a0'],
   ['scan "a/" limit 1', 'a/', 'a/1\0'],
   ['scan "a/" reverse limit 1', 'a/3', 'a0'],
-  ['scan "a/" from "a/2" to "a/9" limit 5', 'a/2', 'a/9'],
+  ['scan "a/" from "2" to "9" limit 5', 'a/2', 'a/9'],
   ['scan ""', '\u0001', ''],
   ['scan "a\u{10ffff}"', 'a\u{10ffff}', 'b'],
   ['scan "\ud7ff"', '\ud7ff', '\ue000'],

@@ -66,6 +66,9 @@ describe('two servers on PostgreSQL', () => {
     const { engine, db } = await openStore({ url: postgres.url(), schema: 'embedded' })
     const [idle, marker] = [follow(db.live('return get "idle";')), follow(db.live('return get "marker";'))]
     await Promise.all([idle.reaches(null), marker.reaches(null)])
+    // The first poll does not page.
+    await db.put('marker', 0)
+    await marker.reaches(0)
     const { runs } = engine.watches.liveStats
     await db.run('for n in range(2200) { put ("many/" + str(n)) n; } put "marker" 1;')
     await marker.reaches(1)

@@ -18,7 +18,7 @@ const READS = [
   'scan byLabel("l2") reverse limit 3',
   'scan all() columns offset 3 limit 2',
   '(page task() limit 4).items',
-  'scan "task/" from "task/3" to "task/5"',
+  'scan "task/" from "3" to "5"',
 ]
 const MODULE = TALLY + READS.map((read, n) => `export program q${n}() { return ${read}; }`).join('\n')
 const greeter = (body: string) => `module greeter; export program greet() { ${body} }`

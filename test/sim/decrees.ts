@@ -283,9 +283,11 @@ export class Decrees {
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
     // Some keys are exempt from the version check. The keys of modules and indexes always have version 0. Workloads
-    // delete the `mixed`, `team` and `item` keys, and a delete resets the version.
+    // delete the `mixed`, `team`, `live` and `item` keys, and a delete resets the version.
     const mayResetVersion =
-      ['mixed', 'team', ITEM_PREFIX].some((prefix) => key.startsWith(prefix)) || isModuleKey(key) || isIndexKey(key)
+      ['mixed', 'team', 'live/', ITEM_PREFIX].some((prefix) => key.startsWith(prefix)) ||
+      isModuleKey(key) ||
+      isIndexKey(key)
     if (value !== null && !isNext && !mayResetVersion) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
     const written = this.#written.get(key) ?? []

@@ -24,7 +24,7 @@ interface Connection {
   close(): void
 }
 
-const PROBE_MS = 100
+const PROBE_MS = 50
 const PATIENCE_MS = 2_000
 
 /** A client that keeps a live query open while faults are injected, and checks it against the chosen decrees. */
@@ -104,7 +104,7 @@ export class LiveSubscriber {
     const { schedule } = this.#world
     return (request: Request, respond: Respond): void => {
       const delayed: Respond = (response) =>
-        void schedule.after(this.#delayMs(0.6, 150), () => act(() => respond(response)))
+        void schedule.after(this.#delayMs(0.7, 100), () => act(() => respond(response)))
       schedule.after(0, () => machine.submit(request, 5_000, delayed, () => {}, true))
     }
   }

@@ -26,6 +26,9 @@ const QUERIES: readonly SimQuery[] = [
   SHARED,
   SHARED,
   SHARED,
+  SHARED,
+  listing('k, _ in scan "live/" limit 9', KEYS),
+  listing('k, _ in scan "live/" reverse', KEYS.toReversed()),
   listing('k in ["live/0", "live/1"]', KEYS.slice(0, 2)),
   listing('k, _ in scan "live/" limit 2', KEYS, 2),
   listing('k, _ in scan "live/" reverse limit 1', KEYS.toReversed(), 1),
@@ -64,14 +67,14 @@ export class LiveUsers {
   #burst(): void {
     const { schedule, isStorm } = this.#world
     if (!isStorm) return
-    for (let left = this.#random.below(4); left >= 0; left -= 1)
+    for (let left = this.#random.below(5); left >= 0; left -= 1)
       schedule.after(this.#random.between(0, 100), () => this.#write())
-    schedule.after(this.#random.between(300, 1_200), () => this.#burst())
+    schedule.after(this.#random.between(400, 700), () => this.#burst())
   }
 
   #write(): void {
     const { schedule, machines, caller } = this.#world
-    const text = this.#random.chance(0.5) ? 'put $k 1;' : 'delete $k;'
+    const text = this.#random.chance(0.6) ? 'put $k 1;' : 'delete $k;'
     const kind = { type: 'program', text, parameters: new Map([['k', this.#random.pick(KEYS)]]) } as const
     const request = { session: `xlive ${this.#writes++}`, number: 1, acked: 1, deadlineMs: 0, caller, kind }
     const responded = (response: Response): void => {
