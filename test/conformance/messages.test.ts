@@ -67,8 +67,8 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
  * `limit_exceeded`. The other limits apply only to modules.
  */
 const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
-  logLinesMax: 'excess output is dropped without an error',
-  logLengthMax: 'excess output is dropped without an error',
+  logLinesMax: true, // Excess output is dropped without an error.
+  logLengthMax: true,
   keyBytesMax: true,
   moduleBytesMax: true,
   moduleTokensMax: true,

@@ -301,8 +301,8 @@ export function normalizeSource(text: string): string {
 /** Compiles a module. Throws the compiler's error as a `DecreeError`. */
 export async function compile(source: string): Promise<Module> {
   // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
-  const { compileModule } = await import('../../../lang/module/module.ts')
-  return convertLanguageErrors(() => compileModule(source))
+  const { compileCached } = await import('./compile-cache.ts')
+  return convertLanguageErrors(() => compileCached(source))
 }
 
 /** Returns a stored module's keys. A source that does not compile has none, so that the module can still be replaced. */

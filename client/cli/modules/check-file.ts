@@ -42,10 +42,11 @@ export function readSource(file: string, encoding?: string): string {
 export async function compileFile(file: string, encoding?: string, isStrict = false): Promise<CompiledFile> {
   const text = readSource(file, encoding)
   // Import the parser lazily, because it is slow to load and most commands do not need it.
-  const { compile, compileModule } = await import('../../../lang/index.ts')
+  const { compile } = await import('../../../lang/index.ts')
+  const { compileCached } = await import('../../admin/modules/compile-cache.ts')
   try {
     if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
-    const module = compileModule(text)
+    const module = compileCached(text)
     const problems = moduleProblems(file, text, module, isStrict)
     return module.notes.length + module.errors.size > 0
       ? { problems }
