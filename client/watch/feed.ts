@@ -30,7 +30,7 @@ export interface FeedConsumer {
   /** Called when the server has confirmed that the watch is up to date as of `revision`. */
   progressed(revision: number): void
   /** Called when the stream is interrupted. The remaining parts of an incomplete batch will not arrive. */
-  interrupted(): void
+  interrupted(reason: DecreeError): void
   /** Called when the watch cannot be served. The implementation must remove the watch from the feed. */
   end(error: DecreeError): void
 }
@@ -224,7 +224,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   const lost = (server: Stream, ending: Ending): void => {
-    interrupt()
+    interrupt(ending.error)
     events?.lost(ending.error)
     const rejection = servers.lost(server, ending)
     if (rejection !== undefined) {
@@ -237,10 +237,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /** Closes the stream and queues all watches to be resumed on the next stream. */
-  const interrupt = (): void => {
+  const interrupt = (reason: DecreeError): void => {
     for (const [id, watch] of all) {
       credit(watch)
-      watch.consumer.interrupted()
+      watch.consumer.interrupted(reason)
       begins.add(id)
       watch.idleSince = Number.POSITIVE_INFINITY
     }
@@ -259,9 +259,12 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     if (connection.renewed === undefined || rejection.code !== 'not_allowed') return end(rejection)
     rejected.rejections += 1
     if (rejected.rejections > RENEWALS_MAX) return end(rejection)
+    const rejecting = line
     connection.renewed(routes, rejection).then(
       () => {
-        interrupt()
+        // Many watches can wait for one renewal. If the stream has closed since, they are all queued for the next one.
+        if (rejecting !== undefined && line !== rejecting) return
+        interrupt(new DecreeError('unreachable', 'the stream is reconnecting with a new access token'))
         flushSoon()
       },
       (error: unknown) => end(DecreeError.from(error)),

@@ -32,10 +32,7 @@ export class LiveFeed {
   #closedError: DecreeError | undefined
 
   constructor(connection: Connection) {
-    const lost = (error: DecreeError) => {
-      for (const query of this.#all) query.setStatus(error)
-    }
-    this.#feed = openFeed(connection, { lost, served: () => {} })
+    this.#feed = openFeed(connection)
   }
 
   /** Starts a query, or throws a DecreeError. The caller must `stop` the query. */
@@ -100,6 +97,11 @@ export class LiveQuery implements FeedConsumer {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
+  /** Resolves when there is an unread result, or the query has stopped. */
+  async settled(): Promise<void> {
+    while (this.#unread === undefined && !this.isStopped) await this.changed()
+  }
+
   /** Waits for the next result. Returns undefined if the query has stopped without an error. */
   async next(): Promise<EncodedLiveResult | undefined> {
     while (this.#unread === undefined && !this.isStopped) await this.changed()
@@ -162,7 +164,9 @@ export class LiveQuery implements FeedConsumer {
 
   progressed(): void {}
 
-  interrupted(): void {}
+  interrupted(reason: DecreeError): void {
+    this.setStatus(reason)
+  }
 
   end(error: DecreeError): void {
     const isPrefixRejected = error.code === 'protocol_error' && error.message.includes('the prefix of a watch')

@@ -38,7 +38,7 @@ async function open(options: Partial<WatchOptions> = {}) {
     const run = (done: (outcome: RunOutcome) => void) => void runs.push({ id, done })
     node.watches.subscribe(stream, 1, { id, token: id.replace(/\d/g, ''), bytes: 0, run })
     pass(0)
-    return Object.assign(client, { leave: () => node.watches.end(stream) })
+    return Object.assign(client, { stream, leave: () => node.watches.end(stream) })
   }
   const answer = (value: string, keys = ['k'], run = runs.shift()!) => {
     const response = encodeFullResult({ type: 'aborted', value, reads: new Map() })
@@ -107,6 +107,43 @@ test('runs are limited in number and frequency, and tokens take turns', async ()
   expect(runs).toEqual([])
   pass(200)
   expect(runs).toMatchObject([{ id: 'a1' }])
+})
+
+test("one token's blocked runs do not stop the queries of another", async () => {
+  const { runs, pass, subscribe } = await open({ liveRunsMax: 1 })
+  for (const id of ['a1', 'a2', 'b1', 'c1']) subscribe(id)
+  pass(1_000)
+  expect(runs).toMatchObject([{ id: 'a1' }, { id: 'b1' }])
+})
+
+test('a paused query runs although a shared one keeps filling its stream', async () => {
+  const { node, runs, pass, subscribe, answer, write } = await open({ unreadBytesMax: 1 })
+  const slow = subscribe('small')
+  answer('a')
+  write('k')
+  node.watches.subscribe(slow.stream, 2, {
+    id: 'hot',
+    token: '',
+    bytes: 0,
+    run: (done) => runs.push({ id: 'hot', done }),
+  })
+  subscribe('hot')
+  answer('h', ['other'])
+  slow.unread.pop()!()
+  pass()
+  expect([slow.seen, runs.map(({ id }) => id)]).toEqual([['a', 'h'], ['small']])
+})
+
+test('a read set is freed soon after its query has left, while others remain', async () => {
+  const { node, pass, subscribe, answer } = await open()
+  subscribe('staying')
+  answer('a')
+  const { bytes } = node.watches.liveStats
+  const leaving = subscribe('leaving')
+  answer('a')
+  leaving.leave()
+  pass()
+  expect(node.watches.liveStats.bytes).toBe(bytes)
 })
 
 test('a stalled reader causes no runs until it reads again', async () => {

@@ -31,6 +31,8 @@ interface Query {
   /** A clean query is in the index, unless all its subscribers have skipped a result. */
   state: 'clean' | 'due' | Run
   startedMs: number
+  /** Set if a stream has had room for a skipped result. Other queries may fill the stream again before the run starts. */
+  isRequested: boolean
   /** The number of consecutive runs that had to be repeated. */
   retries: number
   /** The memory of the latest read set. It stays reserved between runs, so that newer queries cannot take it. */
@@ -53,6 +55,9 @@ export const STALE_MS = 3_000
 const STALE_CHECK_MS = 250
 /** A run counts as lost if it has no response well after its deadline. */
 const RUN_MS_MAX = LIMITS.requestTimeoutMs + 1_500
+/** A run that takes this long probably waits for a repair, or for the deletion of an owner. */
+const BLOCKED_MS = 500
+const REMOVED_ROWS_PER_TICK = 5_000
 const RETRY_FIRST_MS = 20
 const RETRY_LAST_MS = 500
 /** The fixed memory of a query and of a subscriber. */
@@ -83,6 +88,8 @@ export class LiveQueries implements Publisher {
   /** The other due queries, by token. The first token is served next. */
   readonly #ready = new Map<string, Set<Query>>()
   readonly #runs = new Set<Run>()
+  /** The queries without subscribers whose read sets are still indexed. One stream can abandon a million keys. */
+  readonly #abandoned: Query[] = []
   #runCount = 0
   #bytes = 0
   #nowMs = 0
@@ -118,6 +125,7 @@ export class LiveQueries implements Publisher {
       subscribers: new Set(),
       state: 'clean',
       startedMs: Number.NEGATIVE_INFINITY,
+      isRequested: false,
       retries: 0,
       readBytes: 0,
     }
@@ -129,7 +137,9 @@ export class LiveQueries implements Publisher {
 
   refresh({ prefix }: Subscriber): void {
     const query = this.#queries.get(prefix)
-    if (query !== undefined) this.#invalidate(query)
+    if (query === undefined) return
+    query.isRequested = true
+    this.#invalidate(query)
   }
 
   leave(subscriber: Subscriber): void {
@@ -139,11 +149,24 @@ export class LiveQueries implements Publisher {
     this.#bytes -= SUBSCRIBER_BYTES
     if (query.subscribers.size > 0) return
     const { id, token, bytes } = query.program
-    this.#bytes -= QUERY_BYTES + bytes + query.readBytes
+    this.#bytes -= QUERY_BYTES + bytes
     this.#queries.delete(id)
     const lane = this.#ready.get(token)
-    for (const place of [this.#index, this.#volatile, this.#outdated, this.#resting, lane]) place?.delete(query)
+    for (const place of [this.#volatile, this.#outdated, this.#resting, lane]) place?.delete(query)
     if (lane?.size === 0) this.#ready.delete(token)
+    this.#abandoned.push(query)
+    if (this.size > 0) return
+    this.#index = new ReadIndex()
+    this.#removeAbandoned(Number.POSITIVE_INFINITY)
+  }
+
+  #removeAbandoned(rowsMax: number): void {
+    for (let rows = 0; rows < rowsMax; ) {
+      const query = this.#abandoned.pop()
+      if (query === undefined) return
+      this.#bytes -= query.readBytes
+      rows += 1 + this.#index.delete(query)
+    }
   }
 
   /** Reports committed changes, including those of hidden keys. The caller must run all the steps. */
@@ -191,6 +214,8 @@ export class LiveQueries implements Publisher {
       this.#invalidate(query)
     }
     for (const query of this.#resting) this.#enqueue(query)
+    this.#removeAbandoned(REMOVED_ROWS_PER_TICK)
+    this.#startSoon()
     if (this.#nowMs >= this.#staleCheckAtMs) this.#reportStale()
   }
 
@@ -232,22 +257,34 @@ export class LiveQueries implements Publisher {
   /** Runs never start synchronously, because changes and responses arrive in the middle of the engine's own work. */
   #startSoon(): void {
     const { liveRunsMax } = this.#options
-    if (this.#isStartScheduled || this.#ready.size === 0 || this.#runs.size >= liveRunsMax) return
+    if (this.#isStartScheduled || this.#nextLane() === undefined) return
     this.#isStartScheduled = true
     this.#soon(() => {
       this.#isStartScheduled = false
-      for (let free = liveRunsMax - this.#runs.size; free > 0; free -= 1) {
+      for (let taken = 0; taken < liveRunsMax; taken += 1) {
         const query = this.#takeNext()
         if (query === undefined) return
-        if ([...query.subscribers].some(({ stream }) => stream.hasRoom)) this.#start(query)
+        if (query.isRequested || [...query.subscribers].some(({ stream }) => stream.hasRoom)) this.#start(query)
         else this.#pause(query)
       }
       this.#startSoon()
     })
   }
 
+  /** Blocked runs can take all the places. Each other token then gets one run, up to twice the limit. */
+  #nextLane(): Set<Query> | undefined {
+    const { liveRunsMax } = this.#options
+    if (this.#runs.size < liveRunsMax) return this.#ready.values().next().value
+    const [oldest] = this.#runs
+    if (this.#runs.size >= 2 * liveRunsMax || this.#nowMs - (oldest?.query.startedMs ?? 0) < BLOCKED_MS)
+      return undefined
+    for (const [token, lane] of this.#ready)
+      if (![...this.#runs].some(({ query }) => query.program.token === token)) return lane
+    return undefined
+  }
+
   #takeNext(): Query | undefined {
-    const [lane] = this.#ready.values()
+    const lane = this.#nextLane()
     const [query] = lane ?? []
     if (lane === undefined || query === undefined) return undefined
     lane.delete(query)
@@ -265,6 +302,7 @@ export class LiveQueries implements Publisher {
   #start(query: Query): void {
     const run: Run = { query, number: ++this.#runCount, journal: [], retryAtMs: null }
     query.state = run
+    query.isRequested = false
     query.startedMs = this.#nowMs
     this.#runs.add(run)
     query.program.run((outcome) => this.#finish(run, outcome))

@@ -26,7 +26,7 @@ export function addLiveRoutes(app: Api, sessions: SessionPool, { limits }: HttpC
       const query = watches.live.begin(program, { signal: disconnectSignal(reply) })
       try {
         // Until the event stream is open, a failure can still have an HTTP error status.
-        await within(limits.watchOpenMs, query.changed())
+        await within(limits.watchOpenMs, query.settled())
         sendEvents(reply, eventsOf(query, query.take(), limits.heartbeatMs))
         await untilClosed(reply.raw)
       } finally {
