@@ -1,11 +1,13 @@
 import { beforeAll, describe, expect, it } from 'vitest'
+import { credentialsOf } from '../../client/access.ts'
 import { startCluster } from '../../client/local.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { openStore } from '../postgres/open-store.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { RedisServer } from '../support/redis-server.ts'
-import { leaderOf } from '../support/status.ts'
+import { statusOf } from '../support/status.ts'
+import { waitFor } from '../support/wait.ts'
 import { follow } from './follow.ts'
 import { describeLive, describeLiveServers } from './suite.ts'
 
@@ -35,7 +37,12 @@ describe('a cluster', () => {
   })
   describeLiveServers(
     () => cluster.addresses,
-    async () => restart(cluster, await leaderOf(cluster.addresses)),
+    async (token) => {
+      const statuses = () =>
+        Promise.all(cluster.addresses.map((node) => statusOf(node, false, credentialsOf({ token }))))
+      const leader = await waitFor('a leader', async () => (await statuses()).find(({ role }) => role === 'leader'))
+      await restart(cluster, leader.address)
+    },
   )
 })
 

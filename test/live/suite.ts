@@ -18,7 +18,7 @@ const READS = [
   'scan byLabel("l2") reverse limit 3',
   'scan all() columns offset 3 limit 2',
   '(page task() limit 4).items',
-  'scan "task/" from "3" to "5"',
+  'scan task() from "3" to "5"',
 ]
 const MODULE = TALLY + READS.map((read, n) => `export program q${n}() { return ${read}; }`).join('\n')
 const greeter = (body: string) => `module greeter; export program greet() { ${body} }`
@@ -29,7 +29,7 @@ export interface LiveStore {
   readonly writer: Database
   readonly modules: AdminModules
   /** Injects a fault, and repairs it. */
-  readonly disturb?: ((random: Random) => Promise<void>) | undefined
+  readonly disturb?: (() => Promise<void>) | undefined
   close(): Promise<void>
 }
 
@@ -48,7 +48,7 @@ export function describeLive(open: () => Promise<LiveStore>): void {
     const random = new Random(1)
     for (let round = 0; round < rounds(100, 10); round += 1) {
       const writes = Array.from({ length: 1 + random.below(12) }, () => writeRandomly(writer, random))
-      await Promise.all([...writes, round % 10 === 5 && disturb?.(random)])
+      await Promise.all([...writes, round % 10 === 5 && disturb?.()])
       await waitFor('the expiry', () => hasNoExpiringTask(writer))
       for (const [n, query] of queries.entries()) await query.reaches((await writer.call(`tally.q${n}`)).value)
     }
@@ -114,7 +114,10 @@ export function describeLive(open: () => Promise<LiveStore>): void {
 }
 
 /** Runs `describeLive` on empty servers, and adds the tests that need access tokens. */
-export function describeLiveServers(addressesOf: () => readonly string[], disturb?: LiveStore['disturb']): void {
+export function describeLiveServers(
+  addressesOf: () => readonly string[],
+  disturb?: (token: string) => Promise<void>,
+): void {
   let admin: Admin
   let writer: Database
   const connectTo = (position: number, token: string | (() => string)) =>
@@ -128,7 +131,7 @@ export function describeLiveServers(addressesOf: () => readonly string[], distur
     const db = await connectTo(0, secret)
     writer = await connectTo(-1, secret)
     const close = async () => void (await Promise.all([db.close(), writer.close()]))
-    return { db, writer, modules: admin.modules, disturb, close }
+    return { db, writer, modules: admin.modules, disturb: disturb && (() => disturb(secret)), close }
   })
 
   it('serves a token that may only call programs, until it is revoked or replaced', async () => {

@@ -49,9 +49,12 @@ export class LiveUsers {
   readonly #world: World
   readonly #random: Random
   readonly #operator: Operator
+  readonly #mayCut: boolean
   #writes = 0
 
-  constructor(world: World, random: Random) {
+  /** `mayCut` allows brief partitions, which would disturb any other scenario's faults. */
+  constructor(world: World, random: Random, mayCut: boolean) {
+    this.#mayCut = mayCut
     this.#world = world
     this.#random = random
     this.#operator = new Operator(world, random)
@@ -67,9 +70,19 @@ export class LiveUsers {
   #burst(): void {
     const { schedule, isStorm } = this.#world
     if (!isStorm) return
+    if (this.#mayCut) this.#cutBriefly()
     for (let left = this.#random.below(5); left >= 0; left -= 1)
       schedule.after(this.#random.between(0, 100), () => this.#write())
     schedule.after(this.#random.between(400, 700), () => this.#burst())
+  }
+
+  /** Makes a follower miss a burst. It catches up, perhaps from a snapshot, before it would close its streams. */
+  #cutBriefly(): void {
+    const { machines, network, schedule } = this.#world
+    const { name, engine } = this.#random.pick(machines)
+    if (engine?.core?.role !== 'follower') return
+    for (const other of machines) network.cut(other.name, name)
+    schedule.after(200, () => network.heal())
   }
 
   #write(): void {

@@ -159,7 +159,9 @@ class Run {
     this.#indexUsers = hasIndexes
       ? new IndexUsers(this.#world, random.stream('indexes'), isTimely, bounds.renewalMs === 0)
       : null
-    this.#liveUsers = hasLive ? new LiveUsers(this.#world, random.stream('live queries')) : null
+    this.#liveUsers = hasLive
+      ? new LiveUsers(this.#world, random.stream('live queries'), swarm.faults.length === 0)
+      : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }

@@ -143,6 +143,7 @@ test.each([
   const file = save('old.decree', `module old; key order("order", id: int): int; ${line} export program p() {}`)
   await runClient(['types', file])
   const old = readFileSync(`${file}.ts`, 'utf8')
+    .replace(/^type \$LiveOptions.*(?=^export type OldAbortCode)/ms, '')
     .replace(/^type \$Key<.*/m, () => "type $Key<T> = string & { readonly '~value': T }")
     .replace(/(number \| bigint)(, number \| bigint)? \| boolean>/g, '$1>')
   save('old.decree.ts', old)
