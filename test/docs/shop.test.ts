@@ -23,6 +23,6 @@ it('the example application compiles with default settings and passes its own te
   expect(await run('typescript/bin/tsc', '--noEmit')).toMatchObject({ status: 0, stdout: '' })
   expect(await run('vitest/vitest.mjs', 'run')).toMatchObject({
     status: 0,
-    stdout: expect.stringContaining('5 passed'),
+    stdout: expect.stringContaining('8 passed'),
   })
 })

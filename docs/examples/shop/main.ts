@@ -1,10 +1,13 @@
 import { connect } from 'decree'
+import { administer } from 'decree/admin'
 import { serve } from './server.js'
-import { Shop } from './shop.js'
+import { deploy, Shop } from './shop.js'
 
+await deploy(administer())
 const db = await connect()
-await db.run('if !exists "stock/apples" { put "stock/apples" 100; put "stock/pears" 50; }')
 const shop = new Shop(db)
+await shop.addItem('apples', 100)
+await shop.addItem('pears', 50)
 const end = new AbortController()
 const server = serve(shop).listen(8000, () => console.log('http://localhost:8000'))
 

@@ -16,6 +16,7 @@ interface Form {
   readonly password: string
   readonly item: string
   readonly count: number
+  readonly cursor?: string | null
 }
 
 const NOT_LOGGED_IN: Answer = { status: 401, body: 'please log in' }
@@ -55,11 +56,17 @@ export function serve(shop: Shop): Server {
       if (email === null) return NOT_LOGGED_IN
       return { status: 201, body: { number: await shop.order(email) } }
     },
+    'POST /history': async (request) => {
+      const email = await customerOf(request)
+      if (email === null) return NOT_LOGGED_IN
+      const { cursor = null } = (await json(request)) as Form
+      return { status: 200, body: await shop.history(email, cursor) }
+    },
   }
 
   return createServer((request, response) => {
     const name = `${request.method} ${request.url}`
-    const done = name === 'GET /stock' ? stream(shop, response) : answer(routes[name]?.(request), response)
+    const done = name === 'GET /storefront' ? stream(shop, response) : answer(routes[name]?.(request), response)
     done.catch((error: unknown) => {
       console.error(error)
       if (response.headersSent) response.destroy()
@@ -78,13 +85,15 @@ function refusal(error: unknown): Answer {
   return { status: error.code === 'too_often' ? 429 : 409, body: error.value }
 }
 
-/** Streams each stock change to the browser while the page is open. */
+/** Streams the storefront, and whether it is current or stale, while the page is open. */
 async function stream(shop: Shop, response: ServerResponse): Promise<void> {
   const closed = new AbortController()
   response.once('close', () => closed.abort())
   response.writeHead(200, { 'content-type': 'text/event-stream' })
+  const send = (event: string, data: string) => response.write(`event: ${event}\ndata: ${data}\n\n`)
   try {
-    for await (const stock of shop.stock(closed.signal)) response.write(`data: ${JSON.stringify(stock)}\n\n`)
+    const updates = shop.storefront({ signal: closed.signal, onStatus: (status) => send('status', status) })
+    for await (const storefront of updates) send('storefront', JSON.stringify(storefront))
   } catch (error) {
     if (!closed.signal.aborted) throw error
   }

@@ -16,11 +16,36 @@ export type Credentials = {
   readonly hash: string
 }
 
-/** An order whose confirmation must be sent to the customer. */
+export type History = {
+  readonly items: ReadonlyArray<Order>
+  readonly next?: string | null | undefined
+  readonly total: number
+}
+
+/** An order whose confirmation must be sent. A worker can take it from `dueAt` on, unless its attempts are exhausted. */
 export type Job = {
-  readonly email: string
   readonly number: number
+  readonly email: string
   readonly cart: Cart
+  readonly attempts: number
+  readonly exhausted: boolean
+  readonly dueAt: number
+}
+
+export type Order = {
+  readonly number: number
+  readonly email: string
+  readonly cart: Cart
+}
+
+export type Stock = {
+  readonly item: string
+  readonly left: number
+}
+
+export type Storefront = {
+  readonly stock: ReadonlyArray<Stock>
+  readonly orders: number
 }
 
 export function accountKey(email: string) {
@@ -56,15 +81,23 @@ export function cartPrefix(...$parts: []) {
 }
 
 export function stockKey(item: string) {
-  return $keys.key("stock", item) as $Key<number>
+  return $keys.key("stock", item) as $Key<Stock>
 }
 
 export function stockPrefix(...$parts: []) {
-  return $keys.prefix("stock", ...$parts) as $Key<number>
+  return $keys.prefix("stock", ...$parts) as $Key<Stock>
 }
 
 export function ordersKey() {
   return $keys.key("orders") as $Key<number>
+}
+
+export function orderKey(number: number) {
+  return $keys.key("order", number) as $Key<Order>
+}
+
+export function orderPrefix(...$parts: []) {
+  return $keys.prefix("order", ...$parts) as $Key<Order>
 }
 
 export function jobKey(number: number) {
@@ -75,18 +108,11 @@ export function jobPrefix(...$parts: []) {
   return $keys.prefix("job", ...$parts) as $Key<Job>
 }
 
-export function takenKey(number: number) {
-  return $keys.key("taken", number) as $Key<boolean>
-}
-
-export function takenPrefix(...$parts: []) {
-  return $keys.prefix("taken", ...$parts) as $Key<boolean>
-}
-
 /**
  * The transactions of the shop.
  *
  * Each method returns the program's value, and throws `ShopAbort` if it aborts.
+ * Indexes exist only after a deployment. In a test, call `db.modules.deploy(await readFile(file, 'utf8'))`.
  */
 export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree.ModuleOptions) {
   const $calls = shop($db, $options)
@@ -133,6 +159,25 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
       return $calls.customerOf(args, options).then((result) => $value('shop.customerOf', result))
     },
 
+    /** Adds an item to the catalogue, unless it is already there. */
+    addItem(
+      args: {
+        readonly item: string
+        readonly left: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<null> {
+      return $calls.addItem(args, options).then((result) => $value('shop.addItem', result, false))
+    },
+
+    /** Returns what the live page shows. The catalogue is small enough to read in one transaction. */
+    storefront(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<Storefront> {
+      return $calls.storefront(args, options).then((result) => $value('shop.storefront', result))
+    },
+
     /** Sets the quantity of an item, and returns the cart. */
     putInCart(
       args: {
@@ -146,26 +191,43 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
     },
 
     /** Takes everything in the cart from the stock, and returns the order's number. */
-    order(
+    placeOrder(
       args: {
         readonly email: string
       },
       options?: decree.CallOptions,
     ): Promise<number> {
-      return $calls.order(args, options).then((result) => $value('shop.order', result))
+      return $calls.placeOrder(args, options).then((result) => $value('shop.placeOrder', result))
     },
 
-    /** Reserves the oldest free job for `leaseMs`. Returns null if there is none. */
-    takeJob(
+    /** Returns a page of a customer's orders, newest first. */
+    history(
       args: {
-        readonly leaseMs: number
+        readonly email: string
+        readonly cursor?: string | null | undefined
       },
+      options?: decree.CallOptions,
+    ): Promise<History> {
+      return $calls.history(args, options).then((result) => $value('shop.history', result))
+    },
+
+    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
+    nextJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<Job | null> {
+      return $calls.nextJob(args, options).then((result) => $value('shop.nextJob', result))
+    },
+
+    /** Reserves the next job for 30 seconds, or returns null. Each job is handed out at most five times. */
+    takeJob(
+      args?: { readonly [key: string]: never },
       options?: decree.CallOptions,
     ): Promise<Job | null> {
       return $calls.takeJob(args, options).then((result) => $value('shop.takeJob', result))
     },
 
-    /** Removes a job and its reservation. */
+    /** Removes a job. Even a worker whose reservation has expired may do so, because it has sent the confirmation. */
     finishJob(
       args: {
         readonly number: number
@@ -173,6 +235,14 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
       options?: decree.CallOptions,
     ): Promise<null> {
       return $calls.finishJob(args, options).then((result) => $value('shop.finishJob', result, false))
+    },
+
+    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
+    failedJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<Job | null> {
+      return $calls.failedJob(args, options).then((result) => $value('shop.failedJob', result))
     },
   }
 }
@@ -225,6 +295,25 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
       return $safe('shop.customerOf', db.call(stored ? 'shop.customerOf' : $program('program customerOf'), args, options))
     },
 
+    /** Adds an item to the catalogue, unless it is already there. */
+    addItem(
+      args: {
+        readonly item: string
+        readonly left: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<null>> {
+      return $safe('shop.addItem', db.call(stored ? 'shop.addItem' : $program('program addItem'), args, options))
+    },
+
+    /** Returns what the live page shows. The catalogue is small enough to read in one transaction. */
+    storefront(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<Storefront>> {
+      return $safe('shop.storefront', db.call(stored ? 'shop.storefront' : $program('program storefront'), args, options))
+    },
+
     /** Sets the quantity of an item, and returns the cart. */
     putInCart(
       args: {
@@ -238,26 +327,43 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
     },
 
     /** Takes everything in the cart from the stock, and returns the order's number. */
-    order(
+    placeOrder(
       args: {
         readonly email: string
       },
       options?: decree.CallOptions,
     ): Promise<decree.CallResult<number>> {
-      return $safe('shop.order', db.call(stored ? 'shop.order' : $program('program order'), args, options))
+      return $safe('shop.placeOrder', db.call(stored ? 'shop.placeOrder' : $program('program placeOrder'), args, options))
     },
 
-    /** Reserves the oldest free job for `leaseMs`. Returns null if there is none. */
-    takeJob(
+    /** Returns a page of a customer's orders, newest first. */
+    history(
       args: {
-        readonly leaseMs: number
+        readonly email: string
+        readonly cursor?: string | null | undefined
       },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<History>> {
+      return $safe('shop.history', db.call(stored ? 'shop.history' : $program('program history'), args, options))
+    },
+
+    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
+    nextJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<Job | null>> {
+      return $safe('shop.nextJob', db.call(stored ? 'shop.nextJob' : $program('program nextJob'), args, options))
+    },
+
+    /** Reserves the next job for 30 seconds, or returns null. Each job is handed out at most five times. */
+    takeJob(
+      args?: { readonly [key: string]: never },
       options?: decree.CallOptions,
     ): Promise<decree.CallResult<Job | null>> {
       return $safe('shop.takeJob', db.call(stored ? 'shop.takeJob' : $program('program takeJob'), args, options))
     },
 
-    /** Removes a job and its reservation. */
+    /** Removes a job. Even a worker whose reservation has expired may do so, because it has sent the confirmation. */
     finishJob(
       args: {
         readonly number: number
@@ -265,6 +371,88 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
       options?: decree.CallOptions,
     ): Promise<decree.CallResult<null>> {
       return $safe('shop.finishJob', db.call(stored ? 'shop.finishJob' : $program('program finishJob'), args, options))
+    },
+
+    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
+    failedJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<Job | null>> {
+      return $safe('shop.failedJob', db.call(stored ? 'shop.failedJob' : $program('program failedJob'), args, options))
+    },
+  }
+}
+
+type $LiveOptions = {
+  readonly signal?: decree.CallOptions['signal']
+  readonly onStatus?: ((status: 'current' | 'stale', reason?: decree.DecreeError) => void) | undefined
+}
+
+type $LiveResults = globalThis.AsyncIterable<{ readonly status: string; readonly value: unknown }>
+
+/** Each method yields a read-only program's value whenever it changes, and throws if the program aborts. */
+export function shopLive(
+  db: { liveCall(program: string | decree.ModuleProgram, args?: object, options?: $LiveOptions): $LiveResults },
+  { stored }: decree.ModuleOptions = {},
+) {
+  return {
+    /** Returns what the live page shows. The catalogue is small enough to read in one transaction. */
+    storefront(
+      args?: { readonly [key: string]: never },
+      options?: $LiveOptions,
+    ): globalThis.AsyncIterable<Storefront> {
+      return $live('shop.storefront', db.liveCall(stored ? 'shop.storefront' : $program('program storefront'), args, options))
+    },
+
+    /** Returns a page of a customer's orders, newest first. */
+    history(
+      args: {
+        readonly email: string
+        readonly cursor?: string | null | undefined
+      },
+      options?: $LiveOptions,
+    ): globalThis.AsyncIterable<History> {
+      return $live('shop.history', db.liveCall(stored ? 'shop.history' : $program('program history'), args, options))
+    },
+
+    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
+    nextJob(
+      args?: { readonly [key: string]: never },
+      options?: $LiveOptions,
+    ): globalThis.AsyncIterable<Job | null> {
+      return $live('shop.nextJob', db.liveCall(stored ? 'shop.nextJob' : $program('program nextJob'), args, options))
+    },
+
+    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
+    failedJob(
+      args?: { readonly [key: string]: never },
+      options?: $LiveOptions,
+    ): globalThis.AsyncIterable<Job | null> {
+      return $live('shop.failedJob', db.liveCall(stored ? 'shop.failedJob' : $program('program failedJob'), args, options))
+    },
+  }
+}
+
+function $live<T>(program: string, results: $LiveResults): globalThis.AsyncIterable<T> {
+  return {
+    [globalThis.Symbol.asyncIterator]() {
+      const source = results[globalThis.Symbol.asyncIterator]()
+      const stop = async () => {
+        await source.return?.()
+        return { done: true as const, value: undefined }
+      }
+      const next = async () => {
+        const step = await source.next()
+        if (step.done) return stop()
+        const result = { ...step.value, complete: step.value.status === 'committed' } as decree.CallResult<T>
+        try {
+          return { done: false as const, value: $value(program, await $safe(program, globalThis.Promise.resolve(result))) }
+        } catch (error) {
+          await stop()
+          throw error
+        }
+      }
+      return { next, return: stop }
     },
   }
 }
@@ -276,12 +464,18 @@ export type ShopAbortCode =
   | "too_often"
   // program saveSession
   // program customerOf
+  // program addItem
+  // program storefront
   // program putInCart
-  // program order
+  // program placeOrder
   | "empty_cart"
+  | "unknown_item"
   | "sold_out"
+  // program history
+  // program nextJob
   // program takeJob
   // program finishJob
+  // program failedJob
   | never
 
 /** The program aborted, and wrote nothing. */
@@ -369,12 +563,33 @@ type Credentials = {salt: string, hash: string};`,
 
 type Cart = {[string]: int};`,
   },
-  'type Job': {
+  'type Stock': {
+    uses: [],
+    text: `
+
+type Stock = {item: string, left: int};`,
+  },
+  'type Storefront': {
+    uses: ['type Stock'],
+    text: `
+type Storefront = {stock: [Stock], orders: int};`,
+  },
+  'type Order': {
     uses: ['type Cart'],
+    text: `
+type Order = {number: int, email: string, cart: Cart};`,
+  },
+  'type History': {
+    uses: ['type Order'],
+    text: `
+type History = {items: [Order], next: string?, total: int};`,
+  },
+  'type Job': {
+    uses: ['type Order'],
     text: `
 
 
-type Job = {email: string, number: int, cart: Cart};`,
+type Job = Order & {attempts: int, exhausted: bool, dueAt: int};`,
   },
   'key account': {
     uses: ['type Credentials'],
@@ -398,24 +613,35 @@ key session("session", id: string): string;`,
 key cart("cart", email: string): Cart;`,
   },
   'key stock': {
-    uses: [],
+    uses: ['type Stock'],
     text: `
-key stock("stock", item: string): int;`,
+key stock("stock", item: string): Stock;`,
   },
   'key orders': {
     uses: [],
     text: `
 key orders("orders"): int;`,
   },
+  'key order': {
+    uses: ['type Order'],
+    text: `
+key order("order", number: int): Order;`,
+  },
   'key job': {
     uses: ['type Job'],
     text: `
 key job("job", number: int): Job;`,
   },
-  'key taken': {
-    uses: [],
+  'index byCustomer': {
+    uses: ['key order'],
     text: `
-key taken("taken", number: int): bool;`,
+
+index byCustomer of order(email, number) count(email);`,
+  },
+  'index queue': {
+    uses: ['key job'],
+    text: `
+index queue of job(exhausted, dueAt);`,
   },
   'program register': {
     uses: ['type Credentials', 'key account'],
@@ -466,6 +692,27 @@ export program customerOf(session: string): string? {
   return email;
 }`,
   },
+  'program addItem': {
+    uses: ['key stock'],
+    text: `
+
+
+export program addItem(item: string, left: int) {
+  if !exists stock(item) {
+    put stock(item) {item, left};
+  }
+}`,
+  },
+  'program storefront': {
+    uses: ['type Storefront', 'key stock', 'key orders'],
+    text: `
+
+
+export program storefront(): Storefront {
+  stock = [each for _, each in scan stock()];
+  return {stock, orders: get orders() ?? 0};
+}`,
+  },
   'program putInCart': {
     uses: ['type Cart', 'key cart'],
     text: `
@@ -480,53 +727,83 @@ export program putInCart(email: string, item: string, count: int): Cart {
   return cart;
 }`,
   },
-  'program order': {
-    uses: ['key cart', 'key stock', 'key orders', 'key job'],
+  'program placeOrder': {
+    uses: ['key cart', 'key stock', 'key orders', 'key order', 'key job'],
     text: `
 
 
-export program order(email: string): int {
+export program placeOrder(email: string): int {
   cart = get cart(email) ?? {};
   if len(cart) == 0 {
-    abort {code: "empty_cart"};
+    abort "empty_cart";
   }
   for item, count in cart {
-    left = get stock(item) ?? 0;
-    if left < count {
-      abort {code: "sold_out", item: item};
+    stock = get stock(item) ?? abort {code: "unknown_item", item};
+    if stock.left < count {
+      abort {code: "sold_out", item};
     }
-    put stock(item) left - count;
+    put stock(item) {item, left: stock.left - count};
   }
   delete cart(email);
   number = (get orders() ?? 0) + 1;
   put orders() number;
-  put job(number) {email: email, number: number, cart: cart};
+  put order(number) {number, email, cart};
+  put job(number) {number, email, cart, attempts: 0, exhausted: false, dueAt: now()};
   return number;
 }`,
   },
-  'program takeJob': {
-    uses: ['type Job', 'key job', 'key taken'],
+  'program history': {
+    uses: ['type History', 'key order', 'index byCustomer'],
     text: `
 
 
-export program takeJob(leaseMs: int): Job? {
-  for _, job in scan job() limit 100 {
-    if !exists taken(job.number) {
-      put taken(job.number) true ttl leaseMs;
-      return job;
-    }
+export program history(email: string, cursor: string?): History {
+  found = page byCustomer(email) after cursor reverse limit 10;
+  return {items: found.items, next: found.next, total: byCustomer(email).count};
+}`,
+  },
+  'program nextJob': {
+    uses: ['type Job', 'key job', 'index queue'],
+    text: `
+
+
+export program nextJob(): Job? {
+  return first((page queue(false) to (now() + 1) limit 1).items);
+}`,
+  },
+  'program takeJob': {
+    uses: ['type Job', 'key job', 'program nextJob'],
+    text: `
+
+
+export program takeJob(): Job? {
+  job = nextJob();
+  if job == null {
+    return null;
   }
-  return null;
+  job.attempts += 1;
+  job.exhausted = job.attempts >= 5;
+  job.dueAt = now() + 30s;
+  put job(job.number) job;
+  return job;
 }`,
   },
   'program finishJob': {
-    uses: ['key job', 'key taken'],
+    uses: ['key job'],
     text: `
 
 
 export program finishJob(number: int) {
   delete job(number);
-  delete taken(number);
+}`,
+  },
+  'program failedJob': {
+    uses: ['type Job', 'key job', 'index queue'],
+    text: `
+
+
+export program failedJob(): Job? {
+  return first((page queue(true) to now() limit 1).items);
 }`,
   },
 }

@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Database } from 'decree'
 import { type Cluster, startCluster } from 'decree/local'
-import { afterAll, beforeAll, test, vi } from 'vitest'
+import { afterAll, beforeAll, onTestFinished, test, vi } from 'vitest'
 import { serve } from './server.js'
-import type { Job } from './shop.gen.js'
-import { Shop } from './shop.js'
+import { type Job, shopClient } from './shop.gen.js'
+import { deploy, Shop } from './shop.js'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
@@ -20,6 +20,7 @@ let url = ''
 
 beforeAll(async () => {
   cluster = await startCluster()
+  await deploy(cluster)
   db = await cluster.connect()
   shop = new Shop(db)
   server = serve(shop).listen(0, 'localhost')
@@ -58,7 +59,7 @@ test('no customer notices that a node fails', async () => {
     assert.equal(await customer.post('/register'), 201)
     assert.equal(await customer.post('/login'), 200)
   }
-  await db.put('stock/apples', 200)
+  await shop.addItem('apples', 200)
 
   const confirmed = new Set<Job['number']>()
   const end = new AbortController()
@@ -84,7 +85,7 @@ test('no customer notices that a node fails', async () => {
   await Promise.all(shopping)
 
   assert.equal(sold, 200)
-  assert.equal(await db.get('stock/apples'), 0)
+  assert.deepEqual(await db.get('stock/apples'), { item: 'apples', left: 0 })
   while (confirmed.size < 200) await pause(5)
   end.abort()
   await Promise.allSettled(workers)
@@ -117,16 +118,54 @@ test('passwords cannot be guessed quickly', async () => {
   assert.equal(await cleo.post('/login'), 200)
 })
 
-test('an open page shows the stock as it is', async () => {
-  await db.put('stock/plums', 3)
-  const page = new AbortController()
-  const { body } = await fetch(`${url}/stock`, { signal: page.signal })
+test('an open page shows a new item', async () => {
+  const { body } = await fetch(`${url}/storefront`)
   let shown = ''
   for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
     shown += part
-    if (shown.includes('"plums":2')) break
-    if (shown.includes('"plums":3')) await db.put('stock/plums', 2)
+    if (shown.includes('plums')) break
+    await shop.addItem('plums', 3)
   }
-  assert.match(shown, /"plums":2/)
-  page.abort()
+  assert.match(shown, /"item":"plums","left":3/)
+})
+
+/** Opens a separate shop in which Dora has placed `count` orders. */
+async function shopWithOrders(count: number) {
+  const store = await startCluster({ nodes: 1 })
+  onTestFinished(() => store.close())
+  await deploy(store)
+  const connection = await store.connect()
+  const opened = new Shop(connection)
+  await opened.addItem('figs', count)
+  for (let n = 0; n < count; n += 1) {
+    await opened.putInCart('dora', 'figs', 1)
+    await opened.order('dora')
+  }
+  return { store, opened, ...shopClient(connection) }
+}
+
+test('customers page through their own orders, newest first', async () => {
+  const { opened } = await shopWithOrders(11)
+  const { items, next = null, total } = await opened.history('dora', null)
+  assert.deepEqual([items[0]?.number, items.length, total], [11, 10, 11])
+  const oldest = { number: 1, email: 'dora', cart: { figs: 1 } }
+  assert.deepEqual(await opened.history('dora', next), { items: [oldest], next: null, total })
+  assert.deepEqual(await opened.history('emil', null), { items: [], next: null, total: 0 })
+})
+
+test('a worker finds a job while 100 others are reserved', async () => {
+  const { takeJob } = await shopWithOrders(101)
+  for (let number = 1; number <= 101; number += 1) assert.equal((await takeJob())?.number, number)
+  assert.equal(await takeJob(), null)
+})
+
+test('a job is set aside after five attempts', async () => {
+  const { store, takeJob, failedJob } = await shopWithOrders(1)
+  for (const attempts of [1, 2, 3, 4, 5]) {
+    assert.equal((await takeJob())?.attempts, attempts)
+    assert.equal(await failedJob(), null)
+    await store.advance(31_000)
+  }
+  assert.equal(await takeJob(), null)
+  assert.equal((await failedJob())?.number, 1)
 })

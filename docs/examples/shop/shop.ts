@@ -1,20 +1,29 @@
 /// <reference types="node" />
 
 import { randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { type Database, parseKey } from 'decree'
-import { type Cart, type Job, jobPrefix, shop, shopClient, stockPrefix } from './shop.gen.js'
+import type { Database, LiveOptions } from 'decree'
+import type { Admin } from 'decree/admin'
+import { type Cart, type History, type Job, type Storefront, shopClient, shopLive } from './shop.gen.js'
 
-const JOB_MS = 30_000
+/** Deploys the module and builds its indexes, which must exist before a `Shop` is used. */
+export async function deploy({ modules }: Pick<Admin, 'modules'>): Promise<void> {
+  await modules.deploy(await readFile(new URL('shop.decree', import.meta.url), 'utf8'))
+}
 
 /** The shop's data access layer. Each program in shop.decree is one transaction, and throws `ShopAbort` if it aborts. */
 export class Shop {
-  readonly #db: Database
   readonly #programs: ReturnType<typeof shopClient>
+  readonly #live: ReturnType<typeof shopLive>
 
   constructor(db: Database) {
-    this.#db = db
     this.#programs = shopClient(db)
+    this.#live = shopLive(db)
+  }
+
+  async addItem(item: string, left: number): Promise<void> {
+    await this.#programs.addItem({ item, left })
   }
 
   async register(email: string, password: string): Promise<void> {
@@ -42,44 +51,34 @@ export class Shop {
 
   /** Atomically deducts the cart's items from the stock, and returns the order number. */
   order(email: string): Promise<number> {
-    return this.#programs.order({ email })
+    return this.#programs.placeOrder({ email })
   }
 
-  /** Yields the current stock, and then every change to it. */
-  async *stock(signal: AbortSignal): AsyncGenerator<Record<string, unknown>> {
-    for await (const { changes } of this.#db.watch(stockPrefix(), { after: 0, signal })) {
-      yield Object.fromEntries(changes.map(({ key, value }) => [parseKey(key)[1], value]))
-    }
+  history(email: string, cursor: string | null): Promise<History> {
+    return this.#programs.history({ email, cursor })
+  }
+
+  /** Yields the storefront now, and again whenever it changes. */
+  storefront(options: LiveOptions): AsyncIterable<Storefront> {
+    return this.#live.storefront({}, options)
   }
 
   /**
-   * Processes jobs until `signal` is aborted. Any number of workers can run concurrently. If a worker fails, another
-   * takes over its job after `JOB_MS`, so a job may be processed twice.
+   * Processes jobs until `signal` is aborted. Any number of workers can run concurrently. If a worker or `confirm`
+   * fails, the job is retried when its reservation expires, so a job may be processed twice.
    */
   async work(confirm: (job: Job) => Promise<void>, signal: AbortSignal): Promise<void> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY }
     while (!signal.aborted) {
-      // Unlike `shopClient`, `shop` also returns the revision, from which we watch for new jobs.
-      const taken = await shop(this.#db).takeJob({ leaseMs: JOB_MS }, options)
-      if (!taken.complete) continue
-      if (taken.value === null) {
-        await this.#newJob(taken.revision, signal)
+      const job = await this.#programs.takeJob({}, options)
+      if (job === null) {
+        for await (const next of this.#live.nextJob({}, { signal })) if (next !== null) break
         continue
       }
-      await confirm(taken.value)
-      await this.#programs.finishJob({ number: taken.value.number }, options)
-    }
-  }
-
-  /** Resolves when there is a new job, or when another worker may have failed. */
-  async #newJob(after: bigint, signal: AbortSignal): Promise<void> {
-    const enough = AbortSignal.any([signal, AbortSignal.timeout(JOB_MS)])
-    try {
-      for await (const { changes } of this.#db.watch(jobPrefix(), { after, signal: enough })) {
-        if (changes.some(({ value }) => value !== null)) return
-      }
-    } catch (error) {
-      if (!enough.aborted) throw error
+      await confirm(job).then(
+        () => this.#programs.finishJob({ number: job.number }, options),
+        (error: unknown) => console.error(`order ${job.number}: attempt ${job.attempts} failed`, error),
+      )
     }
   }
 }
