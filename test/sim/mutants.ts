@@ -711,8 +711,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a key expires although it was renewed meanwhile',
     'node/exec/key-expiry.ts',
-    'view.expiring(dueMs, isOutdated)',
-    'view.expiring(dueMs)',
+    ' || isOutdated(each)',
+    '',
   ),
   mutant(
     'an expired key leaves its owned keys behind',
