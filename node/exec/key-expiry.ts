@@ -104,8 +104,12 @@ function deleteExpired(
       () => null,
     )
     // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
-    // Programs wait for a marked owner, so it is tried again in every turn.
-    if (toDelete === null && !layers.markedOwners.has(key)) skipped.add(key)
+    // Programs wait for a marked owner, so it is tried again in every turn, without taking the turn from later keys.
+    if (toDelete === null && layers.markedOwners.has(key)) {
+      budget.resume()
+      continue
+    }
+    if (toDelete === null) skipped.add(key)
     const count = toDelete === null ? 0 : deleteWithOwned(key, toDelete, layers, revision, options)
     if (count === null) return
     left -= count

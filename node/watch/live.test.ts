@@ -169,8 +169,11 @@ test.each([0, 1_000])('with %i bytes for unsent results, a slow reader gets the 
   }
   slow.unread.pop()!()
   pass()
-  if (unsentBytesMax === 0) answer('c')
-  expect([runs, slow.seen]).toEqual([[], ['a', 'c']])
+  if (unsentBytesMax === 0) {
+    slow.unread.pop()!()
+    answer('c')
+  }
+  expect([runs, slow.seen]).toEqual([[], unsentBytesMax === 0 ? ['a', 'timeout', 'c'] : ['a', 'c']])
 })
 
 test.each(['busy', 'unreachable'] as const)('a leader that stays %s is reported', async (type) => {

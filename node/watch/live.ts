@@ -90,6 +90,7 @@ export class LiveQueries implements Publisher {
   readonly #runs = new Set<Run>()
   /** The queries without subscribers whose read sets are still indexed. One stream can abandon a million keys. */
   readonly #abandoned: Query[] = []
+  readonly #skipNotice = Update.failure('timeout', 'the client reads the results of its live queries too slowly')
   #runCount = 0
   #bytes = 0
   #nowMs = 0
@@ -347,7 +348,11 @@ export class LiveQueries implements Publisher {
     const mayHold = this.unsentBytes < this.#options.unsentBytesMax
     for (const subscriber of audienceOf(run)) {
       if (mayHold || subscriber.stream.hasRoom) subscriber.offer(update)
-      else subscriber.skip()
+      else {
+        // Other queries may fill the stream before every result of this one.
+        if (!subscriber.hasUnsent) subscriber.offer(this.#skipNotice)
+        subscriber.skip()
+      }
     }
   }
 
@@ -360,6 +365,7 @@ export class LiveQueries implements Publisher {
   }
 
   #reserve(bytes: number): boolean {
+    while (this.#bytes + bytes > this.#options.liveBytesMax && this.#abandoned.length > 0) this.#removeAbandoned(1)
     const fits = this.#bytes + bytes <= this.#options.liveBytesMax
     if (fits) this.#bytes += bytes
     return fits
