@@ -139,8 +139,10 @@ it('reports every mistake with its position', () => {
 })
 
 it('accepts values of type any in every built-in function', () => {
-  const calls = [...builtins.values()].map(({ name, arity }) => `${name}(${Array(Math.min(arity[1], 3)).fill('x')})`)
-  expect(findingsOf(`x = get "k"; return [${calls}];`)).toEqual([])
+  const calls = [...builtins.values()]
+    .filter(({ name }) => name !== 'log')
+    .map(({ name, arity }) => `${name}(${Array(Math.min(arity[1], 3)).fill('x')})`)
+  expect(findingsOf(`x = get "k"; log(x); return [${calls}];`)).toEqual([])
 })
 
 it('reports a module that needs too many steps', () => {

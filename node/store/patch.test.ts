@@ -44,8 +44,8 @@ describe('a patch', () => {
   })
 
   it('is rejected if its format is unknown', () => {
-    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 9 }).finish()
-    expect(() => decodePatch(bytes)).toThrow('a patch of format 9; this node reads formats up to 8')
+    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 10 }).finish()
+    expect(() => decodePatch(bytes)).toThrow('a patch of format 10; this node reads formats up to 9')
   })
 
   it('is rejected if it is empty or malformed', () => {

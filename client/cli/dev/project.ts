@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { format, parse } from 'node:path'
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredIndex } from '../../admin/modules/indexes.ts'
@@ -51,7 +52,7 @@ export class Project {
     } catch (error) {
       if (this.#options.waiting.signal?.aborted) return
       reportCommandFailure(error, false, this.#streams)
-      this.#print(`${file} is not up to date; save it to try again`)
+      this.#print(`save ${file} to try again`)
     }
     for (const other of [...this.#blocked])
       if (this.#rivalOf(other, this.#names.get(other)) === undefined) await this.update(other)
@@ -85,15 +86,22 @@ export class Project {
       await this.#removeIndexes(unusedIndexes)
       if (before && before !== name && !this.#rivalOf(file, before)) await this.#retire(before, source)
     }
-    this.#print(`${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}`)
+    this.#print(`${name} is ${hash === previousHash ? 'valid, and already deployed' : 'deployed'}`)
   }
 
   /** After a restart, the generated client reveals under which name the file was last deployed. */
   async #deployedName(file: string): Promise<string | undefined> {
-    const name = this.#versions.has(file) ? undefined : originOf(this.#options.out ?? `${file}.ts`)?.name
+    const name = this.#versions.has(file)
+      ? undefined
+      : (originOf(this.#clientPath(file)) ?? originOf(`${file}.ts`))?.name
     const stored = name === undefined ? null : await this.#modules.get(name, this.#options.waiting)
     if (stored !== null) this.#versions.set(file, stored)
     return this.#versions.get(file)?.name
+  }
+
+  /** The default of `types`, such as `app.decree.ts`, makes bundlers resolve an import to the module itself. */
+  #clientPath(file: string): string {
+    return this.#options.out ?? format({ ...parse(file), base: '', ext: '.gen.ts' })
   }
 
   #rivalOf(file: string, name: string | undefined): string | undefined {
@@ -116,10 +124,10 @@ export class Project {
   #writeClients(file: string, module: Module, formerName: string): void {
     if (module.programs.length === 0) return
     const { out, int } = this.#options
-    const requested = outputPath(file, module, this.#options)
-    if (out !== undefined) checkReplaceable(requested, [])
+    const requested = outputPath(file, module, { out: this.#clientPath(file) })
     const existing = generatedPaths(file, { name: formerName }, [])
     const isServed = out === undefined && existing.some((path) => !path.endsWith('.json'))
+    if (!isServed) checkReplaceable(requested, [])
     for (const path of isServed ? existing : [requested, ...existing]) {
       const content = generate(module, { openapi: path.endsWith('.json'), ...originOf(path), ...(int && { int }) })
       if (existsSync(path) && readSource(path) === content) continue

@@ -9,8 +9,8 @@ export interface Example {
   readonly entered: ParameterInputs
 }
 
-/** Matches a heading, or a code block that contains a named program. */
-const PART = /^## (.+)$|^```decree (\S+)\n([\s\S]*?)^```$/gm
+/** Matches a heading, or a code block that contains a named program. A module's block has a file name instead. */
+const PART = /^## (.+)$|^```decree ([\w-]+)\n([\s\S]*?)^```$/gm
 
 /** Matches a comment with parameter values on a program's first line, such as `// $key = "visits"`. */
 const PARAMETERS = /^\/\/ (\$.+)\n/

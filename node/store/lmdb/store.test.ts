@@ -144,11 +144,11 @@ describe('a data directory', () => {
     await tamper(
       'state',
       Buffer.from('state'),
-      State.encode({ ...State.decode(new Uint8Array()), format: 13 }).finish(),
+      State.encode({ ...State.decode(new Uint8Array()), format: 14 }).finish(),
     )
     const error = await rejection()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 13.* formats up to 12/)
+    expect(error.message).toMatch(/format 14.* formats up to 13/)
   })
 
   it('is rejected if the state record is corrupt', async () => {
