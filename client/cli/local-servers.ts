@@ -1,10 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { hostOf, portOf } from '../../proto/transport/address.ts'
 
 /** How long three new nodes may take to find each other and elect a leader, in milliseconds. */
 export const START_MS_MAX = 20_000
@@ -25,20 +23,6 @@ export interface LocalServer {
   readonly dataDirectory: string | null
   /** `host:port` to serve HTTP on, or null to disable HTTP. */
   readonly http: string | null
-}
-
-/** Checks whether `host:port` is available by listening on it. Returns the error, or null on success. */
-export async function probe(address: string): Promise<NodeJS.ErrnoException | null> {
-  const server = createServer()
-  server.listen({ host: hostOf(address), port: portOf(address), exclusive: true })
-  try {
-    await once(server, 'listening')
-  } catch (error) {
-    return error as NodeJS.ErrnoException
-  }
-  server.close()
-  await once(server, 'close')
-  return null
 }
 
 /**

@@ -70,7 +70,7 @@ it('follows saves on its own node, whatever the environment names', async () => 
   save(file, moduleOf('app'))
   await dev.take(/the index app.byEmail .* is removed/)
   await dev.take(/"user\/a": the value.age must be int/)
-  await waitFor('the client', () => readFileSync(join(directory, `${file}.ts`), 'utf8').includes('last('))
+  await waitFor('the client', () => readFileSync(join(directory, 'src/app.gen.ts'), 'utf8').includes('last('))
   await db.call('app.add', { id: 'b', n: 1 })
   expect(await db.count('user/')).toBe(2)
 

@@ -142,6 +142,7 @@ it('counters wait until no node runs 0.5.0, survive kills and a restore, and kee
     expect(indexes).toMatchObject([{ faults: 0 }, { faults: 0 }])
     await killing
     cluster.start(to)
+    await waitFor(`${to} to return`, () => admin.handOff({ to }))
   }
   isWriting = false
   await Promise.all(writers)

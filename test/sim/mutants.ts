@@ -595,14 +595,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'scans do not see the decree in flight',
     'node/exec/layers.ts',
-    'const scans = Array.from(this.fromTop, (layer)',
-    'const scans = Array.from([...this.fromTop].filter((layer) => layer !== this.#flight), (layer)',
+    'const scans = this.fromTop',
+    'const scans = this.fromTop.filter((layer) => layer !== this.#flight)',
   ),
   mutant(
     'scans do not see what is chosen and not merged',
     'node/exec/layers.ts',
-    'const scans = Array.from(this.fromTop, (layer)',
-    'const scans = Array.from([this.#building, ...(this.#flight === null ? [] : [this.#flight])], (layer)',
+    'const scans = this.fromTop',
+    'const scans = [this.#building, ...(this.#flight === null ? [] : [this.#flight])]',
   ),
   mutant(
     'scans show what was deleted in an upper layer',
@@ -708,12 +708,7 @@ export const MUTANTS: readonly Mutant[] = [
     'let before = entry === undefined || entry.value === null ? undefined : entry',
     'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.#nowMs ? undefined : entry',
   ),
-  mutant(
-    'a key expires although it was renewed meanwhile',
-    'node/exec/key-expiry.ts',
-    ' || isOutdated(each)',
-    '',
-  ),
+  mutant('a key expires although it was renewed meanwhile', 'node/exec/key-expiry.ts', ' || isOutdated(each)', ''),
   mutant(
     'an expired key leaves its owned keys behind',
     'node/exec/key-expiry.ts',

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { freeAddress } from '../../proto/testing/addresses.ts'
-import { probe } from './local-servers.ts'
+import { probe } from './probe.ts'
 
 describe('probe', () => {
   test('distinguishes free, in-use and non-local addresses', async () => {
