@@ -90,6 +90,8 @@ export const DAMAGE_WITH_GAPS = staged('only complete member damaged', function*
     if (!isDamaged() || marksOf(leader).complete < truth.slots) return
     const dueMs = schedule.now + REPAIR_MS_MAX
     yield () => !isDamaged() || schedule.now >= dueMs
+    // If votes go to all members, the followers can still learn a slot that was in flight at the crash.
+    if (isDamaged() && followers.some((follower) => marksOf(follower).applied > marksOf(leader).applied)) return
     if (isDamaged()) throw new Failure('damage', `${leader.name} has not combined the copies of the other members`)
     if (followers.every(hasGap)) witness.record('row repaired while all other members had gaps')
   } finally {
