@@ -130,7 +130,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   http: HTTP,
   idle: IDLE,
   light: LIGHT,
-  live: { callers: [32], rounds: 5, warmUp: 3, seconds: 1 },
+  live: { callers: [32], rounds: 5, warmUp: 15, seconds: 1 },
   modules: MODULES,
   applications: { callers: [32], warmUp: 15, seconds: 5 },
   'scale-out': { callers: [4], warmUp: 3 },
