@@ -41,7 +41,9 @@ describe('the table of a folder with declared keys', () => {
   })
 
   it('shows a key part and an equal field as one column, until they differ', async () => {
-    await modules().deploy('module club; export program none() {} key member(id: int): {id: int, name: string};')
+    await modules().deploy(
+      'module club; export program none() {} key member("member", id: int): {id: int, name: string};',
+    )
     await stage.db.put(key('member', 1), { id: 1, name: 'Ada' })
     const page = await visit('member/')
     const table = tableIn(page, 'club.member')
