@@ -41,7 +41,7 @@ export function writeCounted(
   const key = index.counterPrefix + group
   const before = rows.read(entry)
   const { totals, recount } = decodeCounter(rows.read(key))
-  // A record that prevents a build can lack more entries than one transaction can delete.
+  // Write no tombstone for an absent entry. A record that is too large to index could need more than a decree holds.
   if (before === null && value === null) return
   rows.write(entry, value)
   if (before === LOST) return rows.write(key, UNKNOWN)

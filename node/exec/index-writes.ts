@@ -23,9 +23,10 @@ export class IndexWrites {
   change(changes: readonly EntryChange[]): ReadonlyMap<string, Value> {
     const stored = readStored(
       this.#layers,
-      changes.flatMap(([index, entry]) => {
+      changes.flatMap(([index, entry, value]) => {
         if (index.definition.count !== undefined) return [entry, index.counterPrefix + groupOf(index, entry)]
-        return index.state === 'ready' ? [] : entry
+        // An entry that a build has not written yet needs no tombstone.
+        return value === null && index.state !== 'ready' ? entry : []
       }),
     )
     const writes = new Map<string, Value>()
