@@ -1,4 +1,5 @@
 import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
+import { Pacer } from '../../test/harness/callers/pacer.ts'
 import { ownCpuTimeUs } from '../../test/harness/cpu-time.ts'
 import { percentile } from '../../test/harness/statistics.ts'
 import type { Acknowledged } from './checks.ts'
@@ -19,6 +20,8 @@ export interface Task {
   readonly seed: number
   readonly callers: number
   readonly seconds: number
+  /** Transactions per second. Without a rate, the callers run as fast as they can. */
+  readonly rate: number | undefined
 }
 
 export type Commands = typeof commands
@@ -37,17 +40,19 @@ async function call(input: Call): Promise<unknown> {
   return result
 }
 
-async function run({ mix, scale, seed, callers, seconds }: Task) {
+async function run({ mix, scale, seed, callers, seconds, rate }: Task) {
   const next = inputs(mix, scale, seed)
   const latenciesMs: number[] = []
   const [startMs, startUs] = [performance.now(), ownCpuTimeUs()]
+  const pacer = rate === undefined ? null : new Pacer(rate)
   await closedLoop(callers, async () => {
     const input = next()
-    const sentMs = performance.now()
+    const sentMs = pacer === null ? performance.now() : await pacer.turn()
     await call(input)
     latenciesMs.push(performance.now() - sentMs)
     return performance.now() < startMs + 1_000 * seconds
   })
+  pacer?.stop()
   const count = latenciesMs.length
   const perSecond = (1_000 * count) / (performance.now() - startMs)
   const clientUs = ownCpuTimeUs() - startUs

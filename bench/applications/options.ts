@@ -12,6 +12,7 @@ export interface ApplicationOptions extends Scale {
   readonly systems: readonly (typeof SYSTEMS)[number][]
   readonly phases: readonly (typeof PHASES)[number][]
   readonly background?: number
+  readonly rate?: number
   readonly checkout?: string
   readonly postgresBin?: string
 }
@@ -42,6 +43,7 @@ export const APPLICATION_OPTIONS: readonly Option[] = [
     'keep this many live queries and a continuous backup running',
     wholeNumber(0, 30_000),
   ),
+  option('--rate <number>', 'start this many transactions per second', wholeNumber(1, 100_000)),
   option('--phases <list>', 'the workloads to run', listOf(oneOf(PHASES))),
   option('--warehouses <number>', 'warehouses in TPC-C', wholeNumber(1, 100)),
   option('--items <number>', 'items in TPC-C', wholeNumber(100, 1_000_000)),

@@ -99,7 +99,8 @@ async function runPhase(
   say: ReportProgress,
 ): Promise<Table> {
   const mix = phase === 'mixed' ? 'page' : phase
-  const task = { mix, scale: options, callers: Math.max(...options.callers), seconds: options.seconds } as const
+  const { seconds, rate } = options
+  const task = { mix, scale: options, callers: Math.max(...options.callers), seconds, rate } as const
   const series = []
   for (const application of all) {
     // The writer has a separate process, so that decoding the pages does not delay it.
