@@ -1,6 +1,7 @@
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
@@ -14,6 +15,9 @@ import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
 // path.test.ts and readme.test.ts follow the other pages from start to end.
 const PAGES = pages().filter(({ path }) => ![...TUTORIAL, 'README.md'].includes(path))
+const BANK = fileIn('docs/first-module.md', 'bank.decree')
+/** The pages that assume that the introduction's module is deployed, and its client generated. */
+const CALLING_BANK = ['docs/frameworks.md', 'docs/live-queries.md', 'docs/reference/library.md']
 let stage: Stage
 let http: HttpStage
 
@@ -23,8 +27,10 @@ beforeAll(async () => {
   for (const page of PAGES) {
     for (const { note, text } of fileBlocks(page)) writeFileSync(join(stage.folder(page), note), text)
   }
-  for (const path of ['docs/reference/modules.md', 'docs/operating/stored-programs.md'])
-    writeFileSync(join(stage.folder(pageOf(path)), 'bank.decree'), fileIn('docs/first-module.md', 'bank.decree'))
+  for (const path of ['docs/reference/modules.md', 'docs/operating/stored-programs.md', ...CALLING_BANK])
+    writeFileSync(join(stage.folder(pageOf(path)), 'bank.decree'), BANK)
+  const generate = 'npm run client -- types bank.decree --out bank.gen.ts --int number'
+  for (const path of CALLING_BANK) await runDocumentedCommand(generate, stage, stage.folder(pageOf(path)))
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
 })
 
@@ -36,7 +42,7 @@ afterAll(async () => {
 const PAGES_WITH_EXAMPLES = PAGES.filter((page) => testableBlocks(page).length > 0)
 
 describe.each(PAGES_WITH_EXAMPLES.map((page) => [page.path, page] as const))('%s', (_path, page) => {
-  beforeAll(() => stage.reset())
+  beforeAll(() => prepare(page))
 
   it.each(testableBlocks(page).map((block) => [`line ${block.line}: ${block.language || 'prompt'}`, block] as const))(
     '%s',
@@ -50,6 +56,39 @@ it('the TypeScript examples on all pages compile', () => {
   )
   expect(typeErrors(snippets)).toEqual([])
 })
+
+it('the route in docs/frameworks.md streams each total, and ends its subscription with the response', async () => {
+  const page = pageOf('docs/frameworks.md')
+  await prepare(page)
+  const [snippet] = page.blocks.map((block) => writeSnippet(page, block, stage))
+  const text = `
+    import { database } from './db'
+    import { GET } from './route'
+    process.env.DECREE_SERVER_IP = '127.0.0.1'
+    const db = await database()
+    const liveCall = db.liveCall.bind(db)
+    db.liveCall = (name, args, options) => {
+      options.signal.addEventListener('abort', () => console.log('unsubscribed'))
+      return liveCall(name, args, options)
+    }
+    const events = (await GET()).body.getReader()
+    process.stdout.write((await events.read()).value)
+    await db.call('bank.deposit', { name: 'ann', cents: 5 })
+    process.stdout.write((await events.read()).value)
+    await events.cancel()
+    await db.close()`
+  const reader = writeSnippet(page, { ...snippet!.block, note: '', text }, stage)
+  expect(await runSnippet(reader, page, stage)).toMatchObject({
+    status: 0,
+    stderr: '',
+    stdout: 'data: 0\n\ndata: 5\n\nunsubscribed\n',
+  })
+})
+
+async function prepare({ path }: Page): Promise<void> {
+  await stage.reset()
+  if (CALLING_BANK.includes(path)) await administer(stage.cluster.addresses).modules.deploy(BANK)
+}
 
 /** Returns the blocks to test on a page: all fenced blocks, and the tables that contain examples. */
 function testableBlocks({ blocks }: Page): readonly Block[] {

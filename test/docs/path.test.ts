@@ -20,6 +20,8 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-path-'))
 const project = join(directory, 'bank')
 const bin = join(directory, 'bin')
 const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
+/** The address that `dev` has reported. */
+let devAddress = ''
 const env = {
   PATH: [bin, join(ROOT, 'node_modules/.bin'), process.env.PATH].join(':'),
   HOME: directory,
@@ -42,12 +44,14 @@ function next(expected: string): string {
 function localize(text: string, machine = 1): string {
   return text
     .replace(NOT_RUN, '')
-    .replaceAll('127.0.0.1', `${network}.9`)
+    .replaceAll('127.0.0.1:', `${network}.9:`)
+    .replaceAll('127.0.0.1', devAddress)
     .replace(/10\.0\.0\.1(?=\.pem|-key|:9464|",\n)/g, `10.0.0.${machine}`)
     .replaceAll('10.0.0.', `${network}.`)
     .replace(/npx |-[go] decree /g, '')
     .replace(/\/(etc|var|backups)\b/g, `${directory}/${machine}/$1`)
     .replaceAll('/opt/decree/bin', bin)
+    .replaceAll('/opt/decree/lib', project)
 }
 
 function write(path: string, text: string, mode = 0o644): void {
@@ -65,24 +69,26 @@ async function run(script: string, { machine = 1, cwd = project } = {}): Promise
   return stdout.trim()
 }
 
-/** Runs a script whose last command keeps running, until it prints `ready`. Returns a function that presses Ctrl-C. */
-async function start(script: string, ready: string, machine = 1): Promise<() => Promise<void>> {
+/** Runs a script whose last command keeps running, until it prints `ready`. `stop` presses Ctrl-C. */
+async function start(script: string, ready: string, machine = 1): Promise<{ output: string; stop(): Promise<void> }> {
   const child = spawn('sh', ['-ec', localize(script, machine).replace(/.*$/, 'exec $&')], { cwd: project, env })
   onTestFinished(() => killAndWait(child))
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data))
   await waitFor(script, () => output.includes(ready) || child.exitCode !== null)
   expect(output).toContain(ready)
-  return async () => {
+  const stop = async () => {
     await killAndWait(child, 'SIGINT')
     // The backup command raises the signal again once it has saved its changes.
     expect([0, 'SIGINT'], output).toContain(child.exitCode ?? child.signalCode)
   }
+  return { output, stop }
 }
 
-/** Checks that systemd accepts the next block as a unit, and returns a script that does what the unit would. */
+/** Installs a unit with the next block, checks that systemd accepts it, and returns a script that does what the unit would. */
 async function nextUnit(name: string): Promise<string> {
-  const unit = next(name)
+  await run(`mkdir -p /etc/systemd/system\n${next(name)}`)
+  const unit = readFileSync(localize(`/etc/systemd/system/${name}`), 'utf8')
   write(join(directory, name), localize(unit))
   const verified = await runCommand(['systemd-analyze', 'verify', '--man=no', join(directory, name)])
   expect(verified).toMatchObject({ status: 0, stderr: '' })
@@ -106,11 +112,12 @@ function linkPackages(): void {
 async function buildApplication(): Promise<string> {
   await run(next('npm init'), { cwd: directory })
   linkPackages()
-  // This node stands in for the first page's cluster, which test/terminal/start.test.ts covers.
-  await start('decree-server --my-ip 127.0.0.1 --node-ips 127.0.0.1', 'listening')
   saveNext('bank.decree')
-  expect(await run(next('check'))).toBe('')
-  await run(next('types'))
+  // `dev` always listens on 127.0.0.1, where the default ports may belong to the developer's own cluster.
+  const port = randomInt(20_000, 32_000)
+  const dev = await start(`${next(' dev ')} --port ${port} --http ${port + 1}`, 'bank is deployed')
+  devAddress = /running at (\S+),/.exec(dev.output)?.[1] ?? ''
+  expect(await run('decree-client check bank.decree 2>&1')).toBe('')
   saveNext('main.ts')
   saveNext('tsconfig.json')
   const output = await run(next('node main.js'))
@@ -141,28 +148,29 @@ async function deploy(): Promise<string> {
 it('the introduction leads to a typed application, a secured cluster and a restored backup', async () => {
   const output = await buildApplication()
   const connect = await deploy()
-  expect(await run(connect + next('token add bank'))).toBe(output)
+  const released = await run(connect + next('deploy bank.decree'))
+  expect(released.split(/bank is deployed: \w+\n/)[1]).toBe(output)
   const auditLogs = [1, 2, 3].map((machine) => localize('/var/log/decree/audit.jsonl', machine))
   await waitFor('the audit log', () => auditLogs.some((log) => readFileSync(log, 'utf8').includes('"token":"bank"')))
 
-  const stopBackup = await start(next('--continuous'), 'entries')
-  await stopBackup()
+  const backup = await start(next('--continuous'), 'entries')
+  await backup.stop()
   const [emptyNode, restore] = [next('--memory'), next('restore')]
   const expectRestore = async (script: string, cents: number) => {
-    const stopNode = await start(emptyNode, 'listening')
+    const node = await start(emptyNode, 'listening')
     await leaderOf([localize('127.0.0.1:50061')])
     expect(JSON.parse((await run(script)).split('\n').at(-1) ?? '')).toEqual({ cents })
-    await stopNode()
+    await node.stop()
   }
   await expectRestore(restore, 30)
 
   await run(connect + next('token add backup'))
   await run(next('install'))
-  const stopService = await start(await nextUnit('decree-backup.service'), 'entries')
+  const service = await start(await nextUnit('decree-backup.service'), 'entries')
   next('systemctl enable')
   // This run is later than the full backup, so only the recorded changes contain it.
   await run(`${connect}DECREE_TOKEN=$(cat bank.token) node main.js`)
-  await stopService()
+  await service.stop()
   await expectRestore(restore.replace('backups', '/backups').replace(' get ', ' --token-file ops.token get '), 60)
   expect(blocks).toEqual([])
 }, 240_000)

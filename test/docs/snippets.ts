@@ -16,8 +16,10 @@ export interface Snippet {
 
 export function writeSnippet(page: Page, block: Block, stage: Stage): Snippet {
   const file = join(stage.folder(page), block.note === '' ? `snippet-${block.line}.ts` : block.note)
+  // That page omits the extensions of imports, as bundlers expect.
+  const text = page.path === 'docs/frameworks.md' ? block.text.replace(/(from '\.\/.*)'/g, "$1.js'") : block.text
   // Make each snippet a module, because two snippets on a page may declare the same names.
-  writeFileSync(file, `${stage.localize(block.text)}\nexport {}\n`)
+  writeFileSync(file, `${stage.localize(text)}\nexport {}\n`)
   return { block, file }
 }
 

@@ -1,28 +1,19 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { runCommand } from '../support/commands.ts'
-import { readPage } from './blocks.ts'
+import { ROOT } from './blocks.ts'
 
 /** systemd rates a unit from 0 to 10. It calls an exposure below 5 "OK", and one of 9 or more "UNSAFE". */
 const EXPOSURE_MAX = 2.5
 
-function unitOf(page: string, name: string): string {
-  return readPage(`docs/operating/${page}`).blocks.find(({ note }) => note === name)?.text ?? ''
-}
+const UNITS = join(ROOT, 'docs/operating')
 
-describe.each([
-  ['decree.service', 'install.md'],
-  ['decree-backup.service', 'backups.md'],
-])('%s', (name, page) => {
-  const unit = unitOf(page, name)
+describe.each(['decree.service', 'decree-backup.service'])('%s', (name) => {
+  const file = join(UNITS, name)
+  const unit = readFileSync(file, 'utf8')
 
   it('has a low exposure', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'decree-units-'))
-    onTestFinished(() => rmSync(directory, { recursive: true }))
-    const file = join(directory, name)
-    writeFileSync(file, `${unit}\n`)
     const { stdout } = await runCommand(['systemd-analyze', 'security', '--offline=true', file])
     expect(Number(/Overall exposure level for \S+ ([\d.]+)/.exec(stdout)?.[1]), stdout).toBeLessThan(EXPOSURE_MAX)
   })
@@ -39,7 +30,7 @@ describe.each([
 })
 
 it('the backup can write to its directory, and can run the archive command while it stops', () => {
-  const lines = unitOf('backups.md', 'decree-backup.service').split('\n')
+  const lines = readFileSync(join(UNITS, 'decree-backup.service'), 'utf8').split('\n')
   const directory = lines
     .find((line) => line.startsWith('ExecStart='))
     ?.split(' ')
