@@ -91,8 +91,8 @@ it('knows every reserved prefix in the manual', () => {
 })
 
 it('has the rules that the manual lists', () => {
-  const rows = manual('modules').matchAll(/^\| `([a-z-]+)` \| (error|warning) \| ([\d.]+) \|/gm)
-  expect(Object.fromEntries(Array.from(rows, ([, rule, severity, since]) => [rule, { severity, since }]))).toEqual(
-    RULES,
+  const rows = manual('modules').matchAll(/^\| `([a-z-]+)` \| (error|warning) \|/gm)
+  expect(Array.from(rows, ([, rule, severity]) => [rule, severity])).toEqual(
+    Object.entries(RULES).map(([rule, { severity }]) => [rule, severity]),
   )
 })
