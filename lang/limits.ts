@@ -142,10 +142,10 @@ export const costs = {
   openedWeight: 3,
 } as const
 
-/** Where the manual shows how bare statements stay within `costMax` and `scanEntriesMax`. */
+/** Where the manual leads from bare statements that read too much to `page`. Released versions print this link. */
 export const PAGING_RECIPE = 'docs/recipes.md#pagination'
 
-/** The same for modules. */
+/** Where the manual shows how modules stay within `costMax` and `scanEntriesMax`. */
 export const GROWTH_GUIDE = 'docs/indexes.md#reads-that-grow'
 
 /** Does not suggest `limit`, which would silently truncate the result. */

@@ -1,5 +1,5 @@
-// The programs from the "Lock" and "Leader election" recipes in docs/recipes.md. They use ordinary keys, so that
-// clients written in other languages can share the same locks.
+// The programs of locks and elections. They use ordinary keys, so that clients written in other languages can share
+// the same locks; see docs/other-languages.md#take-a-lock.
 
 export { LEAD, RENEW, RESIGN, UNLOCK } from '../../proto/wire/upkeep.ts'
 

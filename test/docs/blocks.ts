@@ -55,6 +55,11 @@ export function fileIn(path: string, name: string): string {
   return `${block.text}\n`
 }
 
+/** Returns the sources of the modules in docs/recipes.md. */
+export function recipes(): readonly string[] {
+  return readPage('docs/recipes.md').blocks.flatMap(({ language, text }) => (language === 'decree' ? [text] : []))
+}
+
 /** Extracts the fenced blocks and tables from a page's text. */
 export function blocksOf(page: string, text: string): readonly Block[] {
   const blocks: Block[] = []

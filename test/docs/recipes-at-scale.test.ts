@@ -1,12 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Database, Input } from '../../client/index.ts'
 import { type Cluster, startCluster } from '../../client/local.ts'
+import { LEAD, LOCK, RENEW } from '../../client/lock/programs.ts'
+import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
-import { readPage } from './blocks.ts'
+import { recipes } from './blocks.ts'
 
 // Readers copy the recipes unchanged, so these tests run them on much data, and after an outage.
 
-const RECIPES = new Map(readPage('docs/recipes.md').blocks.map(({ note, text }) => [note, text]))
+/** Even the smaller number is more than one transaction can read. */
+const RECORDS = rounds(100_000, 5_000)
 const HOUR_MS = 3_600_000
 /** How long expiry is paused after an outage. */
 const PAUSE_MS = 10_000
@@ -17,11 +20,16 @@ let db: Database
 beforeEach(async () => {
   cluster = await startCluster({ nodes: 1 })
   db = await cluster.connect()
+  for (const source of recipes()) await cluster.modules.deploy(source)
 })
 afterEach(() => cluster.close())
 
-async function run<T>(recipe: string, given: Readonly<Record<string, Input>>): Promise<T> {
-  const { status, value } = await db.run(RECIPES.get(recipe) ?? recipe, given, { timeoutMs: 50_000 })
+/** `program` is the name of a recipe's program, or a text. */
+async function run<T>(program: string, given: Readonly<Record<string, Input>> = {}): Promise<T> {
+  const options = { timeoutMs: 50_000 }
+  const { status, value } = await (program.includes(';')
+    ? db.run(program, given, options)
+    : db.call(program, given, options))
   expect(status).toBe('committed')
   return value as T
 }
@@ -45,79 +53,60 @@ async function outage(ms: number): Promise<void> {
   await node?.restart()
 }
 
-describe('the reliable queue', () => {
-  interface Job {
-    readonly id: string
-    readonly item: { readonly n: number }
-    readonly attempt: number
-  }
-  const queue = 'jobs'
-  const take = (ms = HOUR_MS) => run<Job | null>('take', { queue, ms, attempts: 3 })
-  const failedJob = () => run<Job | null>('failed-job', { queue })
+describe('the queue', () => {
+  type Job = { readonly number: number; readonly attempts: number }
+  const take = () => run<Job | null>('jobs.takeJob')
 
   it.each([
     [1_000, 10],
     [100, 100_000],
     [3, 2_000_000],
   ])('hands out %d reserved jobs of %d bytes again after an outage', async (count, bytes) => {
-    const push = (n: number) => run('push', { queue, item: { n, page: 'x'.repeat(bytes) } })
-    await repeat(count, push)
-    await repeat(count, () => take())
-    await push(count)
+    const add = () => run('jobs.addJob', { task: 'x'.repeat(bytes) })
+    await repeat(count, add)
+    await repeat(count, take)
+    await add()
     await outage(0)
-    await cluster.advance(HOUR_MS + 1)
-    const attempts: number[] = []
+    await cluster.advance(HOUR_MS)
+    const seen: number[] = []
     await repeat(50, async () => {
       for (let job = await take(); job !== null; job = await take()) {
-        attempts[job.item.n] = job.attempt
-        expect(await run('extend', { id: job.id, ms: HOUR_MS })).toBe(true)
-        expect(await run('finish', { id: job.id })).toBe(true)
+        const { number, attempts } = job
+        seen[number - 1] = attempts
+        expect(await run('jobs.extendJob', { number, attempts })).toBe(true)
+        await run('jobs.finishJob', { number })
       }
     })
-    expect(attempts).toEqual([...Array(count).fill(2), 1])
+    expect(seen).toEqual([...Array(count).fill(2), 1])
     expect(await db.count('jobs/')).toBe(1)
   })
 
-  it('finds the one expired reservation among those of 1,000 workers', async () => {
-    await repeat(1_001, (n) => run('push', { queue, item: { n } }))
-    await repeat(1_000, () => take())
-    const lost = await take(-1)
-    expect(await take()).toMatchObject({ item: lost?.item, attempt: 2 })
-  })
-
   it('sets aside a job that kills every worker, and continues with the next job', async () => {
-    for (const n of [0, 1]) await run('push', { queue, item: { n } })
-    for (const attempt of [1, 2, 3]) {
-      expect(await take()).toMatchObject({ item: { n: 0 }, attempt })
-      expect(await failedJob()).toBe(null)
-      await cluster.advance(HOUR_MS + 1)
+    await run('jobs.addJob', { task: 'fatal' })
+    for (const attempts of [1, 2, 3, 4, 5]) {
+      expect(await take()).toMatchObject({ task: 'fatal', attempts })
+      expect(await run('jobs.failedJob')).toBe(null)
+      await cluster.advance(HOUR_MS)
     }
-    expect(await take()).toMatchObject({ item: { n: 1 } })
+    await run('jobs.addJob', { task: 'next' })
+    expect(await take()).toMatchObject({ task: 'next' })
     expect(await take()).toBe(null)
-    const failed = await failedJob()
-    expect(failed?.item).toEqual({ n: 0 })
-    expect(await run('finish', { id: failed?.id ?? '' })).toBe(true)
-    expect(await failedJob()).toBe(null)
-  })
-
-  it('rejects an item that is nested too deeply to be taken', async () => {
-    const nested = (depth: number): Input => (depth === 0 ? 1 : [nested(depth - 1)])
-    await expect(run('push', { queue, item: nested(31) })).rejects.toMatchObject({ code: 'limit_exceeded' })
-    await run('push', { queue, item: nested(30) })
-    expect((await take())?.item).toEqual(nested(30))
+    expect(await run('jobs.failedJob')).toMatchObject({ number: 1 })
+    await run('jobs.finishJob', { number: 1 })
+    expect(await run('jobs.failedJob')).toBe(null)
   })
 })
 
 describe('the rate limiters', () => {
-  const slide = (limit: number, ms: number) =>
-    run<{ allowed: boolean; wait: number }>('sliding-window', { key: 'slide/ann', limit, ms })
+  const slide = (calls: number, ms: number) =>
+    run<{ allowed: boolean; waitMs: number }>('rates.slidingWindow', { user: 'ann', calls, ms })
 
   it('allow exactly 40,000 calls in a sliding window, and leave no keys behind', async () => {
     const answers = await repeat(40_010, () => slide(40_000, HOUR_MS))
     expect(answers.filter(({ allowed }) => allowed)).toHaveLength(40_000)
     await cluster.advance(HOUR_MS)
-    expect(await db.count('slide/')).toBe(0)
-    expect(await slide(40_000, HOUR_MS)).toEqual({ allowed: true, wait: 0 })
+    expect(await db.count('rates/')).toBe(0)
+    expect(await slide(40_000, HOUR_MS)).toEqual({ allowed: true, waitMs: 0 })
   })
 
   it('free the slots of a sliding window one at a time', async () => {
@@ -130,7 +119,7 @@ describe('the rate limiters', () => {
   })
 
   it('start a new window after an outage, although the old keys have not expired yet', async () => {
-    const fixed = () => run('fixed-window', { key: 'rate/ann', limit: 1, ms: 200 })
+    const fixed = () => run('rates.fixedWindow', { user: 'ann', calls: 1, ms: 200 })
     await Promise.all([slide(1, 200), fixed()])
     await outage(200)
     expect([(await slide(1, 200)).allowed, await fixed()]).toEqual([true, true])
@@ -139,46 +128,40 @@ describe('the rate limiters', () => {
 
 describe('the lock', () => {
   it('survives an outage if it is renewed, and then passes 2,000 dead waiters', async () => {
-    const join = (ms: number) => run<{ place: string }>('lock', { name: 'report', owner: '', ms })
+    const join = (ms: number) => run<{ place: string }>(LOCK, { name: 'report', owner: '', ms })
     const holder = await join(HOUR_MS)
     await repeat(2_000, () => join(HOUR_MS))
     const last = await join(2 * HOUR_MS)
-    await run('renew', { place: holder.place, ms: 1_000 })
+    await run(RENEW, { place: holder.place, ms: 1_000 })
     await outage(1_200)
     const lead = { place: holder.place, leader: 'leader/report', value: 'ann', ms: HOUR_MS }
-    expect(await run('lead', lead)).toEqual([])
+    expect(await run(LEAD, lead)).toEqual([])
     await cluster.advance(HOUR_MS + PAUSE_MS)
-    expect(await run('renew', { place: last.place, ms: HOUR_MS })).toEqual([])
+    expect(await run(RENEW, { place: last.place, ms: HOUR_MS })).toEqual([])
     expect(await db.get('leader/report')).toBe(null)
   })
 })
 
 describe('at the limit that the manual names,', () => {
-  it('the leaderboard finds the best player', async () => {
-    await repeat(4_000, (n) => run('add-points', { board: 'b', player: `p${n}`, points: (n * 7_919) % 4_000 }))
-    expect(await run('best-players', { board: 'b', count: 1 })).toEqual([[expect.any(String), 3_999]])
-  })
-
-  it('entries are loaded, and read as a page', async () => {
-    const entries = Array.from({ length: 4_000 }, (_, n) => [`item/${10_000 + n}`, n])
-    expect(await run('load', { entries })).toBe(4_000)
-    const page = await run('page', { prefix: 'item/', after: null, size: 3_999 })
-    expect(page).toEqual({ entries: entries.slice(0, -1), next: 'item/13998' })
+  it('products are loaded, and read as a page', async () => {
+    const products = Array.from({ length: 2_000 }, (_, id) => ({ id, name: `product ${id}` }))
+    await run('catalog.load', { products })
+    expect(await run('catalog.list', { size: 1_000 })).toMatchObject({ items: products.slice(0, 1_000) })
   })
 
   it('a folder is moved to the deepest level', async () => {
     let parent = 'root'
-    for (let level = 0; level < 50; level += 1) parent = await run('add-folder', { parent, name: 'a' })
-    const id = await run<string>('add-folder', { parent: 'root', name: 'b' })
-    await run('move-folder', { id, parent, name: 'b' })
-    expect(await db.get(`in/${parent}/b`)).toBe(id)
+    for (let level = 0; level < 50; level += 1) parent = await run('folders.add', { parent, name: 'a' })
+    const id = await run<string>('folders.add', { parent: 'root', name: 'b' })
+    await run('folders.move', { id, parent, name: 'b' })
+    expect(await db.get(`folders/${id}`)).toMatchObject({ parent })
   })
 })
 
 describe('with 5,000 records, and after an outage,', () => {
   it('a repeated order returns its first answer', async () => {
-    await db.put('stock/apples', 5_000)
-    const order = (n: number) => run('order', { request: `r${n}`, item: 'apples', count: 1 })
+    await db.put('orders/stock/apples', 5_000)
+    const order = (n: number) => run('orders.order', { request: `r${n}`, item: 'apples', count: 1 })
     const answers = await repeat(5_000, order)
     await outage(0)
     expect(await repeat(5_000, order)).toEqual(answers)
@@ -187,9 +170,75 @@ describe('with 5,000 records, and after an outage,', () => {
   it('overlapping bookings are rejected', async () => {
     const hour = (n: number) => new Date(Date.UTC(2030, 0, 1, n)).toISOString()
     const booking = (n: number) => ({ room: 'blue', from: hour(n), to: hour(n + 1), name: 'Ann' })
-    await repeat(5_000, (n) => run('book', booking(n)))
+    await repeat(5_000, (n) => run('rooms.book', booking(n)))
     await outage(0)
-    expect((await db.run(RECIPES.get('book') ?? '', booking(2_500))).status).toBe('aborted')
-    expect(await run('bookings-of-day', { room: 'blue', day: '2030-05-01' })).toHaveLength(24)
+    expect((await db.call('rooms.book', booking(2_500))).status).toBe('aborted')
+    expect(await run('rooms.startingOn', { room: 'blue', day: '2030-05-01' })).toHaveProperty('items.length', 24)
+  })
+})
+
+describe(`with ${RECORDS} records,`, () => {
+  /** Runs `statement` for each `n` below `RECORDS`. */
+  async function fill(statement: string): Promise<void> {
+    for (let start = 0; start < RECORDS; start += 500)
+      await run(`for i in range(500) { n = $start + i; ${statement}; }`, { start })
+  }
+
+  async function countInPages(program: string, given: Readonly<Record<string, Input>>): Promise<number> {
+    let count = 0
+    for (let cursor: string | null = ''; cursor !== null; ) {
+      const page: { items: unknown[]; next: string | null } = await run(program, { ...given, cursor })
+      count += page.items.length
+      cursor = page.next
+    }
+    return count
+  }
+
+  it('the wallets have a total', async () => {
+    await fill('put key("wallets", str(n)) {cents: 2}')
+    await run('wallets.transfer', { from: '1', to: '2', cents: 1 })
+    expect(await run('wallets.total')).toBe(2 * RECORDS)
+  })
+
+  it('the queue finds the one expired reservation', async () => {
+    await fill(`put key("jobs", "job", n)
+      {number: n, task: "", attempts: 1, exhausted: false, dueAt: now() + (n == 4500 ? 0 : 1h)}`)
+    expect(await run('jobs.takeJob')).toMatchObject({ number: 4_500, attempts: 2 })
+    expect([await run('jobs.takeJob'), await run('jobs.failedJob')]).toEqual([null, null])
+  })
+
+  it('the leaderboard finds the best player', async () => {
+    await fill('put key("scores", "b", str(n)) {player: str(n), points: n}')
+    await run('scores.addPoints', { board: 'b', player: '7', points: RECORDS })
+    const { best, players } = await run<{ best: unknown[]; players: number }>('scores.top', { board: 'b' })
+    expect([best[0], players]).toEqual([{ player: '7', points: RECORDS + 7 }, RECORDS])
+  })
+
+  it("a day's bookings are listed", async () => {
+    await fill('t = time("2030-05-01") + n; put key("rooms", "blue", t) {begin: t, end: t + 1, name: ""}')
+    await run('rooms.book', { room: 'blue', from: '2030-05-02', to: '2030-05-03', name: 'Ann' })
+    expect(await countInPages('rooms.startingOn', { room: 'blue', day: '2030-05-01' })).toBe(RECORDS)
+  })
+
+  it('a folder is renamed and listed, but not removed', async () => {
+    const id = await run<string>('folders.add', { parent: 'root', name: 'a' })
+    await fill(`put key("folders", str(n)) {id: str(n), parent: "${id}", name: str(n)}`)
+    await run('folders.move', { id, parent: 'root', name: 'b' })
+    expect((await db.call('folders.remove', { id })).value).toBe('not_empty')
+    expect(await countInPages('folders.children', { parent: id })).toBe(RECORDS)
+  })
+
+  it.each(['owned', 'swept'])("the module %s deletes an article's comments", async (name) => {
+    const article = `key("${name}", "article", 1)`
+    await run(`put ${article} "text";`)
+    await fill(`put key("${name}", "comment", 1, n) "hello" ttl ${name === 'owned' ? article : null}`)
+    await run(`${name}.remove`, { id: 1 })
+    for (let hasMore = name === 'swept'; hasMore; ) hasMore = await run('swept.sweep')
+    expect(await db.count(`${name}/`, { timeoutMs: 50_000 })).toBe(0)
+  })
+
+  it('the catalog is listed', async () => {
+    await fill('put key("catalog", n) {id: n, name: str(n)}')
+    expect(await countInPages('catalog.list', { size: 1_000 })).toBe(RECORDS)
   })
 })

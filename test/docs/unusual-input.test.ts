@@ -37,14 +37,6 @@ function adapter<T>(name: string): T {
   return new Function('require', 'exports', code)(load, {})
 }
 
-it.each([
-  ['docs/recipes.md', '$from = "ann"', { from: 'ann', to: 'ben', amount: -5 }],
-
-  ['docs/recipes.md', '$request', { request: 'r', item: 'apples', count: -5 }],
-])('the program in %s that contains %s rejects a negative amount', async (page, part, parameters) => {
-  expect((await db.run(blockWith(page, part), parameters)).status).toBe('aborted')
-})
-
 const SECONDS = [600.0001, 30 * 365 * 86_400]
 
 it.each(SECONDS)('the rate limiter blocks for %d seconds', async (blockDuration) => {

@@ -29,7 +29,7 @@ export function StartingPoints({ onOpen }: StartingPointsProps) {
                 {EXAMPLES.filter((example) => example.topic === topic).map(({ name, program, entered }) => (
                   <li key={name}>
                     <button type="button" onClick={() => onOpen(program, entered)}>
-                      {name.replaceAll('-', ' ')}
+                      {name}
                     </button>
                   </li>
                 ))}

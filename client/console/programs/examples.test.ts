@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { explain } from '../../../lang/tools/explain.ts'
+import { parametersIn } from '../../../lang/tools/parameters.ts'
+import { openLocal } from '../../local.ts'
 import { examplesIn } from './examples.ts'
+import { runBody } from './parameters.ts'
 
 const EXAMPLES = examplesIn(readFileSync(new URL('../../../docs/recipes.md', import.meta.url), 'utf8'))
 
@@ -9,15 +11,17 @@ test('parses a recipe into an example with its parameters', () => {
   expect(EXAMPLES[0]).toEqual({
     topic: 'Counter',
     name: 'increment',
-    program: 'put $key get $key + $by;\nreturn get $key;',
-    entered: { key: 'visits', by: '1' },
+    program: expect.stringMatching(/^module counters;\n\nkey counter.*\n\nexport program increment/),
+    entered: { name: 'visits', by: '1' },
   })
 })
 
-test('every example compiles, and supplies exactly the parameters that it uses', () => {
-  expect(EXAMPLES.length).toBeGreaterThan(20)
-  for (const { program, entered } of EXAMPLES) {
-    const names = explain(program).parameters.map(({ name }) => name)
-    expect(Object.keys(entered).sort()).toEqual(names.sort())
+test('every example supplies exactly its parameters, and commits without a deployment', async () => {
+  expect(EXAMPLES).toHaveLength(14)
+  await using db = await openLocal()
+  for (const { name, program, entered } of EXAMPLES) {
+    expect(Object.keys(entered)).toEqual(parametersIn(program))
+    const { status } = await db.run(program, JSON.parse(runBody(program, entered)).parameters)
+    expect([name, status]).toEqual([name, 'committed'])
   }
 })

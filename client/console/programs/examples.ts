@@ -1,4 +1,6 @@
-import { isJson, type ParameterInputs } from './parameters.ts'
+import { compileModule } from '../../../lang/module/module.ts'
+import { format } from '../../../lang/tools/format.ts'
+import type { ParameterInputs } from './parameters.ts'
 
 /** A program from the recipes in the documentation. */
 export interface Example {
@@ -9,44 +11,30 @@ export interface Example {
   readonly entered: ParameterInputs
 }
 
-/** Matches a heading, or a code block that contains a named program. A module's block has a file name instead. */
-const PART = /^## (.+)$|^```decree ([\w-]+)\n([\s\S]*?)^```$/gm
+/** Matches a heading, or a code block that contains a module. */
+const PART = /^## (.+)$|^```decree \w+\.decree\n([\s\S]*?)^```$/gm
 
-/** Matches a comment with parameter values on a program's first line, such as `// $key = "visits"`. */
-const PARAMETERS = /^\/\/ (\$.+)\n/
+/** Matches a program that has example arguments, such as `// Example: name=visits by=1`. */
+const EXAMPLE = /^\/\/ Example: (.+)\nexport program (\w+)/gm
 
-/** Extracts the named programs from the text of docs/recipes.md. */
+/** Matches an argument without spaces. Its value may be quoted for a shell. */
+const ARGUMENT = /(\w+)='?([^\s']+)/g
+
+/**
+ * Extracts the programs with example arguments from the text of docs/recipes.md. Each becomes a module with one export,
+ * which runs without a deployment unless it reads an index.
+ */
 export function examplesIn(recipes: string): readonly Example[] {
   let topic = ''
   const examples: Example[] = []
-  for (const [, heading, name, text = ''] of recipes.matchAll(PART)) {
-    if (heading !== undefined) topic = heading
-    else if (name !== undefined) {
-      const given = PARAMETERS.exec(text)?.[1] ?? ''
-      examples.push({
-        topic,
-        name,
-        program: text.replace(PARAMETERS, '').trimEnd(),
-        entered: parseParameterValues(given),
-      })
+  for (const [, heading, source = ''] of recipes.matchAll(PART)) {
+    topic = heading ?? topic
+    for (const [, given = '', name = ''] of source.matchAll(EXAMPLE)) {
+      const program = compileModule(source).programs.find((each) => each.name === name)
+      if (program === undefined) throw new Error(`the recipe "${topic}" does not export ${name}`)
+      const entered = Object.fromEntries(Array.from(given.matchAll(ARGUMENT), (match) => match.slice(1)))
+      examples.push({ topic, name, program: format(program.text).trimEnd(), entered })
     }
   }
   return examples
-}
-
-/** Parses a list of parameter values, such as `$key = "visits", $by = 1`. */
-function parseParameterValues(text: string): ParameterInputs {
-  const pairs = text === '' ? [] : text.split(/, (?=\$\w+ = )/)
-  return Object.fromEntries(
-    pairs.map((pair) => {
-      const [name = '', value = ''] = pair.split(/ = (.*)/s)
-      return [name.slice(1), unquoteIfSafe(value)]
-    }),
-  )
-}
-
-/** Unquotes a JSON string, unless its contents could be mistaken for JSON, as in `"12"`. */
-function unquoteIfSafe(json: string): string {
-  const value: unknown = JSON.parse(json)
-  return typeof value === 'string' && !isJson(value) ? value : json
 }
