@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
+import { Agent, request } from 'node:http'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -20,7 +22,7 @@ let admin: Admin
 let db: Database
 
 beforeAll(async () => {
-  nodes = await startHttpCluster(3)
+  nodes = await startHttpCluster(3, async () => ['--rotate', 'off', '--suspect', '2s'])
   const { addresses: servers, directory } = nodes.cluster
   const { secret: token } = await administer(servers).tokens.add({ name: 'ops', admin: true }, LONG_TIMEOUT)
   admin = administer({ servers, token })
@@ -34,9 +36,9 @@ afterAll(async () => {
 })
 
 /** Starts a script with a new token, and collects the lines that it prints. */
-async function startScript(script: string, token: NewToken) {
+async function startScript(script: string, token: NewToken, http = nodes.http) {
   const { secret } = await admin.tokens.add(token, LONG_TIMEOUT)
-  const env = { PATH: process.env.PATH, DECREE_TOKEN: secret, NODES: nodes.http.map((at) => `http://${at}`).join() }
+  const env = { PATH: process.env.PATH, DECREE_TOKEN: secret, NODES: http.map((at) => `http://${at}`).join() }
   // -S hides all packages outside the standard library.
   const child = spawn('python3', ['-S', script], {
     cwd: nodes.cluster.directory,
@@ -47,13 +49,12 @@ async function startScript(script: string, token: NewToken) {
   const lines: string[] = []
   const output = createInterface(child.stdout).on('line', (line) => lines.push(line))
   const exitStatus = new Promise((resolve) => child.on('close', resolve))
-  return { input: child.stdin, output, lines, exitStatus }
+  return { input: child.stdin, output, lines, exitStatus, secret }
 }
 
 it('lock.py waits for a lock that the library holds, and releases it', async () => {
-  await admin.modules.deploy(fileIn(PAGE, 'locks.decree'), LONG_TIMEOUT)
   const held = await db.lock('report')
-  const script = await startScript('lock.py', { name: 'reporter', call: ['locks.*'] })
+  const script = await startScript('lock.py', { name: 'reporter', read: ['lock/'], write: ['lock/'] })
   await waitFor('the script to poll twice', async () => {
     const { value } = await db.run('queue = scan "lock/"; return len(queue) == 2 && version (queue[0][0]) >= 2;')
     return value === true
@@ -64,6 +65,63 @@ it('lock.py waits for a lock that the library holds, and releases it', async () 
   expect(Number(script.lines[0]?.replace('fencing token ', ''))).toBeGreaterThan(held.token)
   expect(await db.count('lock/')).toBe(0)
 })
+
+const TTL_MS = 3_000
+/** One slow call from each of these callers takes much longer than `TTL_MS` in total. */
+const CALLERS = 1_000
+const SLOW_PROGRAM = 'put "row" sum([n * n % 7 for n in range($steps)]);'
+
+/** Renews a lock until its input closes, and prints whether it holds the lock. */
+const HOLDER = `import select, sys
+from lock import lock
+with lock("busy", ${TTL_MS}) as (*_, renew):
+    while not select.select([sys.stdin], [], [], ${TTL_MS / 10_000})[0]:
+        print(renew(), flush=True)
+`
+
+it.each(['leader', 'follower'])(
+  'lock.py keeps its lock while its own token overloads the HTTP port of a %s',
+  async (role) => {
+    const { addresses, directory } = nodes.cluster
+    await waitFor('the first node to lead', () => admin.handOff({ to: addresses[0]! }))
+    const at = nodes.http[role === 'leader' ? 0 : 1]!
+    writeFileSync(join(directory, 'holder.py'), HOLDER)
+    const holder = await startScript('holder.py', { name: role, read: ['lock/'], write: ['lock/', 'row'] }, [at])
+    await waitFor('the lock', () => holder.lines.length > 0)
+
+    const agent = new Agent({ keepAlive: true })
+    onTestFinished(() => agent.destroy())
+    /** Resolves with the HTTP status, or with the error of the connection. */
+    const post = (steps: number, timeoutMs = 600_000) =>
+      new Promise((resolve) => {
+        const headers = { authorization: `Bearer ${holder.secret}`, 'idempotency-key': randomUUID() }
+        request(`http://${at}/v1/run?warnings=false&timeoutMs=${timeoutMs}`, { method: 'POST', agent, headers })
+          .on('response', (response) => response.resume().on('end', () => resolve(response.statusCode)))
+          .on('error', resolve)
+          .end(JSON.stringify({ program: SLOW_PROGRAM, parameters: { steps } }))
+      })
+    let committed = 0
+    const callers = Array.from({ length: CALLERS }, async () => {
+      while ((await post(10_000)) === 200) committed += 1
+    })
+    await waitFor('an ordinary call to fail', async () => [503, 504].includes(Number(await post(1, TTL_MS / 3))))
+    committed = 0
+
+    // The holder pauses for a tenth of its time to live, so the lock cannot survive these renewals unless they run.
+    const goal = holder.lines.length + 12
+    await Promise.race([holder.exitStatus, waitFor('the renewals', () => holder.lines.length >= goal, 90_000)])
+    expect(holder.lines.slice(0, goal)).toEqual(Array(goal).fill('True'))
+    expect(committed).toBeGreaterThan(0)
+    // Without priority, each of the renewals would wait for about one call of every caller.
+    expect(committed).toBeLessThan(6 * CALLERS)
+
+    agent.destroy()
+    await Promise.all(callers)
+    holder.input.end()
+    expect(await holder.exitStatus).toBe(0)
+  },
+  120_000,
+)
 
 it('transfer.py runs each transfer once and watch.py keeps up, despite node crashes and redeployments', async () => {
   const { cluster } = nodes

@@ -20,7 +20,7 @@ export function runBody(program: string, entered: ParameterInputs): string {
   return `{"program":${JSON.stringify(program)},"parameters":{${parameters.join()}}}`
 }
 
-export function isJson(text: string): boolean {
+function isJson(text: string): boolean {
   try {
     JSON.parse(text)
     return true
