@@ -133,7 +133,7 @@ function workloadLine(options: Options): string {
     case 'live':
       return `${keys} live queries on one follower, each reading five records through an index; ${options.rounds} rounds of ${times}`
     case 'queue':
-      return 'The queue of docs/recipes.md: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
+      return 'A queue: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
     case 'oneShots':
       return 'One-shot Execute requests, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
     case 'modules':

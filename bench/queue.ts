@@ -8,7 +8,7 @@ import { type Column, type Findings, type ReportProgress, tableOf } from './repo
 import { describeMemoryGrowth, mebibytes, ownBytes, type ResourceUsage, resourceUsageOf } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
-/** The programs from the queue recipe in docs/recipes.md. */
+/** The programs of a queue without reservations. */
 const PUSH = `last = get ($queue + "/last") + 1;
 put ($queue + "/last") last;
 put ($queue + "/item/" + slice("00000000000" + str(last), -12)) $item;`
