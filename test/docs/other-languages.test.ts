@@ -66,21 +66,19 @@ it('lock.py waits for a lock that the library holds, and releases it', async () 
   expect(await db.count('lock/')).toBe(0)
 })
 
-const TTL_MS = 3_000
-/** One slow call from each of these callers takes much longer than `TTL_MS` in total. */
 const CALLERS = 1_000
 const SLOW_PROGRAM = 'put "row" sum([n * n % 7 for n in range($steps)]);'
 
 /** Renews a lock until its input closes, and prints whether it holds the lock. */
 const HOLDER = `import select, sys
 from lock import lock
-with lock("busy", ${TTL_MS}) as (*_, renew):
-    while not select.select([sys.stdin], [], [], ${TTL_MS / 10_000})[0]:
+with lock("busy") as (*_, renew):
+    while not select.select([sys.stdin], [], [], 0.3)[0]:
         print(renew(), flush=True)
 `
 
 it.each(['leader', 'follower'])(
-  'lock.py keeps its lock while its own token overloads the HTTP port of a %s',
+  'the renewals of lock.py overtake calls with the same token that overload the HTTP port of a %s',
   async (role) => {
     const { addresses, directory } = nodes.cluster
     await waitFor('the first node to lead', () => admin.handOff({ to: addresses[0]! }))
@@ -104,10 +102,9 @@ it.each(['leader', 'follower'])(
     const callers = Array.from({ length: CALLERS }, async () => {
       while ((await post(10_000)) === 200) committed += 1
     })
-    await waitFor('an ordinary call to fail', async () => [503, 504].includes(Number(await post(1, TTL_MS / 3))))
+    await waitFor('an ordinary call to fail', async () => [503, 504].includes(Number(await post(1, 1_000))))
     committed = 0
 
-    // The holder pauses for a tenth of its time to live, so the lock cannot survive these renewals unless they run.
     const goal = holder.lines.length + 12
     await Promise.race([holder.exitStatus, waitFor('the renewals', () => holder.lines.length >= goal, 90_000)])
     expect(holder.lines.slice(0, goal)).toEqual(Array(goal).fill('True'))

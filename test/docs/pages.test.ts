@@ -173,7 +173,7 @@ describe('the language reference', () => {
   })
 
   it('lists the cost of each operation', () => {
-    const rows = tableRows(page, 'Cost').map(([what = '', cost]) => [cost, /^\d+/.exec(what)?.[0]])
+    const rows = tableRows(page, 'Prices').map(([what = '', cost]) => [cost, /^\d+/.exec(what)?.[0]])
     const units = Object.entries(costs).map(([name, n]) =>
       name.endsWith('PerUnit') ? ['1', `${n}`] : [`${n}`, undefined],
     )

@@ -20,7 +20,10 @@ it("the README's example prints what the README shows", async () => {
   const cwd = stage.folder(page)
   for (const { note, text } of [module!, application!]) writeFileSync(join(cwd, note), `${stage.localize(text)}\n`)
 
-  const script = withCompiledScripts(commands!.text).replace('npx ', `${join(ROOT, 'node_modules/.bin')}/`)
+  const script = withCompiledScripts(stage.localize(commands!.text)).replace(
+    'npx ',
+    `${join(ROOT, 'node_modules/.bin')}/`,
+  )
   const { status, stdout, stderr } = await runCommand(['sh', '-ec', script], { cwd })
   expect(status, stdout + stderr).toBe(0)
   expect(stdout.trimEnd().split('\n').at(-1)).toBe(output?.text)

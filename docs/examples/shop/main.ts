@@ -1,9 +1,7 @@
 import { connect } from 'decree'
-import { administer } from 'decree/admin'
 import { serve } from './server.js'
-import { deploy, Shop } from './shop.js'
+import { Shop } from './shop.js'
 
-await deploy(administer())
 const db = await connect()
 const shop = new Shop(db)
 await shop.addItem('apples', 100)

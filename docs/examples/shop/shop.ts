@@ -7,7 +7,7 @@ import type { Database, LiveOptions } from 'decree'
 import type { Admin } from 'decree/admin'
 import { type Cart, type History, type Job, type Storefront, shopClient, shopLive } from './shop.gen.js'
 
-/** Deploys the module and builds its indexes, which must exist before a `Shop` is used. */
+/** Deploys the module to a test's cluster. A release runs `decree-client deploy` instead. */
 export async function deploy({ modules }: Pick<Admin, 'modules'>): Promise<void> {
   await modules.deploy(await readFile(new URL('shop.decree', import.meta.url), 'utf8'))
 }
@@ -18,8 +18,8 @@ export class Shop {
   readonly #live: ReturnType<typeof shopLive>
 
   constructor(db: Database) {
-    this.#programs = shopClient(db)
-    this.#live = shopLive(db)
+    this.#programs = shopClient(db, { stored: true })
+    this.#live = shopLive(db, { stored: true })
   }
 
   async addItem(item: string, left: number): Promise<void> {
