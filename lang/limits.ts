@@ -149,4 +149,4 @@ export const PAGING_RECIPE = 'docs/recipes.md#pagination'
 export const GROWTH_GUIDE = 'docs/indexes.md#reads-that-grow'
 
 /** Does not suggest `limit`, which would silently truncate the result. */
-export const GROWTH_ADVICE = `count with an index, read with page, or delete through an owner; see ${GROWTH_GUIDE}`
+export const GROWTH_ADVICE = `count with an index, read with page, or write in smaller batches; see ${GROWTH_GUIDE}`

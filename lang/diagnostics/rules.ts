@@ -42,6 +42,7 @@ export const RULES = {
   'always-unique': { severity: 'warning', since: '0.6.0' },
   'empty-list': { severity: 'warning', since: '0.6.0' },
   'growing-read': { severity: 'warning', since: '0.6.0' },
+  'large-limit': { severity: 'warning', since: '0.6.0' },
 } as const
 
 export type Rule = keyof typeof RULES

@@ -6,6 +6,7 @@ import type { TypeObserver } from '../types/operations.ts'
 import type { Value } from '../value.ts'
 import type { CheckedProgram } from './check.ts'
 import { findGrowingReads } from './growing-reads.ts'
+import { findLargeLimits } from './large-limits.ts'
 import type { ResolvedModule } from './resolve.ts'
 import type { ModuleSource } from './source.ts'
 
@@ -22,7 +23,7 @@ export interface Findings {
   readonly findings: readonly ModuleFinding[]
   /** The findings that prevent a deployment. */
   readonly errors: ReadonlySet<ModuleFinding>
-  /** The warnings that only `check` and the editor show. They are not among `findings`. */
+  /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
   readonly growingReads: readonly ModuleFinding[]
 }
 
@@ -56,7 +57,9 @@ export function findingsOf(
   }
   const findings = source.locate(dated)
   const errors = findings.filter(({ severity, since }) => severity === 'error' && !isBefore(first, since))
-  const growing = suppressions.filter(findGrowingReads(module.programs))
+  const growing = suppressions.filter(
+    [...findGrowingReads(module.programs), ...findLargeLimits(programs, literals)].sort((a, b) => a.at - b.at),
+  )
   const growingReads = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
   return { findings, errors: new Set(errors), growingReads }
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { key } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
+import { compileModule } from '../../lang/module/module.ts'
 import { projectRoot } from '../support/commands.ts'
 
 const TICKETS = 4_000
@@ -53,17 +54,35 @@ function* records() {
   }
 }
 
+function statedFor(work: string): number {
+  const page = readFileSync(join(projectRoot(), 'docs/reference/language.md'), 'utf8')
+  return Number(new RegExp(`^\\| ${work} \\| ([\\d,]+) \\|$`, 'm').exec(page)?.[1]?.replace(',', ''))
+}
+
 it('a transaction fits as many records as the manual states, and not a fifth more', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-budget-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   await using db = await openLocal({ directory })
   await db.modules.deploy(MODULE)
   await db.load(records(), PATIENT)
-  const page = readFileSync(join(projectRoot(), 'docs/reference/language.md'), 'utf8')
   for (const [row, work] of Object.keys(WORK).entries()) {
-    const stated = Number(new RegExp(`^\\| ${work} \\| ([\\d,]+) \\|$`, 'm').exec(page)?.[1]?.replace(',', ''))
+    const stated = statedFor(work)
     const run = (n: number) => db.call(`budget.row${row}`, { n }, { ...PATIENT, dryRun: true })
     await expect(run(stated), work).resolves.toBeDefined()
     await expect(run(Math.round(1.2 * stated)), work).rejects.toMatchObject({ code: 'limit_exceeded' })
   }
 })
+
+it.each(Object.entries(WORK))(
+  'check warns if too many records are %s, but not at half the stated number',
+  (work, body) => {
+    const warningsAt = (share: number) => {
+      const limited = body
+        .replace('id in range(n)', 'id in (page ids() limit n).items')
+        .replace('limit n', `limit ${Math.round(share * statedFor(work))}`)
+      return compileModule(`${MODULE} key ids("ids", n: int): int; export program p() { ${limited} }`).growingReads
+    }
+    expect(warningsAt(0.5)).toEqual([])
+    expect(warningsAt(1.2)).toMatchObject([{ rule: 'large-limit' }])
+  },
+)

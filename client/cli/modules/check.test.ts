@@ -174,6 +174,7 @@ test('only check warns about growing reads, and it still succeeds', async () => 
     'for _, _p in scan post() from key(1) { n += _p.likes; }',
     'n += len(scan "log/" to "m");',
     'n += len(scan byTag() groups);',
+    'n += len(scan post() from key(1) to key(n));',
     'delete scan post();',
   ]
   const file = save(
@@ -181,7 +182,7 @@ test('only check warns about growing reads, and it still succeeds', async () => 
     `module blog; key post("post", id: int): {tag: string, likes: int};
     index byTag of post(tag) count(tag); export program p() { n = byTag("a").count;
       ${growing.join('\n')}
-      n += len(scan post() limit 5) + len(scan post() from key(1) to key(9));
+      n += len(scan post() limit 5);
       delete scan byTag("a"); // decree-ignore(growing-read)
       return [n, page post() limit 5];
     }`,
