@@ -96,6 +96,8 @@ export class Kubernetes extends Processes {
         'endpoint-reconciler-type': 'none',
         // This range need not be routable, because no traffic is ever sent to a service IP address.
         'service-cluster-ip-range': '10.96.0.0/24',
+        // By default, events expire after an hour, which the writers of a long run would take for lost writes.
+        'event-ttl': '24h',
         'tls-cert-file': serving.cert,
         'tls-private-key-file': serving.key,
         'token-auth-file': tokens,
