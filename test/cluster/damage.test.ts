@@ -12,12 +12,14 @@ import { fatalErrorOf } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
-import { commonState, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const SEED = 20
 const FLIPS = rounds(500, 30)
 const FLIPS_MS = 900_000
+/** On a busy machine, a node can take longer to start than a call's default timeout. */
+const AFTER_START = { timeoutMs: 30_000 }
 
 it(
   `after each of ${FLIPS} bit flips, a stopped node either still has every entry or reports the damage`,
@@ -82,7 +84,7 @@ it('a node keeps data that it cannot open until both other members are running',
     await expect(statusOf(address)).rejects.toThrow('waiting to be rebuilt')
     expect(existsSync(join(cluster.dataDirectory(address), 'damaged'))).toBe(false)
     cluster.start(absent)
-    expect(await db.get('a')).toBe(1)
+    expect(await db.get('a', AFTER_START)).toBe(1)
     await waitFor('equal states', () => commonState(cluster.addresses))
   }))
 
@@ -96,6 +98,7 @@ it('with damage on every node, each row with a good copy is repaired, and only t
       for (const n of [0, 1, 2, 3]) if (n !== index) flipBitIn(cluster.dataDirectory(address), `value-${n}`)
     }
     for (const address of cluster.addresses) cluster.start(address)
+    await leaderOf(cluster.addresses)
     for (const n of [0, 1, 2]) expect(await db.get(`k${n}`)).toBe(`value-${n}`)
     await expect(db.get('k3')).rejects.toThrow(/"k3" .* is damaged, and no other node has a copy/)
     await db.put('k3', 'new')
@@ -142,7 +145,7 @@ it('damaged access tokens are repaired, and admit no client without a token', ()
     for (const address of damaged) await logged(cluster, address, 'found damaged records')
     await expect(statusOf(damaged[0] ?? '')).rejects.toThrow('access token')
     cluster.start(sound)
-    expect(await db.get('a')).toBe(1)
+    expect(await db.get('a', AFTER_START)).toBe(1)
     await agree()
     expect(cluster.strays).toEqual([])
   }))
