@@ -1,11 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { key } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { compileModule } from '../../lang/module/module.ts'
-import { projectRoot } from '../support/commands.ts'
+import { readPage, tableRows } from './blocks.ts'
 
 const TICKETS = 4_000
 const PEOPLE = 1_000
@@ -55,8 +55,8 @@ function* records() {
 }
 
 function statedFor(work: string): number {
-  const page = readFileSync(join(projectRoot(), 'docs/reference/language.md'), 'utf8')
-  return Number(new RegExp(`^\\| ${work} \\| ([\\d,]+) \\|$`, 'm').exec(page)?.[1]?.replace(',', ''))
+  const row = tableRows(readPage('docs/reference/language.md'), 'Cost').find(([what]) => what === work)
+  return Number(row?.[1]?.replace(',', ''))
 }
 
 it('a transaction fits as many records as the manual states, and not a fifth more', async () => {
