@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
-import { noSkips, slowestFiles } from './test/support/reporters.ts'
+import { failureList, noSkips, slowestFiles } from './test/support/reporters.ts'
 
 const ALL = ['{lang,node,client,proto,test,bench}/**/*.test.ts']
 
@@ -97,6 +97,6 @@ export default defineConfig(({ mode }) => ({
     testTimeout: 60_000,
     hookTimeout: 60_000,
     allowOnly: false,
-    reporters: ['default', slowestFiles, noSkips],
+    reporters: ['default', slowestFiles, noSkips, failureList],
   },
 }))

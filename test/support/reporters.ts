@@ -1,4 +1,5 @@
-import type { Reporter, TestModule } from 'vitest/node'
+import { appendFileSync } from 'node:fs'
+import type { Reporter, SerializedError, TestModule } from 'vitest/node'
 
 const SLOWEST_COUNT = 20
 
@@ -32,4 +33,25 @@ export const noSkips: Reporter = {
     process.stderr.write(`${skipped.length} tests were skipped; every test must run.\n`)
     process.exitCode = 1
   },
+}
+
+/** Appends each failure to the file `DECREE_TEST_FAILURES` as soon as its test file ends. `.ci/run` prints that file last. */
+export const failureList: Reporter = {
+  onTestModuleEnd(module: TestModule) {
+    const file = module.relativeModuleId
+    listFailures(file, module.errors())
+    for (const suite of module.children.allSuites()) listFailures(`${file} > ${suite.fullName}`, suite.errors())
+    for (const test of module.children.allTests('failed'))
+      listFailures(`${file} > ${test.fullName}`, test.result().errors)
+  },
+  onTestRunEnd: (_modules, unhandled) => listFailures('unhandled error', unhandled),
+}
+
+function listFailures(name: string, errors: readonly SerializedError[] = []): void {
+  const list = process.env.DECREE_TEST_FAILURES
+  if (list === undefined) return
+  for (const { message, stack } of errors) {
+    const place = /[\w-]+\.test\.ts:\d+/.exec(stack ?? '')?.[0] ?? 'unknown line'
+    appendFileSync(list, `${name}\n  ${place}: ${String(message).slice(0, 500)}\n`)
+  }
 }
