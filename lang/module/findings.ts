@@ -24,7 +24,7 @@ export interface Findings {
   /** The findings that prevent a deployment. */
   readonly errors: ReadonlySet<ModuleFinding>
   /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
-  readonly growingReads: readonly ModuleFinding[]
+  readonly growthWarnings: readonly ModuleFinding[]
 }
 
 /**
@@ -60,8 +60,8 @@ export function findingsOf(
   const growing = suppressions.filter(
     [...findGrowingReads(module.programs), ...findLargeLimits(programs, literals)].sort((a, b) => a.at - b.at),
   )
-  const growingReads = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
-  return { findings, errors: new Set(errors), growingReads }
+  const growthWarnings = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
+  return { findings, errors: new Set(errors), growthWarnings }
 }
 
 /** The first release that accepts the module's syntax. */

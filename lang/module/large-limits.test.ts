@@ -11,7 +11,7 @@ program save(t: Task) { put task(t.id) t; }
 program saveAll(found: {items: [Task], next: string?}) { for t in found.items { save(t); } }`
 
 const rulesOf = (body: string) =>
-  compileModule(`${PRELUDE} export program p(n: int) { ${body} }`).growingReads.map(({ rule }) => rule)
+  compileModule(`${PRELUDE} export program p(n: int) { ${body} }`).growthWarnings.map(({ rule }) => rule)
 
 it.each([
   ['return scan flag() limit N;', 4_000, 4_001],
@@ -20,6 +20,12 @@ it.each([
   ['for k, t in scan byState("a") limit N { put k t; }', 100, 200],
   ['all = scan task() limit N; for k, t in all { put k t; }', 100, 200],
   ['for _, t in scan task() limit N { k = task(t.id); put k t; }', 100, 200],
+  ['for k, t in scan task() limit N { if t.id == n { put k t; break; } }', 2_000, 4_001],
+  ['for k, t in scan task() limit N { if t.id == n { put k t; } else { save(t); } }', 100, 200],
+  ['for k, t in scan task() limit N { t.tags = [k for k in t.tags]; put k t; }', 100, 200],
+  ['found = [k for k, _ in scan task() limit N]; for each in found { delete each; }', 200, 400],
+  ['delete scan task() limit min(n, N);', 200, 400],
+  ['for _, _ in scan flag() limit 2 { delete scan task() limit N; }', 100, 400],
   ['saveAll(page task() limit N);', 100, 200],
   ['return [page byTag(t.state) limit 100 for _, t in scan task() limit N];', 20, 40],
 ])('%s fits with a limit of %d, but not %d', (body, small, large) => {

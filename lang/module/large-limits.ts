@@ -1,4 +1,4 @@
-import type { DeclaredKey, Expression, Scan } from '../ast.ts'
+import type { Block, Comprehension, DeclaredKey, Expression, For, Scan } from '../ast.ts'
 import type { Finding } from '../diagnostics/rules.ts'
 import { costs, GROWTH_GUIDE, limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -24,20 +24,28 @@ interface Estimate {
 
 /**
  * Finds each scan whose literal `limit` allows more records than the program can process within its budget. The
- * estimate assumes small values, that every branch runs, and that a write changes every index of its key.
+ * estimate assumes small values, that the most expensive branch runs, and that a write changes every index of its key.
  */
 export function findLargeLimits(programs: readonly CheckedProgram[], literals: readonly Value[]): readonly Finding[] {
   const upkeep = upkeepCosts(programs[0]?.indexes ?? new Map())
-  const lengthOf = (source: Source): number =>
-    typeof source !== 'string' && source.limit?.type === 'literal' ? Number(literals[source.limit.slot]) || 1 : 1
+  const capOf = (node: Expression | null): number => {
+    if (node?.type === 'call' && node.name === 'min') return Math.min(...node.args.map(capOf))
+    return node?.type === 'literal' ? Number(literals[node.slot]) : Number.POSITIVE_INFINITY
+  }
+  const lengthOf = (source: Source): number => {
+    const cap = typeof source === 'string' ? 1 : capOf(source.limit)
+    return Number.isFinite(cap) ? cap : 1
+  }
 
   const estimate = memoize(({ declaration, callees, keys, indexes }: CheckedProgram): Estimate => {
     const perRecord = new Map<Source, number>()
     const sources = new Map<string, Source | undefined>(declaration.parameters.map(({ name }) => [name, name]))
     const keyVariables = new Map<string, DeclaredKey | undefined>()
+    let loopDepth = 0
 
     const sourceOf = (node: Expression | undefined): Source | undefined => {
       if (node?.type === 'variable') return sources.get(node.name)
+      if (node?.type === 'comprehension' && node.condition === null) return sourceOf(node.each)
       if (node?.type !== 'path') return node?.type === 'scan' ? node : undefined
       const isItems = node.steps.every((step) => step.type === 'member' && step.name === 'items')
       return isItems ? sourceOf(node.target) : undefined
@@ -45,27 +53,45 @@ export function findLargeLimits(programs: readonly CheckedProgram[], literals: r
     const keyOf = (node: Expression): DeclaredKey | undefined => {
       if (node.type === 'call') return keys.get(node.name) ?? indexes.get(node.name)?.key
       if (node.type === 'scan') return keyOf(node.prefix)
+      if (node.type === 'comprehension') return keyOf(node.item.type === 'variable' ? node.each : node.item)
       return node.type === 'variable' ? keyVariables.get(node.name) : undefined
     }
     const recordCost = (node: Expression): number => {
       const type = keyOf(node)?.value
       return type?.kind === 'record' ? FIELD_COST * type.fields.length : 0
     }
-    /** Charges `cost` to each element of the list, and returns the total. */
+    /** Charges `cost` to each element of the list, and returns the total. An excess is reported for this list alone. */
     const forEach = (list: Expression | undefined, cost: number): number => {
       const source = sourceOf(list)
       if (source === undefined) return cost
       perRecord.set(source, (perRecord.get(source) ?? 0) + cost)
-      return cost * lengthOf(source)
+      const all = cost * lengthOf(source)
+      return all > limits.costMax ? cost : all
     }
     const total = (nodes: readonly (TreeNode | null)[]): number =>
       nodes.reduce((sum, node) => sum + (node === null ? 0 : costs.step + costOf(node)), 0)
 
+    const loopCost = (loop: For | Comprehension): number => {
+      const [name] = loop.names
+      const [listCost, shadowed] = [costOf(loop.each), keyVariables.get(name)]
+      keyVariables.set(name, keyOf(loop.each))
+      loopDepth += 1
+      const bodyCost = total(childrenOf(loop).filter((child) => child !== loop.each))
+      loopDepth -= 1
+      if (loop.type === 'comprehension') keyVariables.set(name, shadowed)
+      return listCost + forEach(loop.each, bodyCost)
+    }
+    /** A branch that leaves its loop runs for one element at most. */
+    const branchCost = (body: Block): number => {
+      const cost = total(body)
+      return loopDepth > 0 && ['break', 'return', 'abort'].includes(body.at(-1)?.type ?? '') ? 0 : cost
+    }
+
     const costOf = (node: TreeNode): number => {
-      if (node.type === 'for' || node.type === 'comprehension') {
-        const listCost = costOf(node.each)
-        keyVariables.set(node.names[0], keyOf(node.each))
-        return listCost + forEach(node.each, total(childrenOf(node).filter((child) => child !== node.each)))
+      if (node.type === 'for' || node.type === 'comprehension') return loopCost(node)
+      if (node.type === 'if') {
+        const bodies = [...node.branches.map(({ body }) => body), node.otherwise]
+        return total(node.branches.map(({ condition }) => condition)) + Math.max(...bodies.map(branchCost))
       }
       const cost = total(childrenOf(node))
       switch (node.type) {

@@ -64,7 +64,7 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
     const exported = checkExports(module, programs)
     const lints = programs.flatMap(({ facts }) => facts.lints)
     const notes = notesOf(text, lints, literals)
-    const { findings, errors, growingReads } = findingsOf(module, programs, source, literals, observe)
+    const { findings, errors, growthWarnings } = findingsOf(module, programs, source, literals, observe)
     const newer = notes.flatMap(({ rule, since, ...note }) =>
       rule && since ? { ...note, ...RULES[rule], rule, since } : [],
     )
@@ -76,7 +76,7 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
         ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
       ),
       errors,
-      growingReads,
+      growthWarnings,
       syntax: syntaxOf(module),
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,

@@ -107,7 +107,7 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
   switch (block.language) {
     case 'decree':
       if (isModuleFile(block))
-        return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [], growingReads: [] })
+        return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [], growthWarnings: [] })
       return checkProgram(page, block)
     case 'table':
       return checkExamples(block)

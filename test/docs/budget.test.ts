@@ -80,7 +80,7 @@ it.each(Object.entries(WORK))(
       const limited = body
         .replace('id in range(n)', 'id in (page ids() limit n).items')
         .replace('limit n', `limit ${Math.round(share * statedFor(work))}`)
-      return compileModule(`${MODULE} key ids("ids", n: int): int; export program p() { ${limited} }`).growingReads
+      return compileModule(`${MODULE} key ids("ids", n: int): int; export program p() { ${limited} }`).growthWarnings
     }
     expect(warningsAt(0.5)).toEqual([])
     expect(warningsAt(1.2)).toMatchObject([{ rule: 'large-limit' }])

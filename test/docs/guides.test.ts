@@ -15,7 +15,7 @@ it.each(TABLES)(
     const rows = examplesOf(table)
     expect(rows).not.toEqual([])
     const source = [module.text, ...rows.map(({ line, text }) => `export program row${line}() { ${text} }`)].join('\n')
-    expect(compileModule(source)).toMatchObject({ notes: [], findings: [], growingReads: [] })
+    expect(compileModule(source)).toMatchObject({ notes: [], findings: [], growthWarnings: [] })
     await using db = await openLocal()
     await db.modules.deploy(module.text)
     const { name } = await db.modules.deploy(source)

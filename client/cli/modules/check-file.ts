@@ -63,7 +63,7 @@ export async function compileFile(file: string, encoding?: string, isStrict = fa
  */
 export function moduleProblems(file: string, text: string, module: Module, isStrict: boolean): readonly Problem[] {
   const { notes, errors } = module
-  const findings = isStrict ? [...module.findings, ...module.growingReads] : module.findings
+  const findings = isStrict ? [...module.findings, ...module.growthWarnings] : module.findings
   const fails = (finding: ModuleFinding) => (isStrict ? finding.severity === 'error' : errors.has(finding))
   return [
     ...locate(file, text, 'error', [...notes, ...findings.filter(fails)]),
