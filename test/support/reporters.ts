@@ -35,7 +35,7 @@ export const noSkips: Reporter = {
   },
 }
 
-/** Appends each failure to the file `DECREE_TEST_FAILURES` as soon as its test file ends. `.ci/run` prints that file last. */
+/** Appends each failure to the file `FAILED_TESTS` as soon as its test file ends. `.ci/run` prints that file last. */
 export const failureList: Reporter = {
   onTestModuleEnd(module: TestModule) {
     const file = module.relativeModuleId
@@ -48,7 +48,7 @@ export const failureList: Reporter = {
 }
 
 function listFailures(name: string, errors: readonly SerializedError[] = []): void {
-  const list = process.env.DECREE_TEST_FAILURES
+  const list = process.env.FAILED_TESTS
   if (list === undefined) return
   for (const { message, stack } of errors) {
     const place = /[\w-]+\.test\.ts:\d+/.exec(stack ?? '')?.[0] ?? 'unknown line'
