@@ -31,7 +31,8 @@ function simulate(directory: string, options: readonly string[]): Promise<Comman
   })
 }
 
-describe('a simulated cluster', () => {
+// A seed can take over a minute while it shares the cores with the clusters of other tests.
+describe('a simulated cluster', { timeout: 300_000 }, () => {
   const seeds = Array.from({ length: rounds(5, 1) }, (_, index) => String(index + 1))
   const runs = ['3', '5'].flatMap((nodes) => seeds.map((seed) => [nodes, seed] as const))
 
