@@ -140,6 +140,13 @@ async function expectDoneAfter(ms: number, closing: { readonly state: string }):
   expect(closing.state).toBe('done')
 }
 
+test('close releases the lock although the handlers of the failed calls take longer than its time limit', async () => {
+  const { leader, db, write } = await open()
+  const handled = write().catch(() => vi.advanceTimersByTime(10_000))
+  await Promise.all([db.close(), handled, leader.serve()])
+  expect([leader.places.size, leader.writesWithoutLock]).toEqual([0, 0])
+})
+
 test('close gives up after 3 s without a confirmation, even if renewals succeed, and leaves the lock to expire', async () => {
   const { leader, db, lock, waiter, write } = await open(6_000)
   const [writing, closing, releasing] = [observe(write()), observe(db.close()), observe(db.close().then(lock.release))]

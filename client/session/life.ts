@@ -111,8 +111,7 @@ export class Life {
     const stage = { type: 'cancelling' as const, responses: 0, ended: new Promise<void>((resolve) => (end = resolve)) }
     // The session must see the new stage while it fails its calls.
     this.#stage = stage
-    // The confirmation usually waits behind the writes, so keep waiting while the cluster works through those.
-    void this.#within(LIMITS.closeLocksMs, session.cancelWrites(), () => stage.responses).then((isConfirmed) => {
+    void this.#awaitConfirmation(session.cancelWrites(), () => stage.responses).then((isConfirmed) => {
       if (isConfirmed === true) this.#stage = { type: 'releasing', ended: this.#awaitReleases(session) }
       else this.#end(session)
       // On a closed session the releases fail, but they still stop the renewals and notify the holders.
@@ -121,8 +120,15 @@ export class Life {
     })
   }
 
-  async #awaitReleases(session: Parts['session']): Promise<void> {
+  /** The confirmation usually waits behind the writes, so keep waiting while the cluster works through those. */
+  async #awaitConfirmation(confirmed: Promise<boolean>, progress: () => number): Promise<boolean | undefined> {
     // Thousands of calls may just have failed. The time that their handlers take must not count towards the limit.
+    await nextTurn()
+    return this.#within(LIMITS.closeLocksMs, confirmed, progress)
+  }
+
+  async #awaitReleases(session: Parts['session']): Promise<void> {
+    // The releases begin only after this call, and so do the holders' handlers.
     await nextTurn()
     await this.#within(LIMITS.closeLocksMs, Promise.allSettled(this.#lockWork))
     this.#end(session)
