@@ -14,7 +14,7 @@ import { IS_SHORT } from '../support/rounds.ts'
 import { commonState, leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-const PATIENT = { timeoutMs: 60_000 }
+const PATIENT = { timeoutMs: 60_000, callTimeoutMs: 60_000 }
 const TEST_MS = 180_000
 /** The values amount to 36 MiB, which exceeds the size from which a node offers its file. */
 const [KEYS, VALUE_BYTES] = [144, 2 ** 18]

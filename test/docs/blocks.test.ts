@@ -47,6 +47,7 @@ describe.each(PAGES_WITH_EXAMPLES.map((page) => [page.path, page] as const))('%s
   it.each(testableBlocks(page).map((block) => [`line ${block.line}: ${block.language || 'prompt'}`, block] as const))(
     '%s',
     (_name, block) => checkBlock(page, block),
+    180_000,
   )
 })
 

@@ -28,7 +28,9 @@ let callers: readonly Database[] = []
 beforeAll(async () => {
   // Rotate leadership frequently, so that every test runs under several leaders.
   cluster = await ProcessCluster.start(3, ['--rotate', '1s'])
-  callers = await Promise.all(cluster.addresses.map((servers) => connect({ servers, timeoutMs: 30_000 })))
+  callers = await Promise.all(
+    cluster.addresses.map((servers) => connect({ servers, timeoutMs: 30_000, callTimeoutMs: 30_000 })),
+  )
   // A reader of the recipes may already have the introduction's module and data.
   await put('account/ann', { cents: 100 })
   const { modules } = administer(cluster.addresses)

@@ -38,7 +38,7 @@ export class Stage {
   readonly #scriptsRun = new Set<string>()
 
   static async open(nodes = 3): Promise<Stage> {
-    const cluster = await ProcessCluster.start(nodes, ['--history-time', '300s'])
+    const cluster = await ProcessCluster.start(nodes, ['--history-time', '300s', '--suspect', '3s'])
     const session = await stopOnError(cluster, () => connectSession({ servers: cluster.addresses, timeoutMs: 30_000 }))
     return new Stage(cluster, session)
   }

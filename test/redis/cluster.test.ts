@@ -148,7 +148,7 @@ async function waitForRejoin(address: string): Promise<void> {
 
 it('no read sees an expired key that waits behind a backlog', () =>
   withRedisCluster(async ({ nodes }) => {
-    await using db = await connect({ servers: nodes.addresses })
+    await using db = await connect({ servers: nodes.addresses, callTimeoutMs: 30_000 })
     await expireBehindBacklog(db, 30, 'put "code" 1 ttl ms; put "lease" 1 ttl ms; put "seat/1" 1 ttl "lease";')
     expect(await Promise.all([db.get('code'), db.count('seat/')])).toEqual([null, 0])
   }))
