@@ -94,7 +94,8 @@ export default defineConfig(({ mode }) => ({
     // Quick mode uses an extra worker, because many tests spend their time waiting. The slow tests start additional
     // processes themselves.
     maxWorkers: availableParallelism() + (mode === 'quick' ? 1 : 0),
-    testTimeout: 60_000,
+    // The default mode runs the long form of each test, which has many times as many rounds.
+    testTimeout: mode === 'test' ? 300_000 : 60_000,
     hookTimeout: 60_000,
     allowOnly: false,
     reporters: ['default', slowestFiles, noSkips, failureList],
