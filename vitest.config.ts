@@ -58,13 +58,16 @@ const LONG = [
 ]
 
 /** The slowest files. They start first, because starting one of them last would leave CPUs idle until it finishes. */
-const LONGEST = /test\/(package\/install|docs\/(blocks|life)|sim\/sim|cluster\/(comparison|doctor|migrate))\.test\.ts$/
+const LONGEST = [
+  /test\/(package\/install|docs\/(blocks|life)|sim\/sim|damage\/campaign|language\/(agreement|deployable))\.test\.ts$/,
+  /test\/cluster\/(comparison|doctor|migrate|recovery)\.test\.ts$/,
+]
 
 /** Runs the `LONGEST` files first. Without timings from an earlier run, Vitest would order files only by size. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
-    const isLong = ({ moduleId }: TestSpecification) => LONGEST.test(moduleId)
+    const isLong = ({ moduleId }: TestSpecification) => LONGEST.some((pattern) => pattern.test(moduleId))
     return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))]
   }
 }
