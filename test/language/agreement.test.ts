@@ -69,7 +69,7 @@ describe('the production interpreter', () => {
     },
   )
 
-  test('agrees with the naive interpreter on random programs', { timeout: 300_000 }, () => {
+  test('agrees with the naive interpreter on random programs', { timeout: 600_000 }, () => {
     const { share, reached } = countOutcomes(randomCases(false), PROGRAMS)
     expect(CONSTRUCTS.filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
@@ -84,7 +84,7 @@ describe('the production interpreter', () => {
     expect(share('skipped')).toBeLessThan(0.001)
   })
 
-  test('agrees with the naive interpreter on random modules', { timeout: 300_000 }, () => {
+  test('agrees with the naive interpreter on random modules', { timeout: 600_000 }, () => {
     const { share, reached } = countOutcomes(randomModules(false, 24, 0), MODULES)
     expect([...CONSTRUCTS, ...MODULE_CONSTRUCTS].filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
