@@ -8,6 +8,7 @@ key flag("flag", id: int): bool;
 index byState of task(state) count(state);
 index byTag of task(tags) count(tags);
 program save(t: Task) { put task(t.id) t; }
+program stored(t: Task) { save(t); return t.id; }
 program saveAll(found: {items: [Task], next: string?}) { for t in found.items { save(t); } }`
 
 const rulesOf = (body: string) =>
@@ -26,6 +27,7 @@ it.each([
   ['found = [k for k, _ in scan task() limit N]; for each in found { delete each; }', 200, 400],
   ['delete scan task() limit min(n, N);', 200, 400],
   ['for _, _ in scan flag() limit 2 { delete scan task() limit N; }', 100, 400],
+  ['for _, t in scan task() limit N { n = t.id > n ? stored(t) : stored(t); }', 100, 200],
   ['saveAll(page task() limit N);', 100, 200],
   ['return [page byTag(t.state) limit 100 for _, t in scan task() limit N];', 20, 40],
 ])('%s fits with a limit of %d, but not %d', (body, small, large) => {
@@ -39,3 +41,9 @@ it.each([
   'found = page task() limit 1000; found = page task() limit 1; saveAll(found);',
   'found = page task() limit 1000; for _ in found.items[0].tags { save(found.items[0]); }',
 ])('%s is not reported', (body) => expect(rulesOf(body)).toEqual([]))
+
+it('does not take a program named min for the built-in function', () => {
+  const programs =
+    'program min(a: int, b: int) { return a / b; } export program p(n: int) { delete scan task() limit min(400, n); }'
+  expect(compileModule(`${PRELUDE} ${programs}`).growthWarnings).toEqual([])
+})

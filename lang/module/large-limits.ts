@@ -28,8 +28,9 @@ interface Estimate {
  */
 export function findLargeLimits(programs: readonly CheckedProgram[], literals: readonly Value[]): readonly Finding[] {
   const upkeep = upkeepCosts(programs[0]?.indexes ?? new Map())
+  const isMinBuiltIn = !programs.some(({ declaration }) => declaration.name === 'min')
   const capOf = (node: Expression | null): number => {
-    if (node?.type === 'call' && node.name === 'min') return Math.min(...node.args.map(capOf))
+    if (node?.type === 'call' && node.name === 'min' && isMinBuiltIn) return Math.min(...node.args.map(capOf))
     return node?.type === 'literal' ? Number(literals[node.slot]) : Number.POSITIVE_INFINITY
   }
   const lengthOf = (source: Source): number => {
@@ -92,6 +93,10 @@ export function findLargeLimits(programs: readonly CheckedProgram[], literals: r
       if (node.type === 'if') {
         const bodies = [...node.branches.map(({ body }) => body), node.otherwise]
         return total(node.branches.map(({ condition }) => condition)) + Math.max(...bodies.map(branchCost))
+      }
+      if (node.type === 'conditional') {
+        const values = [...node.choices.map(({ value }) => value), node.otherwise]
+        return total(node.choices.map(({ condition }) => condition)) + Math.max(...values.map(costOf))
       }
       const cost = total(childrenOf(node))
       switch (node.type) {
