@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { Client, credentials } from '@grpc/grpc-js'
 import { describe, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
@@ -33,6 +34,7 @@ describe('a server that receives SIGTERM', () => {
     for (const address of addresses) cluster.start(address)
     await leaderOf(addresses)
     await using db = await connect({ servers: addresses, timeoutMs: 30_000 })
+    const admin = administer({ servers: addresses })
     let isDone = false
     const counts = Array.from({ length: CALLERS }, () => 0)
     const caller = async (n: number) => {
@@ -52,6 +54,8 @@ describe('a server that receives SIGTERM', () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       await progress(100)
       const leader = await leaderOf(cluster.addresses)
+      // A node that is still catching up after its restart cannot be the successor.
+      await waitFor('the followers to catch up', async () => (await admin.readyToStop(leader)).ready)
       const handoffs = async () => {
         const followers = addresses.filter((address) => address !== leader)
         const [first, second] = await Promise.all(followers.map(metricsOf).map(handoffsAt))
