@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { DecreeError } from '../../client/index.ts'
-import { type ProcessCluster, withCluster } from '../support/cluster.ts'
+import { connect, DecreeError } from '../../client/index.ts'
+import { withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 import { rounds } from '../support/rounds.ts'
 import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
@@ -37,10 +37,12 @@ describe('three processes under load', () => {
   it(
     'keep all acknowledged writes when all three are killed simultaneously',
     () =>
-      withCluster([], async (cluster, db) => {
+      withCluster([], async (cluster) => {
+        // The calls in flight must outlast the restart, which takes several seconds on a busy machine.
+        await using db = await connect({ servers: cluster.addresses, timeoutMs: 30_000, callTimeoutMs: 30_000 })
         const load = new Load(db)
         await load.progress(500)
-        await killAll(cluster)
+        await cluster.killAll()
         for (const address of cluster.addresses) cluster.start(address)
         await load.progress(100)
         await load.verify()
@@ -77,7 +79,3 @@ describe('three processes under load', () => {
     120_000,
   )
 })
-
-async function killAll(cluster: ProcessCluster): Promise<void> {
-  await Promise.all(cluster.addresses.map((address) => cluster.kill(address)))
-}
