@@ -2,6 +2,8 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { readDirectory } from '../../client/admin/backup/directory.ts'
+import { describeDirectory } from '../../client/admin/backup/periods.ts'
 import { openBackupAt } from '../../client/admin/backup/recovery.ts'
 import { administer } from '../../client/admin.ts'
 import type { Value } from '../../client/index.ts'
@@ -15,8 +17,11 @@ import { rounds } from '../support/rounds.ts'
 import { areFullyConnected } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-const POINTS = rounds(100, 10)
+const POINTS = rounds(100, 12)
+const CALLERS = 3
 const FAULTS = rounds(16, 2)
+/** After each fault, the backup must record this many consecutive transfers separately. */
+const EXACT_TRANSFERS_MIN = 20
 const PATIENT = { timeoutMs: 60_000 }
 
 /** Keys under `short/` expire during the test. They are left out, because they also expire after a restore. */
@@ -36,6 +41,19 @@ export program transfer(from: int, to: int) {
 }`
 
 type Truth = { timeMs: number; deployed: number; state: Value }
+type Transfer = Truth & { revision: number }
+
+/** Selects the transfers that lie strictly within the directory's last exact period. */
+async function inLastExactPeriod(backups: string, transfers: readonly Transfer[]): Promise<Transfer[]> {
+  const { periods } = await describeDirectory(await readDirectory(backups))
+  const period = periods.findLast(({ kind }) => kind === 'exact')
+  if (period === undefined) return []
+  const { from, to } = period
+  return transfers.filter(
+    ({ revision, timeMs }) =>
+      from.revision < revision && revision < to.revision && from.timeMs < timeMs && timeMs < to.timeMs,
+  )
+}
 
 it(
   'each restored point is a true state, although nodes and the backup were killed',
@@ -72,7 +90,8 @@ it(
       await caughtUp()
 
       const random = new Random(1)
-      const truths: (Truth & { revision: number })[] = []
+      const truths: Transfer[] = []
+      const exact: Transfer[] = []
       let isDone = false
       const transfer = async () => {
         const result = await db.call<Truth>('bank.transfer', { from: random.below(4), to: random.below(4) }, PATIENT)
@@ -89,24 +108,32 @@ it(
           await modules.deploy(bank(fault), PATIENT)
           cluster.start(victim)
           if (fault % 2 === 0) backup = start()
+          const earlier = truths.length
           await caughtUp()
+          const recorded = await waitFor('an exact period', async () => {
+            const found = await inLastExactPeriod(backups, truths.slice(earlier))
+            return found.length >= EXACT_TRANSFERS_MIN && found
+          })
+          exact.push(...recorded)
         }
         isDone = true
       }
-      await Promise.all([closedLoop(3, transfer), disturb()])
+      await Promise.all([closedLoop(CALLERS, transfer), disturb()])
       await caughtUp()
       expect((await runClient(['backups', backups])).stdout).not.toMatch(/^gap/m)
       await killAndWait(backup)
       truths.sort((a, b) => a.revision - b.revision)
 
-      const restored = new Set<number>()
       for (let n = 0; n < POINTS; n += 1) {
-        const wanted = random.pick(truths)
+        // On a slow machine, most transfers run while the backup restarts, and are recorded as one.
+        const isExact = n % 4 < 2
+        const wanted = random.pick(isExact ? exact : truths)
         const point =
           n % 2 === 0 ? ['--before', String(wanted.revision)] : ['--at', new Date(wanted.timeMs).toISOString()]
+        if (!isExact) point.push('--yes')
         const directory = mkdtempSync(join(cluster.directory, 'restored-'))
         const output = JSON.parse(
-          (await runClient(['restore', backups, ...point, '--directory', directory, '--json', '--yes'])).stdout,
+          (await runClient(['restore', backups, ...point, '--directory', directory, '--json'])).stdout,
         )
         expect(output).toEqual({
           status: 'done',
@@ -118,12 +145,13 @@ it(
         const { state = [], timeMs = 0, deployed = 0 } = truths[index] ?? {}
         if (n % 2 === 0) expect(output.revision).toBeLessThan(wanted.revision)
         expect(timeMs).toBeLessThanOrEqual(wanted.timeMs)
+        if (isExact && n % 2 === 0) expect(truths[index + 1]).toBe(wanted)
+        // A change has the time of its batch, which can be later than `now()`. A batch has at most one call per caller.
+        if (isExact) expect(index).toBeGreaterThanOrEqual(truths.indexOf(wanted) - CALLERS)
         await using local = await openLocal({ directory })
         expect((await local.run(`return ${STATE};`)).value).toEqual(state)
         expect([deployed, truths[index + 1]?.deployed]).toContain((await local.call('bank.current')).value)
-        restored.add(output.revision)
       }
-      expect(restored.size).toBeGreaterThan(POINTS / 5)
     }),
   rounds(600_000, 180_000),
 )
