@@ -74,3 +74,11 @@ test('a write after two idle hours commits once, even if the leader fails during
   await Promise.all([add(), leader.kill()])
   expect(await db.get('n')).toBe(2)
 })
+
+test('advancing the clock expires keys immediately after a restart of all nodes', async () => {
+  await db.put('brief', 1, { ttlMs: HOUR_MS })
+  await Promise.all(cluster.nodes.map((node) => node.kill()))
+  await Promise.all(cluster.nodes.map((node) => node.restart()))
+  await cluster.advance(HOUR_MS)
+  expect(await db.get('brief')).toBe(null)
+})

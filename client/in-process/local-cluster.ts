@@ -36,6 +36,8 @@ export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
 const CHANGE_TIMEOUT_MS = 10_000
+/** `advance` may have to wait for an election, and then for the 10 s during which no key expires after an outage. */
+const ADVANCE_TIMEOUT_MS = 30_000
 /** How far one call to `advance` may move the clock: 3,650 days, just under the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
@@ -148,7 +150,7 @@ export class LocalCluster implements Cluster {
     for (const { running } of this.nodes) running?.engine.advance(ms)
     const timeMs = this.#timeMs()
     const state = 'some expired keys have not been deleted'
-    await this.#pollUntil(deadlineOf({}, CHANGE_TIMEOUT_MS), state, (leader) => leader.hasSettled(timeMs))
+    await this.#pollUntil(deadlineOf({}, ADVANCE_TIMEOUT_MS), state, (leader) => leader.hasSettled(timeMs))
   }
 
   async add(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {

@@ -11,7 +11,7 @@ beforeEach(() => {
   nowMs = 0
   clockMs = null
   time = new Uptime(
-    { read: () => clockMs, readInitial: () => 7 } satisfies Partial<
+    { read: () => clockMs, readInitial: () => 7, advance: () => {} } satisfies Partial<
       Distances['clock']
     > as unknown as Distances['clock'],
     () => nowMs,
@@ -54,6 +54,15 @@ test('uptime starts with the first leader, continues over short gaps, and restar
   expect(uptimeAt(2_501)).toBe(0)
   ledAt(2_501)
   expect(uptimeAt(2_600)).toBe(99)
+})
+
+test('skipped time counts as uptime, even before the first tick after a start or an outage', () => {
+  for (const atMs of [100, 5_000]) {
+    nowMs = atMs
+    time.advance(60_000)
+    ledAt(atMs + 10)
+    expect(time.servedMs).toBe(60_010)
+  }
 })
 
 test('a node that has just started learns from its peers that there was no outage', () => {

@@ -60,6 +60,8 @@ export class Uptime {
    */
   advance(ms: number): void {
     this.#clock.advance(ms, this.#nowMs())
+    // End a current outage now. Otherwise the next tick would end it, and discard the skipped time.
+    this.recordAvailable()
     this.#sinceMs -= ms
     if (this.#clockBaseMs !== null) this.#clockBaseMs += ms
   }
