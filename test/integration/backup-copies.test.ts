@@ -276,14 +276,26 @@ describe('the archive command', () => {
 
   it.each(['SIGQUIT', 'SIGUSR2'] as const)('is killed with its children after a hard stop by %s', async (signal) => {
     const file = join(mkdtempSync(join(root, 'stop-')), 'pid')
-    const crash = '--import=data:text/javascript,process.on("SIGUSR2",()=>process.exit(1))'
+    // The client stays in `spawn` until the signal has been sent, as it can on a busy machine.
+    const preload = `import { ChildProcess } from 'node:child_process'
+      import { existsSync } from 'node:fs'
+      process.on('SIGUSR2', () => process.exit(1))
+      const { spawn } = ChildProcess.prototype
+      ChildProcess.prototype.spawn = function (options) {
+        const result = spawn.call(this, options)
+        while (!existsSync('${file}.sent'));
+        return result
+      }`
+    const crash = `--import=data:text/javascript,${encodeURIComponent(preload)}`
     const client = [process.execPath, crash, 'dist/client/main.js', '--server-ip', node.address]
     const command = `sh -c 'sleep 100 & echo $! > ${file}; wait' {path}`
     const args = ['backup', '--every', '1h', '--archive-command', command, newDirectory()]
     const child = spawn('sh', ['-c', 'ulimit -c 0; exec "$0" "$@"', ...client, ...args])
     onTestFinished(() => killAndWait(child))
     const pid = await pidIn(file)
-    await killAndWait(child, signal)
+    const exited = killAndWait(child, signal)
+    writeFileSync(`${file}.sent`, '')
+    await exited
     await waitFor('the child to exit', () => isGone(pid))
   })
 

@@ -1,10 +1,11 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: process IDs and signals involve neither the arguments nor the terminal.
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFile, readFile, stat, writeFile } from 'node:fs/promises'
 import { platform } from 'node:os'
 import { basename, join, resolve } from 'node:path'
+import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
@@ -111,15 +112,13 @@ export class Archive {
     )
     const timeout = Math.min(TIMER_MS_MAX, Math.round(COMMAND_MS_MAX + (await stat(path)).size / BYTES_PER_MS_MIN))
     signal.throwIfAborted()
-    // In a separate process group, the command can be killed with its children, and does not receive a Ctrl-C.
-    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], detached: platform() !== 'win32' })
+    const { child, release } = spawnGroup(program, args)
     let output = ''
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(-ERROR_CHARACTERS_MAX)
     })
     const waiting = AbortSignal.timeout(timeout)
     const limit = { signal: AbortSignal.any([signal, waiting]) }
-    const release = killGroupOnExit(child)
     const why = await once(child, 'exit', limit)
       .then(async ([status, name]) => {
         if (status !== 0) return `ended with ${name ?? `status ${status}`}`
@@ -143,15 +142,25 @@ export class Archive {
   }
 }
 
-/** Kills a command if this process exits or receives SIGQUIT. Returns a function that unregisters the handlers. */
-function killGroupOnExit(child: ChildProcess): () => void {
+/** Starts a command. Until `release` is called, the command is killed if this process exits or receives SIGQUIT. */
+function spawnGroup(program: string, args: readonly string[]) {
+  let child: ChildProcessByStdio<null, null, Readable>
   const kill = () => killGroup(child)
   const quit = (): void => {
     kill()
     process.kill(process.pid, 'SIGQUIT')
   }
+  const release = () => process.off('exit', kill).off('SIGQUIT', quit)
+  // Register the handlers first, because the command already runs before `spawn` returns.
   process.once('exit', kill).once('SIGQUIT', quit)
-  return () => process.off('exit', kill).off('SIGQUIT', quit)
+  try {
+    // In a separate process group, the command can be killed with its children, and does not receive a Ctrl-C.
+    child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], detached: platform() !== 'win32' })
+    return { child, release }
+  } catch (error) {
+    release()
+    throw error
+  }
 }
 
 /** Kills a command and the processes that it has started. */
