@@ -105,7 +105,7 @@ function compileModules() {
   logProgress('compiling')
   rmSync(STAGING, { recursive: true, force: true })
   const noCheck = flags['skip-types'] ? ['--noCheck'] : []
-  run('node_modules/.bin/tsc', ['-p', 'scripts/tsconfig.dist.json', '--outDir', STAGING, ...noCheck])
+  run('node_modules/typescript-native/bin/tsc', ['-p', 'scripts/tsconfig.dist.json', '--outDir', STAGING, ...noCheck])
   for (const output of [...BUNDLE_OUTPUTS, CONSOLE_DIRECTORY]) {
     if (existsSync(join('dist', output))) replace(join('dist', output), join(STAGING, output))
   }
