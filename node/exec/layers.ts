@@ -94,13 +94,15 @@ export class Layer implements Patch {
 
   /**
    * Sets a key's entry. The caller must add the entry's size to `bytes`, even when overwriting a key, because we may
-   * keep the old entry for watches.
+   * keep the old entry for watches. Of several writes in one revision, only the last is ever visible, so only it is kept.
    */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
     if (replaced === undefined) this.#keys?.add(key)
-    else if (this.isWatched) this.replaced.push([key, replaced])
-    else this.isWhole = false
+    else if (replaced.revision !== entry.revision) {
+      if (this.isWatched) this.replaced.push([key, replaced])
+      else this.isWhole = false
+    }
     this.#entries.set(key, entry)
     if (isInternalKey(key) && !isIndexEntry(key)) this.changesRules = true
     if (entry.expiresMs !== undefined) this.earliestExpiryMs = Math.min(this.earliestExpiryMs, entry.expiresMs)

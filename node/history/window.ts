@@ -2,7 +2,7 @@ import { valueBytes } from '../../lang/size.ts'
 import { isIndexKey } from '../../proto/wire/entries-format.ts'
 import { standalone } from '../codec/encoded-value.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
-import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
+import { type MergeObserver, type Patch, type PatchEntry, visibleReplaced } from '../store/index.ts'
 
 /** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
 export interface HistoryBounds {
@@ -165,9 +165,10 @@ export class HistoryWindow implements MergeObserver {
     return patch
   }
 
-  #replay({ revision, entries, replaced = [], isWhole = false }: Patch): void {
+  #replay(patch: Patch): void {
+    const { revision, entries, isWhole = false } = patch
     // No reader of the history sees indexes, and their entries would displace the changes to records.
-    const written = [...replaced, ...entries]
+    const written = [...visibleReplaced(patch), ...entries]
       .filter(([key]) => !isIndexKey(key))
       .sort(([, one], [, other]) => one.revision - other.revision)
     let bytes = 0

@@ -29,6 +29,7 @@ export {
   type PatchEntry,
   type ReplacedEntry,
   type SessionUpdate,
+  visibleReplaced,
   writeEntry,
   writeEntryFields,
 } from './patch.ts'

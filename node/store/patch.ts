@@ -17,7 +17,10 @@ export interface Patch {
   readonly timeMs: number
   readonly entries: ReadonlyMap<string, PatchEntry>
   readonly sessions: ReadonlyMap<string, SessionUpdate>
-  /** Entries that later transactions in the same batch have overwritten, in revision order. Only watches need them. */
+  /**
+   * Entries that later transactions in the same batch have overwritten, oldest first for each key. Only watches need
+   * them. Leaders up to 0.6.0 also list writes that their own transaction has overwritten, which readers must skip.
+   */
   readonly replaced?: readonly ReplacedEntry[]
   /**
    * Whether `entries` and `replaced` together contain every write in the batch. If so, the changes made by each
@@ -103,6 +106,17 @@ export function decodePatch(bytes: Uint8Array, readValue = longLivedValueReader(
   if (!isKnownFormat(format))
     throw new Error(`a patch of format ${format}; this node reads formats up to ${LATEST.entries}`)
   return { revision, timeMs, entries, sessions, replaced, isWhole }
+}
+
+/** Returns the writes in `replaced` that were the last to their key in their revision. */
+export function visibleReplaced({ entries, replaced = [] }: Patch): readonly ReplacedEntry[] {
+  const nextRevisions = new Map<string, number>()
+  const isVisible = ([key, { revision }]: ReplacedEntry): boolean => {
+    const next = nextRevisions.get(key) ?? entries.get(key)?.revision
+    nextRevisions.set(key, revision)
+    return next !== revision
+  }
+  return replaced.toReversed().filter(isVisible).reverse()
 }
 
 function readEntry(reader: WireReader, end: number, readValue: ReadValue): ReplacedEntry {

@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { KeyChange } from '../../proto/gen/decree/v1/store.ts'
+import { Layer } from '../exec/layers.ts'
+import { HistoryWindow } from '../history/index.ts'
 import { encodePatch } from '../store/index.ts'
 import { DecreeChanges } from './decree-changes.ts'
 import { DEFAULT_WATCH_OPTIONS } from './options.ts'
@@ -41,4 +44,39 @@ test('only the final state of each key is reported if a decree omits some overwr
   expect(whole.blocks[0]?.revisions).toEqual([2, 3])
   const part = read(0, encodePatch({ ...patch, replaced: [['k', entry(2)]] }))
   expect(part.blocks[0]?.revisions).toEqual([3])
+})
+
+describe('of several writes to a key in one revision, only the last one', () => {
+  const writes = [1, 1, 1, 2, 2].map((revision, version) => ['k', { revision, version, value: true }] as const)
+  const oldPatch = {
+    revision: 2,
+    timeMs: 1,
+    entries: new Map(writes),
+    sessions: new Map(),
+    replaced: writes.slice(0, -1),
+    isWhole: true,
+  }
+
+  test('is in a new decree', () => {
+    const layer = new Layer(0, 1)
+    layer.isWatched = true
+    for (const write of writes) layer.put(...write)
+    expect([...layer.replaced, ...layer.entries]).toEqual([writes[2], writes[4]])
+  })
+
+  test('reaches a watch if the leader runs 0.6.0', () => {
+    const block = read(0, encodePatch(oldPatch)).blocks[0]!
+    expect(block.keys.map((_, index) => KeyChange.decode(block.change(index)).version)).toEqual([2, 4])
+  })
+
+  test('enters the history if the leader runs 0.6.0', () => {
+    const window = new HistoryWindow()
+    window.open(0, 0)
+    window.chosen(1, oldPatch, 0)
+    window.settled()
+    expect(Array.from(window.changesAfter(0), ({ before, after }) => [before?.version, after.version])).toEqual([
+      [undefined, 2],
+      [2, 4],
+    ])
+  })
 })

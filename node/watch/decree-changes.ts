@@ -55,7 +55,7 @@ export class DecreeChanges implements DecreePosition {
   static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
     // If the decree cannot be split into transactions, send the last write to each key in a single batch.
-    const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
+    const batches = isWhole ? yield* groupByRevision(entries, replaced, bounds) : [entries]
     // Do not keep a much larger buffer alive, because only the body counts toward the cache's limit.
     const retained = body.buffer.byteLength > 1.25 * body.length ? unshared(body) : body
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(retained, batches, bounds), body)
@@ -125,19 +125,28 @@ export class DecreeChanges implements DecreePosition {
   }
 }
 
+/** Returns the transactions in order, each with one change per key. See `Patch.replaced`. */
 function* groupByRevision(
-  lists: readonly (readonly Change[])[],
+  entries: readonly Change[],
+  replaced: readonly Change[],
   { rowsAtOnce }: Bounds,
 ): Steps<Iterable<readonly Change[]>> {
-  const groups = new Map<number, Change[]>()
   let rows = 0
-  for (const list of lists) {
-    for (const change of list) {
-      const group = groups.get(change.revision)
-      if (group === undefined) groups.set(change.revision, [change])
-      else group.push(change)
-      if (++rows % rowsAtOnce === 0) yield rowsAtOnce
-    }
+  const latest = new Map<string, Change>()
+  const intermediate = new Set<Change>()
+  for (const change of replaced.length === 0 ? [] : replaced.concat(entries)) {
+    const earlier = latest.get(change.key)
+    if (earlier?.revision === change.revision) intermediate.add(earlier)
+    latest.set(change.key, change)
+    if (++rows % rowsAtOnce === 0) yield rowsAtOnce
+  }
+  const groups = new Map<number, Change[]>()
+  for (const change of entries.concat(replaced)) {
+    if (intermediate.has(change)) continue
+    const group = groups.get(change.revision)
+    if (group === undefined) groups.set(change.revision, [change])
+    else group.push(change)
+    if (++rows % rowsAtOnce === 0) yield rowsAtOnce
   }
   return Array.from(Float64Array.from(groups.keys()).sort(), (revision) => groups.get(revision) ?? [])
 }
