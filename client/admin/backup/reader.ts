@@ -45,7 +45,8 @@ export interface BackupFile {
 /** Callbacks for the pass that verifies a backup. */
 export interface BackupCheck {
   readonly onChecked?: ((entries: number) => void) | undefined
-  readonly onKey?: ((key: string) => void) | undefined
+  /** `read` parses the rest of the entry, which takes much longer than finding its key. */
+  readonly onKey?: ((key: string, read: () => PatchEntry) => void) | undefined
 }
 
 /**
@@ -60,7 +61,7 @@ export async function openBackup(path: string, { onChecked, onKey }: BackupCheck
     let next = await blocks.next()
     for (; next.done !== true; next = await blocks.next()) {
       mayHaveOwners ||= next.value.text.includes('"owner"')
-      if (onKey !== undefined) parseLines(path, next.value, (line) => onKey(parseKey(line)))
+      if (onKey !== undefined) parseLines(path, next.value, (line) => onKey(parseKey(line), () => parseEntry(line, '')))
       onChecked?.(next.value.entries)
     }
     return { ...next.value, mayHaveOwners, read: () => read(path, file), close: () => file.close() }

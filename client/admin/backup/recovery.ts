@@ -11,6 +11,7 @@ import { type Coverage, furthest } from './change-file.ts'
 import { type Chain, type Directory, readDirectory } from './directory.ts'
 import { describeDirectory, findEnd, followChain, type Period, periodText, pointText } from './periods.ts'
 import { type BackupFile, openBackup } from './reader.ts'
+import { Recount } from './recount.ts'
 import { type ClusterEnd, distanceFrom, type Point, selectChains } from './selection.ts'
 import { parseName } from './series.ts'
 
@@ -126,8 +127,10 @@ export async function recover(
     )
     if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
     let replaced = 0
-    const onKey = (key: string): void => {
+    const recount = new Recount(changes)
+    const onKey = (key: string, read: () => PatchEntry): void => {
       if (changes.has(key)) replaced += 1
+      else recount.add(key, read)
     }
     const base = await openBackup(chain.path, { onChecked, ...(changes.size > 0 && { onKey }) }).catch(DecreeError.from)
     if (base instanceof DecreeError) {
@@ -142,7 +145,9 @@ export async function recover(
         const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
         if (!(await confirm?.(warning))) throw invalid(warning)
       }
-      return withChanges(base, changes, replaced, reached)
+      const corrections = recount.corrections()
+      for (const change of corrections) changes.set(change.key, change)
+      return withChanges(base, changes, replaced, reached, corrections.length > 0)
     } catch (error) {
       await base.close()
       throw error
@@ -170,7 +175,7 @@ async function selectState(directory: Directory, at: Point | undefined, wanted: 
 /** The state at a point, as the latest change to each key since a backup. */
 interface Replay {
   readonly chain: Chain
-  readonly changes: ReadonlyMap<string, KeyChange>
+  readonly changes: Map<string, KeyChange>
   readonly reached: Coverage
   /** The period that contains the point. */
   readonly period: Period
@@ -215,6 +220,7 @@ function withChanges(
   changes: ReadonlyMap<string, KeyChange>,
   replaced: number,
   reached: Coverage,
+  isCorrected: boolean,
 ): BackupFile {
   const byKey = (a: PatchEntry, b: PatchEntry): number => compareKeys(a.key, b.key)
   const written = [...changes.values()].filter(({ value }) => value !== undefined).sort(byKey)
@@ -232,8 +238,10 @@ function withChanges(
     yield* pagesOf(written.slice(next))
   }
   const entries = base.trailer.entries - replaced + written.length
-  // The hash identifies the state, so that an interrupted restore resumes only with the same one.
-  const trailer = { entries, sha256: hash('sha256', `${base.head.cluster} ${reached.revision}`) }
+  // The hash identifies the state, so that an interrupted restore resumes only with the same one. A client of 0.6.0
+  // sends the state without corrections, in which the entries can have other positions.
+  const identity = `${base.head.cluster} ${reached.revision}${isCorrected ? ' corrected' : ''}`
+  const trailer = { entries, sha256: hash('sha256', identity) }
   const recovered = { revision: reached.revision, time: new Date(reached.timeMs) }
   return {
     recovered,

@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest'
+import { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { encodeValue } from '../../value.ts'
+import { asString } from '../../wire/parts.ts'
+import { Recount } from './recount.ts'
+
+const [GROUP, ALL] = ['\0x/1#sa\0', '\0x/12#']
+const BASE = { '\0x/1/sa\0sz\0k/1': 5, '\0x/1/sab\0sz\0k/2': 70, '\0x/12/sa\0k/1': true, 'k/1': 900 }
+
+function changeOf(key: string, value: string | number | boolean | null): KeyChange {
+  return { ...KeyChange.decode(new Uint8Array()), key, value: value === null ? undefined : encodeValue(value, key) }
+}
+
+it.each<[string, Record<string, string | number | null>, (string | undefined)[]]>([
+  ['keeps correct totals and their recount', { [GROUP]: '1 5 0 0 s', [ALL]: '1 0' }, []],
+  ['corrects a counter that was recorded only once', { [GROUP]: '2 505', [ALL]: '2 0' }, ['1 5', '1 0']],
+  ['counts new entries', { [GROUP]: '3 0', '\0x/1/sa\0sy\0k/3': -8 }, ['2 -3']],
+  ['deletes the counter of an empty group', { [GROUP]: '1 5', '\0x/1/sa\0sz\0k/1': null }, [undefined]],
+  ['leaves deleted and unknown counters alone', { [GROUP]: null, [ALL]: '?' }, []],
+])('a recount %s', (_, changes, expected) => {
+  const recount = new Recount(new Map(Object.entries(changes).map(([key, value]) => [key, changeOf(key, value)])))
+  for (const [key, value] of Object.entries(BASE)) if (!(key in changes)) recount.add(key, () => changeOf(key, value))
+  expect(recount.corrections().map(({ value }) => asString(value))).toEqual(expected)
+})

@@ -1,0 +1,42 @@
+import { isCounter, possibleCounters } from '../../../lang/indexes/catalog.ts'
+import { decodeCounter, encodeCounter, NO_TOTALS, type Totals } from '../../../lang/indexes/counters.ts'
+import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { encodeValue } from '../../value.ts'
+import { asInt, asString } from '../../wire/parts.ts'
+
+/**
+ * Recomputes the counters that change files have written, from the entries of their groups. A node of 0.6.0 reports an
+ * intermediate value of a counter if several of its records expire together, and a merged batch contains only that value.
+ */
+export class Recount {
+  readonly #groups = new Map<string, { readonly change: KeyChange; readonly recorded: Totals; actual: Totals }>()
+
+  /** `changes` contains the latest change to each key since the full backup. */
+  constructor(changes: ReadonlyMap<string, KeyChange>) {
+    for (const [key, change] of changes) {
+      // A deletion is always final, and the removal of an index deletes its counters before its entries.
+      const stored = isCounter(key) ? asString(change.value) : undefined
+      const recorded = stored === undefined ? undefined : decodeCounter(stored).totals
+      if (recorded !== undefined) this.#groups.set(key, { change, recorded, actual: NO_TOTALS })
+    }
+    for (const [key, change] of changes) if (change.value !== undefined) this.add(key, () => change)
+  }
+
+  /** Must be called for each key of the full backup that has no change. */
+  add(key: string, read: () => Pick<KeyChange, 'value'>): void {
+    for (const counter of this.#groups.size === 0 ? [] : possibleCounters(key)) {
+      const group = this.#groups.get(counter)
+      if (group === undefined) continue
+      group.actual = { count: group.actual.count + 1, sum: group.actual.sum + (asInt(read().value) ?? 0n) }
+    }
+  }
+
+  /** Returns the replacements for the changes that contain wrong totals. */
+  corrections(): readonly KeyChange[] {
+    return [...this.#groups.values()].flatMap(({ change, recorded, actual }) => {
+      if (recorded.count === actual.count && recorded.sum === actual.sum) return []
+      const counter = encodeCounter({ totals: actual })
+      return { ...change, value: counter === null ? undefined : encodeValue(counter, 'a counter') }
+    })
+  }
+}
