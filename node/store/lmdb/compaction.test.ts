@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { type FileRow, sealedRow, verifyChecksum } from '../checked/checksum.ts'
 import { COPY_DIRECTORY, isCompactionDue } from './compaction.ts'
 import { openLmdbTables } from './opening.ts'
 import type { LmdbTables } from './tables.ts'
@@ -33,23 +34,20 @@ describe('a data file', () => {
   }
 
   /** Writes many rows, then deletes 99% of them. */
-  async function fillAndEmpty(): Promise<void> {
+  async function fillAndEmpty(more: readonly FileRow[] = []): Promise<void> {
     const { tables } = await reopen()
     const all = Array.from({ length: ROWS }, (_, n) => n)
-    await tables.commit(all.map((n) => ({ table: 'entries', key: key(n), value: VALUE })))
-    await tables.commit([{ table: 'entries', key: LARGE, value: Buffer.alloc(2_000_000) }])
+    await tables.commit(all.map((n) => sealedRow('entries', key(n), VALUE)))
+    await tables.commit([sealedRow('entries', LARGE, Buffer.alloc(2_000_000))])
+    await tables.commit(more)
     const gone = all.filter((n) => n % 100 !== 0)
     await tables.commit(gone.map((n) => ({ table: 'entries', key: key(n), value: null })))
     await tables.close()
   }
 
-  /**
-   * Reads a value as text. `subarray` is needed because lmdb returns a buffer that is larger than its `length` property
-   * claims.
-   */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)
-    return bytes === undefined ? '' : Buffer.from(bytes.subarray(0, bytes.length)).toString()
+    return bytes === undefined ? '' : Buffer.from(verifyChecksum('entries', of, bytes)!).toString()
   }
 
   function expectRows(tables: LmdbTables): void {
@@ -69,13 +67,22 @@ describe('a data file', () => {
     const second = await reopen()
     expectRows(second.tables)
     // Overwrite the large value, so that the first commit after compaction frees many pages.
-    await second.tables.commit([{ table: 'entries', key: LARGE, value: VALUE }])
+    await second.tables.commit([sealedRow('entries', LARGE, VALUE)])
     await second.tables.close()
     const next = await reopen()
     expect([...second.reports, ...next.reports]).toEqual([])
     expect(textOf(next.tables, LARGE)).toBe(VALUE.toString())
     await next.tables.close()
     expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'lock.mdb'])
+  })
+
+  it('is not replaced by a copy with a row whose checksum is wrong', async () => {
+    await fillAndEmpty([{ table: 'sessions', key: key(1), value: VALUE }])
+    const { tables, reports } = await reopen()
+    expect(reports.at(-1)).toMatchObject({ failure: { message: 'a row in the table sessions is damaged' } })
+    expect(sizeOf()).toBeGreaterThan(10 * MIB)
+    expectRows(tables)
+    await tables.close()
   })
 
   it('is unaffected by the unfinished copy from an interrupted compaction', async () => {

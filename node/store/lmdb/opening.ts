@@ -2,13 +2,15 @@ import { closeSync, constants, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { open } from 'lmdb'
 import { reasonOf } from '../../shared/reason.ts'
-import { FILE_TABLES, type FileTable } from '../checked/checksum.ts'
+import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum.ts'
 import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import type { Table } from '../tables.ts'
 import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy, conversionOf } from './conversion.ts'
+import { loadOpen } from './library.ts'
 import { PAGE_BYTES } from './meta.ts'
+import { unpaddedKey } from './padding.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
 import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
@@ -53,7 +55,7 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
   if (!isCompactionDue(bytes, diskSpaceAt(tables.place).freeBytes)) return false
   onCompaction(bytes.reusable, null)
   try {
-    await copyTables(tables, null)
+    await copyTables(tables, requireIntact)
     return true
   } catch (thrown) {
     removeCopy(tables.place)
@@ -61,6 +63,14 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
     return false
   }
 }
+
+/** A row that was read wrongly must not replace the original. The free pages may also hold a good copy of a damaged row. */
+const requireIntact: Convert = (table, rows) =>
+  rows.map(({ key, value }) => {
+    if (verifyChecksum(table, unpaddedKey(key), value) === null)
+      throw new Error(`a row in the table ${table} is damaged`)
+    return { table, key, value }
+  })
 
 /** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
 async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
@@ -74,7 +84,7 @@ async function convertTables(tables: LmdbTables, convert: Convert): Promise<void
   }
 }
 
-async function copyTables(tables: LmdbTables, convert: Convert | null): Promise<void> {
+async function copyTables(tables: LmdbTables, convert: Convert): Promise<void> {
   const snapshot = tables.snapshot()
   try {
     await copySnapshot(tables.place, snapshot, convert)
@@ -115,21 +125,6 @@ export async function openTables(directory: string, noSync = false): Promise<Lmd
   } catch (thrown) {
     await root.close()
     throw unreadable(`the data file in ${directory}`, thrown)
-  }
-}
-
-/**
- * Imports lmdb on demand and returns its `open` function. Only stores with a data directory need lmdb, and its native
- * code may be missing from an application that is bundled into one file.
- */
-async function loadOpen(directory: string): Promise<typeof open> {
-  try {
-    // The annotation keeps webpack and Turbopack from bundling lmdb, which would then not find its native code.
-    return (await import(/* webpackIgnore: true */ 'lmdb')).open
-  } catch (thrown) {
-    const [reason] = reasonOf(thrown).split('\n')
-    const message = `${directory} cannot be used: the package lmdb, which has native code, cannot be loaded (${reason}).`
-    throw new StoreError('unusable', message, thrown)
   }
 }
 

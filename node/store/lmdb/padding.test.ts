@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { State } from '../../../proto/gen/decree/v1/record.ts'
-import { verifyChecksum } from '../checked/checksum.ts'
+import { sealedRow, verifyChecksum } from '../checked/checksum.ts'
 import { openLmdbStore, type Store } from '../index.ts'
 import { STATE_KEY } from '../state.ts'
 import { marks, merge } from '../testing/conformance.ts'
 import { changeFile, changeTable } from '../testing/damage.ts'
-import { unpaddedKey } from './padding.ts'
+import { FormatMark, unpaddedKey } from './padding.ts'
 import { Salvage } from './salvage.ts'
 
 /** In key order. Padding with NULs alone would make some of these keys equal. */
@@ -147,4 +147,9 @@ it('salvages short keys', async () => {
   salvage.close()
   expect(rows.map(({ key }) => String(key))).toEqual(KEYS)
   expect([...salvage.warnings]).toEqual([])
+})
+
+it('does not write back a state row whose checksum is wrong', () => {
+  const changes = [sealedRow('entries', Buffer.from('a'), Buffer.of(1))]
+  expect(new FormatMark().addTo(changes, Buffer.from('stale bytes of another row'))).toEqual(changes)
 })

@@ -57,8 +57,9 @@ export class FormatMark {
     const isMarked = state !== undefined && unmarked(STATE_KEY, state) !== state
     this.#isNeeded ||= isMarked || changes.some(writesPaddedRow)
     if (!this.#isNeeded) return changes
-    const first: FileChange[] =
-      isMarked || state === undefined ? [] : [{ table: 'state', key: STATE_KEY, value: state }]
+    // If the checksum is wrong, only the read may have failed. The next checkpoint then writes the row with its mark.
+    const isIntact = state !== undefined && verifyChecksum('state', STATE_KEY, state) !== null
+    const first: FileChange[] = isMarked || !isIntact ? [] : [{ table: 'state', key: STATE_KEY, value: state }]
     return [...first, ...changes].map((change) => {
       const { table, key, value } = change
       return table === 'state' && value !== null ? { ...change, value: marked({ key, value }) } : change

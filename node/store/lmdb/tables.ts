@@ -7,6 +7,7 @@ import { diskFullHint } from '../directory.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../state.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
+import { readFresh } from './library.ts'
 import { FormatMark, paddedKey, unmarked } from './padding.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
@@ -58,7 +59,7 @@ export class LmdbTables {
     if (reader !== undefined && !this.#readers.has(reader)) return undefined
     // lmdb's type declarations omit the second parameter.
     const rows: { getBinaryFast(key: Uint8Array, options: unknown): Buffer | undefined } = this.#tables[table]
-    return this.#attempt(() => rows.getBinaryFast(key, reader))
+    return this.#attempt(() => readFresh(this.place, () => rows.getBinaryFast(key, reader)))
   }
 
   /** Returns the result of `read`, or undefined if lmdb fails because of damage. */
@@ -82,7 +83,8 @@ export class LmdbTables {
 
   /** A committed row as it is stored, including any checksum. */
   stored(table: FileTable, key: Uint8Array): Uint8Array | undefined {
-    return this.#tables[table].get(key)
+    const stored = readFresh(this.place, () => this.#tables[table].getBinaryFast(key))
+    return stored && Buffer.from(stored.subarray(0, stored.length))
   }
 
   count(table: FileTable): number {
@@ -122,7 +124,7 @@ export class LmdbTables {
       })
     } catch (thrown) {
       const cause = await causeOf(thrown)
-      if (isOutOfMemory(cause)) throw cause
+      if (isOutOfMemory(cause) || cause instanceof StoreError) throw cause
       this.hasFailed ||= isDamage(cause)
       if (isDamage(cause))
         throw new StoreError(
@@ -146,6 +148,8 @@ export class LmdbTables {
       rows: (table, after) => {
         if (reader === undefined || !this.#readers.has(reader))
           throw new StoreError('corrupt', `the data file in ${this.place} is damaged.`)
+        // A range uses the same buffer as a single read, which throws if the buffer is stale.
+        this.stored('state', STATE_KEY)
         return this.#tables[table].getRange(rangeAfter(after, reader.transaction))
       },
       release: () => {
