@@ -36,7 +36,7 @@ export function changeReader(connector: Connector) {
        * Changes up to this revision are no longer available. A client that missed any of them must reload the full
        * state.
        */
-      forgotten: Math.max(collected, horizons.since),
+      forgotten: collected,
       rows,
     }
   }

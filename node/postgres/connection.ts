@@ -19,11 +19,6 @@ export interface ServerState {
    * configured address may now point to another server.
    */
   isLost: boolean
-  /**
-   * Whether `Ordering.raiseCounter` has brought this server's revision counter up to date. If the data was copied from
-   * another database server, the counter may lag behind the revisions that clients have already seen.
-   */
-  isRaised: boolean
   /** Whether the next connection must check for a pooler that shares connections. */
   mayBeShared: boolean
 }

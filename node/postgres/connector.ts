@@ -9,6 +9,7 @@ import {
   ConnectionLost,
   describeDatabaseError,
   failureKindOf,
+  INSUFFICIENT_PRIVILEGE,
   isStatementMismatch,
   isTlsError,
   PostgresRejection,
@@ -83,7 +84,7 @@ export class Connector {
   readonly #Client: typeof Client
   /** The store's id; null before the first connection. */
   #store: string | null = null
-  #server: ServerState = { isLost: false, isRaised: false, mayBeShared: true }
+  #server: ServerState = { isLost: false, mayBeShared: true }
 
   /**
    * Creates a connector. Throws a `PostgresRejection` if the URL is invalid or the PostgreSQL driver is not installed.
@@ -131,7 +132,7 @@ export class Connector {
    * the checks.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<OrderedConnection> {
-    if (this.#server.isLost) this.#server = { ...this.#server, isLost: false, isRaised: false }
+    if (this.#server.isLost) this.#server = { ...this.#server, isLost: false }
     const server = this.#server
     let client: Client
     try {
@@ -191,10 +192,8 @@ export class Connector {
     }
     this.#store ??= store
     connection.check({ store })
-    if (!server.isRaised && acceptsWrites) {
-      await ordering.raiseCounter()
-      server.isRaised = true
-    }
+    // Any new connection may be the first to reach another server.
+    if (acceptsWrites) await ordering.raiseCounter()
     return Object.assign(connection, { ordering })
   }
 
@@ -369,7 +368,6 @@ export class Connector {
 
 /** The SQLSTATE codes for a missing schema and a missing table. */
 const MISSING_TABLE_CODES: ReadonlySet<string> = new Set(['3F000', '42P01'])
-const INSUFFICIENT_PRIVILEGE = '42501'
 
 /** Loads the `pg` package on demand, because it is installed only by applications that use PostgreSQL. */
 async function loadClient(): Promise<typeof Client> {

@@ -100,3 +100,6 @@ export function describeDatabaseError(error: unknown): string {
   const first = error instanceof AggregateError ? (error.errors[0] as unknown) : error
   return reasonOf(first).replace(/\.$/, '')
 }
+
+/** The SQLSTATE code for a missing privilege. */
+export const INSUFFICIENT_PRIVILEGE = '42501'

@@ -38,7 +38,6 @@ export class Horizons {
   readonly #horizons: (Horizon & { readonly atMs: number })[] = []
   #floor = 0
   #highest = 0
-  #since = 0
 
   /**
    * Every Decree transaction with a revision below `floor` has finished. Other applications' transactions are ignored,
@@ -56,24 +55,6 @@ export class Horizons {
   /** Every transaction with this revision or a lower one has finished. */
   get ended(): number {
     return this.#horizons.at(-1)?.ended ?? 0
-  }
-
-  /**
-   * The earliest revision from which a client can resume watching. Normally 0.
-   *
-   * Revisions are derived from transaction ids, so they can go backwards if the data moves to another database server.
-   * A client that resumed from its old revision would then miss new changes.
-   */
-  get since(): number {
-    return this.#since
-  }
-
-  /**
-   * Prevents clients from resuming at any revision seen so far, which forces them to reload the full state. Call this
-   * if revisions have gone backwards (see `since`).
-   */
-  invalidateRevisions(): void {
-    this.#since = this.#highest + 1
   }
 
   /**

@@ -79,7 +79,10 @@ export interface Ordering {
   /** Call this after rolling back a batch that had a conflict. `retries` counts the batch's earlier attempts. */
   afterConflict(plan: Plan, retries: number, tookMs: number): Promise<Remedy>
 
-  /** Advances the revision counter past all revisions in use, so that none is issued twice. */
+  /**
+   * If the data has moved to another server, advances the revision counter so that no revision is issued twice, and
+   * makes all watches and live queries reload.
+   */
   raiseCounter(): Promise<void>
   /** Adds the current horizon to the `Horizons`, and keeps it moving. Returns the database's time in ms. */
   sampleHorizon(): Promise<number>

@@ -69,8 +69,8 @@ const CONCURRENT_MAX = 1_000_000
 export const RANGE_BYTES = 4 * 1024 * 1024
 
 /**
- * The key of the advisory lock held while creating tables. The value is arbitrary, but unlikely to be used by other
- * applications.
+ * The key of the advisory lock held while creating tables or raising the revision counter. The value is arbitrary, but
+ * unlikely to be used by other applications.
  */
 const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 
@@ -149,26 +149,36 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Returns the amount to add to `meta.base` so that revisions do not go backwards. New revisions must exceed `$1`
-     * and every revision already used for an entry or a session id.
-     *
-     * Revisions come from transaction ids, and the data may have been copied from a server with higher ids.
+     * Returns what reveals that the data has moved to another server, or has lost writes:
+     * - `used`: the highest of `$1` and the revisions of all entries and session ids.
+     * - `next`: the first revision of the next transaction.
+     * - `timeline`: the value of the latest `recordTimeline`, or null.
      */
-    behind: prepared(`SELECT greatest(
+    counter: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
         (SELECT max(substr(split_part(encode(id, 'escape'), '.', 1), 2)::int8) FROM ${sessions}
-          WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) / ${revisions} + 1
-        - base - pg_snapshot_xmax(pg_current_snapshot())::text::int8 AS missing FROM ${meta}`),
-    /** Raises all future revisions by adding `$1` to `meta.base`. */
-    raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
+          WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) AS used,
+        (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next,
+        (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS timeline FROM ${meta}`),
+    /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
+    timeline: `SELECT system_identifier || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
+      FROM pg_control_system()`,
+    /** Replaces `timeline` on a server that does not allow it. */
+    startTime: 'SELECT extract(epoch FROM pg_postmaster_start_time())::text AS timeline',
+    /** Stores the timeline `$1` in a row among the sessions, where older versions ignore it. The row never expires. */
+    recordTimeline:
+      prepared(`INSERT INTO ${sessions} (id, record, changed) VALUES ('t', $1::bytea, ${Number.MAX_SAFE_INTEGER})
+      ON CONFLICT (id) DO UPDATE SET record = excluded.record`),
+    /** Begins a transaction that waits for other such transactions, and then sees their writes. */
+    beginRaising: ['BEGIN ISOLATION LEVEL READ COMMITTED', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`],
     /**
      * Stores `$1`, the session id of the running restore. Pass null if no restore is running. Programs cannot run
      * during a restore.
      */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
     /**
-     * Advances the revision counter past `$1` for a restore, and forces all watches to reload. Restored entries keep
-     * their old revisions, so a watch would not see them as changes.
+     * Advances the revision counter past `$1`, and forces the watches of all processes to reload. Restored entries keep
+     * their old revisions, and lost writes leave no trace, so a watch would not see either as a change.
      */
     continueAbove: prepared(
       `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))

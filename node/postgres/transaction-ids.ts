@@ -1,4 +1,5 @@
 import type { Connection, Row } from './connection.ts'
+import { failureKindOf, INSUFFICIENT_PRIVILEGE, PostgresRejection, sqlStateOf } from './failures.ts'
 import { allFrom, type Horizon, type Horizons, type Range } from './horizons.ts'
 import {
   type ChangeQuery,
@@ -11,10 +12,10 @@ import {
 } from './ordering.ts'
 
 /**
- * How many extra blocks of revisions to skip after the data moves to a new database server. This safety margin is
- * needed because other Decree processes may have seen higher revisions than we have.
+ * How many extra blocks of revisions to skip after the data moves to a new database server. Other Decree processes and
+ * their clients may have seen higher revisions than we have, so this must exceed the transactions that a failover can lose.
  */
-const COUNTER_MARGIN = 100_000
+const COUNTER_MARGIN = 100_000_000
 
 /**
  * Orders transactions on a single PostgreSQL primary, where serializable transactions are already strictly
@@ -61,12 +62,42 @@ export class TransactionIdOrdering implements Ordering {
   }
 
   async raiseCounter(): Promise<void> {
+    const { run, commit, rollback, statements } = this.#connection
+    const timeline = await this.#readTimeline()
+    const found = await this.#readCounter(timeline)
+    if (found.isRecorded && !found.hasMoved) return
+    try {
+      // Only the first process may raise the counter. Watches would miss the writes that are running during a second raise.
+      for (const statement of statements.beginRaising) await run(statement)
+      const { hasMoved, highest } = await this.#readCounter(timeline)
+      if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
+      await run(statements.recordTimeline, [Buffer.from(timeline)])
+      await commit()
+    } catch (error) {
+      await rollback()
+      // A user who may only read leaves the first record to a writer.
+      if (found.hasMoved || sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error
+    }
+  }
+
+  async #readTimeline(): Promise<string> {
     const { run, statements } = this.#connection
-    const [row] = await run(statements.behind, [this.#horizons.highest])
-    const missing = Number(row?.missing)
-    if (missing <= 0) return
-    await run(statements.raise, [missing + COUNTER_MARGIN])
-    this.#horizons.invalidateRevisions()
+    const [row] = await run(statements.timeline).catch((error: unknown) => {
+      if (failureKindOf(error) !== 'failed') throw error
+      return run(statements.startTime)
+    })
+    return String(row?.timeline)
+  }
+
+  /** The counter alone is not enough, because other transactions can advance it before any Decree process connects. */
+  async #readCounter(timeline: string) {
+    const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
+    const [used, next, isRecorded] = [Number(row?.used), Number(row?.next), row?.timeline !== null]
+    return {
+      isRecorded,
+      hasMoved: used >= next || (isRecorded && row?.timeline !== timeline),
+      highest: Math.max(used, next),
+    }
   }
 
   async sampleHorizon(): Promise<number> {
@@ -81,7 +112,9 @@ export class TransactionIdOrdering implements Ordering {
   }
 
   async readChanges({ name, unseen, values }: ChangeQuery): Promise<ChangeSnapshot> {
-    const { begin, run, commit, check, statements } = this.#connection
+    const { begin, run, commit, check, statements, acceptsWrites } = this.#connection
+    if (!acceptsWrites && (await this.#readCounter(await this.#readTimeline())).hasMoved)
+      throw new PostgresRejection('closed', 'after a failover, watches need a server that accepts writes.')
     const { floor } = this.#horizons
     const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
     const [, [row], [collected], rows] = await Promise.all([

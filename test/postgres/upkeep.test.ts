@@ -72,7 +72,7 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     await waitFor('the keys', () => count(`${options.schema}.entries WHERE expires < ${NOW_MS}`) === 0)
     expect(count(`${options.schema}.entries WHERE value IS NULL`)).toBe(2_500)
     expect(server.query(`SELECT revision FROM ${options.schema}.collected`)).toBe('2500')
-    const ids = `SELECT string_agg(encode(id, 'escape'), ' ' ORDER BY id) FROM ${options.schema}.sessions WHERE id <> 'w'`
+    const ids = `SELECT string_agg(encode(id, 'escape'), ' ' ORDER BY id) FROM ${options.schema}.sessions WHERE id NOT IN ('t', 'w')`
     await waitFor('the sessions', () => expect(server.query(ids)).toBe('b1 s2 xx') ?? true)
   })
 })

@@ -1,0 +1,59 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { Database } from '../../client/index.ts'
+import { connectPostgres } from '../../client/postgres.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { Relay } from '../support/relay.ts'
+
+const PATIENT = { timeoutMs: 60_000, callTimeoutMs: 60_000 }
+const OTHER_TRANSACTIONS = `SET synchronous_commit = off;
+  DO $$ BEGIN FOR n IN 1..5000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`
+
+async function firstBatch(db: Database, after: bigint) {
+  for await (const batch of db.watch('order', { after })) return batch
+  throw new Error('the watch has ended')
+}
+
+test.each([
+  ['another process connects first', '', 'postgres'],
+  ['the new primary has already passed the lost transactions', OTHER_TRANSACTIONS, 'postgres'],
+  ['the user may not read the timeline', OTHER_TRANSACTIONS, 'app'],
+])('subscribers drop a write that a failover has lost, if %s', async (_, sql, user) => {
+  await using primary = await PostgresServer.start()
+  primary.query(`CREATE USER app; GRANT CREATE ON DATABASE postgres TO app;
+    REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC`)
+  const relay = await Relay.open({ host: '127.0.0.1', port: primary.port })
+  onTestFinished(() => relay.close())
+  await using reader = await connectPostgres(`postgres://${user}@127.0.0.1:${relay.port}/postgres`, PATIENT)
+  await reader.put('order', 'open')
+  await using standby = await PostgresServer.start('', primary)
+  standby.query('SELECT pg_promote()')
+
+  await reader.put('order', 'paid')
+  const live = reader.live('return get "order";')[Symbol.asyncIterator]()
+  const watch = reader.watch('order', { after: 0 })[Symbol.asyncIterator]()
+  expect((await live.next()).value).toMatchObject({ value: 'paid' })
+  const lost = (await watch.next()).value!
+  expect(lost.changes).toMatchObject([{ value: 'paid' }])
+
+  standby.query(sql)
+  await using first = await connectPostgres(standby.url('postgres', user), PATIENT)
+  await first.put('other', 1)
+  relay.setTarget({ host: '127.0.0.1', port: standby.port })
+  await primary.kill('SIGQUIT')
+
+  const reloaded = { reset: true, changes: [{ value: 'open' }] }
+  expect((await live.next()).value).toMatchObject({ value: 'open' })
+  expect((await watch.next()).value).toMatchObject(reloaded)
+  expect(await firstBatch(first, lost.revision), 'a watch that moves to a new process').toMatchObject(reloaded)
+})
+
+test('a restart of the database does not make watches reload', async () => {
+  await using server = await PostgresServer.start()
+  await using db = await connectPostgres(server.url(), PATIENT)
+  await db.put('order', 'open')
+  const { revision } = await firstBatch(db, 0n)
+  await server.kill('SIGINT')
+  await server.start()
+  await db.put('order', 'paid')
+  expect(await firstBatch(db, revision)).toMatchObject({ reset: false, changes: [{ value: 'paid' }] })
+})
