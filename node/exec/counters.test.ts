@@ -105,6 +105,21 @@ describe('a counter', () => {
     await run([1, 2, 3, 4, 5].map((id) => put(id, id)).join(''))
   })
 
+  it('is reported as repaired to a retry of the repair', async () => {
+    lose(COUNTER)
+    const repair = async (requestId: number) =>
+      (await step('compareCounters', BY_STATE, { repairs: true, requestId })).repaired
+    expect([await repair(1), await repair(1), await repair(2)]).toEqual([1, 1, 0])
+  })
+
+  it('survives the retry of an earlier removal', async () => {
+    const first = await step('remove', BY_STATE, { requestId: 1 })
+    await finish('remove', BY_STATE)
+    await build()
+    expect(await step('remove', BY_STATE, { requestId: 1 })).toEqual(first)
+    await expectTotals(5, 15)
+  })
+
   it('is deleted with the last record of its group, or with its index', async () => {
     await run('delete scan byState("a");')
     expect(keysUnder(`${CATALOG_KEY}/`)).toEqual([])
@@ -223,4 +238,20 @@ describe('a counter', () => {
     expect(await run('delete task("a", "1");', SERVICE)).toMatchObject(COMMITTED)
     await expectTotals(4, 14)
   })
+})
+
+it('retries of a deployment and a removal get their first responses, although the module has changed', async () => {
+  const deploy = (source: string, more = {}) => {
+    const module = { name: 'app', source, description: '', programs: [], indexes: [], hash: '', deployedMs: 0 }
+    return manage({ type: 'deploy', module, ...more })
+  }
+  const deployAndRemove = async () =>
+    [
+      await deploy('one', { expectedHash: '', requestId: 1 }),
+      await manage({ type: 'remove', name: 'app', requestId: 2 }),
+    ].map((response) => response.type === 'committed' && response.revision)
+  expect(await deployAndRemove()).toEqual([1, 2])
+  await deploy('two')
+  expect(await deployAndRemove()).toEqual([1, 2])
+  expect(leader.view.revision).toBe(3)
 })

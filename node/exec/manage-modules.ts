@@ -14,15 +14,19 @@ import {
   SUMMARY_PREFIX,
   summaryOf,
 } from '../codec/modules.ts'
+import { encodeFullResult } from '../codec/result.ts'
+import { sessionName } from '../codec/session-name.ts'
 import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
-import type { Layers } from './layers.ts'
+import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
 import { type Change, manageIndexes } from './manage-indexes.ts'
 import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
+import { decodeResult } from './results.ts'
+import { lookUp, recordResult } from './sessions.ts'
 import { entryBytes } from './size.ts'
 
 /** The number of removals that a retried deployment cannot undo. */
@@ -40,8 +44,12 @@ export function manageModules(
   context: ChangeContext,
 ): void {
   const { layers, tokens, reads } = leaderState
+  const session = sessionOfChange(request)
   const decision =
-    checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(leaderState) ?? decide(layers, request, context)
+    checkAdminAccess(tokens, caller, context) ??
+    recordedResult(layers, session) ??
+    checkNotRestoring(leaderState) ??
+    decide(layers, request, context)
   if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
   const { writes, value, needsSpace } = decision
   const { building } = layers
@@ -49,7 +57,11 @@ export function manageModules(
   if (writes.length === 0) return reads.add(respond, committed(layers, value), layers.newestUnchosen)
   if (needsSpace && context.shortage !== null)
     return reads.add(respond, overloadedFailure(context.shortage, SHORTAGE_RETRY_MS), layers.newestUnchosen)
-  if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
+  const response = committed({ revision: building.revision + 1 }, value)
+  const record = encodeFullResult(response)
+  const recordBytes = session === undefined ? 0 : sessionBytes(session) + resultBytes(record)
+  if (building.bytes + bytes + recordBytes > context.batchBytesMax)
+    return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
   building.revision += 1
   building.bytes += bytes
   building.count += 1
@@ -57,7 +69,22 @@ export function manageModules(
     layers.put(key, { revision: building.revision, version: 0, value: written })
     if (key.startsWith(SUMMARY_PREFIX)) leaderState.modules.delete(key.slice(SUMMARY_PREFIX.length))
   }
-  building.responses.push({ respond, response: committed(layers, value) })
+  building.responses.push({ respond, response })
+  if (session === undefined) return
+  recordResult(building, session, 1, 1, record)
+  building.bytes += resultBytes(record)
+  building.opened += 1
+}
+
+/** Returns the session that records the request's result for retries. Clients up to 0.6.0 send no id. */
+function sessionOfChange(request: ModuleRequest): string | undefined {
+  const id = 'requestId' in request ? request.requestId : undefined
+  return id === undefined ? undefined : sessionName('execute', `admin ${id}`)
+}
+
+function recordedResult(layers: Layers, session: string | undefined): Result | null {
+  const status = session === undefined ? undefined : lookUp(layers, session, 1)
+  return status?.type === 'recorded' ? decodeResult(status.result) : null
 }
 
 function decide(layers: Layers, request: ModuleRequest, context: ChangeContext): Result | Change {
@@ -90,7 +117,7 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
   if (indexes.length < found.length) return INDEX_NOT_READY
   const stored = { ...module, indexes, hash: hash('sha256', source, 'hex'), deployedMs: context.timeMs() }
   const current = currentSummary(layers, name)
-  // Succeed without writing if the same source is already deployed, since this may be a retry after a lost response.
+  // Succeed without writing if the same source is already deployed, since this may be a retry without an id.
   if (current?.hash === stored.hash && String(current.indexes) === String(indexes))
     return listing(layers, [encodeModule(current)])
   const whole = encodeModule(stored)
@@ -150,7 +177,7 @@ function listing(layers: Layers, modules: readonly Value[]): Result {
   )
 }
 
-function committed({ revision }: Layers, value: Value): Result {
+function committed({ revision }: Pick<Layers, 'revision'>, value: Value): Result {
   return { type: 'committed', revision, reads: new Map(), value, complete: true }
 }
 

@@ -74,6 +74,14 @@ describe('restoring a backup', () => {
     expect(Array.from(cluster.view.scan('', ''), ([key]) => key)).toEqual(KEYS)
   })
 
+  it('acknowledges a retry of the last chunk after a program has changed one of its entries', () => {
+    const cluster = new LoneCluster().lead()
+    expect(submitChunk(cluster, chunk(0, 4, { requestId: 1 }))).toBe(4)
+    run(cluster, 'put d x')
+    expect(submitChunk(cluster, chunk(0, 4, { requestId: 1 }))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 4, { requestId: 2 }))).toContain('Nothing was changed')
+  })
+
   it('preserves versions and revisions, and continues from a higher revision and no earlier time', () => {
     const cluster = new LoneCluster().lead()
     expect(submitChunk(cluster, chunk(0, 2))).toBe(2)

@@ -89,8 +89,10 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
     if (current.restored !== from) return respondWhenChosen(progressResponse(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
-    // A chunk may arrive again after the restore has finished. The client may have lost our last response, or an
-    // operator may be rerunning the restore to verify it. Report success if the chunk's entries are still intact.
+    // The client may have lost our last response. Programs and expiry can have changed the entries since then.
+    if (latest?.backup === backup && hasTakenPart(chunk, latest))
+      return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
+    // An operator may be rerunning the restore to verify it. Report success if the chunk's entries are still intact.
     if (isDone && isAlreadyRestored(patch, layers))
       return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)

@@ -13,6 +13,7 @@ import { BackgroundPace, leaderCallCounter, type WithSession } from '../backgrou
 import { cancellable } from '../cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, retryTemporaryFailures, withLeader } from '../leader-client.ts'
 import { BatchSize } from '../migration/batch-size.ts'
+import { newRequestId } from '../tokens.ts'
 
 /** The number of differences that are named for each index. */
 const EXAMPLES_MAX = 10
@@ -235,7 +236,9 @@ export class Indexes {
     if (this.#options.signal?.aborted)
       throw new DecreeError('cancelled', 'the call was cancelled', { outcome: 'unknown' })
     const defaults = { action: '', name: '', definition: '', after: '', limit: 0, repairs: false }
-    const { report } = await this.#send({ ...defaults, ...request })
+    // The other steps can safely run twice.
+    const needsId = request.repairs || request.action === 'add' || request.action === 'remove'
+    const { report } = await this.#send({ ...defaults, ...request, requestId: needsId ? newRequestId() : undefined })
     if (report === undefined) throw unexpectedResponse('a request about indexes')
     return report
   }

@@ -17,6 +17,7 @@ import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection } from '../leader-client.ts'
+import { newRequestId } from '../tokens.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { describedPrograms, descriptionOf } from './description.ts'
 import {
@@ -217,7 +218,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const contents = deploymentOf(encode(module, source), module.syntax, module.indexes.map(definitionOf))
-      const request = { type: 'deploy', ...contents, ...conditions } as const
+      const request = { type: 'deploy', ...contents, ...conditions, requestId: newRequestId() } as const
       const explain = async (error: unknown) => {
         if (!(error instanceof AdminRejection) || built.length === 0) return explainOldLeader(error, request)
         throw invalid([error.message, ...(await findUnused()).map(describeUnused)].join('\n'))
@@ -285,7 +286,8 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       if (current === undefined) return false
       if (current !== null) checkHash(name, current.hash, options.ifHash)
       // Send the conditions, so that a retried request cannot remove a version that was deployed in the meantime.
-      await send({ type: 'remove', name, expectedHash: current?.hash, unchangedSince: revision }, options)
+      const conditions = { expectedHash: current?.hash, unchangedSince: revision }
+      await send({ type: 'remove', name, ...conditions, requestId: newRequestId() }, options)
       return true
     },
   }
