@@ -35,7 +35,17 @@ export function compilePair(
       at,
       undeclared: 'keep',
     }
-    return ({ position, value }, frame) => [conform(decode(position, [], frame), expectation, frame.spend), value]
+    return ({ position, value, findMember }, frame) => {
+      const group = decode(position, [], frame)
+      try {
+        return [conform(group, expectation, frame.spend), value]
+      } catch (error) {
+        // Skipping the group would silently change the totals, so fail as a read of one of its records would.
+        const key = error instanceof TokenError && error.code === 'type_error' ? findMember?.() : undefined
+        if (key !== undefined) checkedAs(expectation.type, key, group, frame, at)
+        throw error
+      }
+    }
   }
   const columns = columnsType(index ?? declared)
   const decode = compileFields(columns, declared.parts, index)

@@ -30,6 +30,8 @@ export interface Derived {
   excess?: (at: number | undefined) => TokenError
   /** An index that omits the record, or an element of its list, because the value does not fit the declaration. */
   misfit?: Index
+  /** An index that counts the record but adds 0 to its sum, because the summed field is neither an int nor null. */
+  unsummed?: Index
 }
 
 /** An upper bound on the size of an entry's key. It is below LMDB's limit of 1,978 bytes. */
@@ -60,6 +62,8 @@ export function deriveEntries(
       derived.excess = tooMany(elements.length)
       continue
     }
+    const addend = index.definition.sum === undefined ? null : fieldOf(value, index.definition.sum)
+    if (addend !== null && typeof addend !== 'bigint') derived.unsummed = index
     derived.count += elements.length * (index.definition.count === undefined ? 1 : 2)
     for (const element of elements) {
       const middle = element === NO_LIST ? '' : encodeValue(element)

@@ -5,14 +5,16 @@ import type { Catalog } from './catalog.ts'
 import type { Index } from './entries.ts'
 
 export interface IndexGap {
-  /** `unready` means that a unique index is not deployed or not built. Otherwise the key or the value does not fit. */
-  readonly cause: 'unready' | 'key' | 'value'
+  /** `unready` means that a unique index is not deployed or not built. Otherwise the key, the value or the summed field does not fit. */
+  readonly cause: 'unready' | 'key' | 'value' | 'sum'
   readonly index: Pick<Index, 'name' | 'text'>
   readonly at: number
 }
 
 /** The warning for the writer. It contains no user data. */
 export function describeGap({ cause, index: { name } }: IndexGap): string {
+  if (cause === 'sum')
+    return `the sum of the index ${name} omits a written record, whose summed field is not an int; decree-client verify lists such records`
   return cause === 'unready'
     ? `the unique index ${name} is not deployed or not completely built, so this write may have created a duplicate; deploy its module`
     : `the index ${name} omits a written record, whose ${cause} does not fit the declaration; decree-client verify lists such records`

@@ -15,6 +15,8 @@ export interface Row {
   readonly position: string
   readonly key: string
   readonly value: Value
+  /** For a group: looks up the key of its first record. */
+  readonly findMember?: () => string | undefined
 }
 
 /** Reads records and totals through an index. See `Transaction.openIndex`. */
@@ -87,7 +89,17 @@ export class IndexReader {
   #groupAt(position: string, { count, sum }: Totals): Row {
     const value = new Map([['count', BigInt(count)]])
     if (this.index.definition.sum !== undefined) value.set('sum', this.#checkedSum(sum))
-    return { position, key: '', value }
+    return { position, key: '', value, findMember: () => this.#firstKeyIn(position) }
+  }
+
+  #firstKeyIn(counter: string): string | undefined {
+    const { prefix, counterPrefix } = this.index
+    let key: string | undefined
+    this.#state.forEachEntry([prefix + counter.slice(counterPrefix.length), ''], 1, this.#at, (entry, stored) => {
+      key = recordKeyOf(this.index, entry, stored)
+      return true
+    })
+    return key
   }
 
   #totalsIn(stored: Stored): Totals {

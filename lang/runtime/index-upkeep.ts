@@ -43,9 +43,10 @@ export function maintainIndexes(
 ): void {
   const isReadable = state.mayRead(key)
   const { entries: old, count: oldCount } = derive(isReadable ? before : spendRead(before, state.spend))
-  const { entries, count, excess, misfit } = derive(after)
+  const { entries, count, excess, misfit, unsummed } = derive(after)
   if (excess !== undefined) throw excess(at)
   if (misfit !== undefined) state.reportGap({ cause: 'value', index: misfit, at })
+  if (unsummed !== undefined) state.reportGap({ cause: 'sum', index: unsummed, at })
   // Unchanged entries count too. Otherwise a caller without read access could test guesses against the limits.
   state.spend(costs.indexEntry * (oldCount + count))
   for (const [entry, index] of old) {

@@ -1,18 +1,36 @@
 import type { DeclaredIndex, Expression } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import type { Finding } from '../diagnostics/rules.ts'
 import { AMBIGUOUS_BOUND, boundValues, calledIndex } from '../indexes/definition.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
+import { partType } from '../module/conform.ts'
 import { flatten } from '../walk.ts'
 
-/** Finds the unique indexes that reject nothing, and the bounds that `key(…)` has built elsewhere. */
+/** Finds the unique indexes that reject nothing, the totals that omit records, and the bounds that `key(…)` has built elsewhere. */
 export function checkIndexes(indexes: readonly DeclaredIndex[], programs: readonly CheckedProgram[]): Finding[] {
   if (indexes.length === 0) return []
   const useless = indexes.filter(isAlwaysUnique).map(({ name, key, at }): Finding => {
     const sentence = `${name} contains all parts of the key ${key.name}, so it can never reject a duplicate; leave out the part that identifies the record`
     return { at, rule: 'always-unique', sentence }
   })
-  return [...useless, ...programs.flatMap((program) => followKeyCalls(program).findings)]
+  return [
+    ...useless,
+    ...indexes.flatMap(findOptionalColumns),
+    ...programs.flatMap((program) => followKeyCalls(program).findings),
+  ]
+}
+
+/** A record without a grouped column belongs to no group. One that only lacks a later column is missing from its group. */
+function findOptionalColumns({ name, key, columns, count, sum }: DeclaredIndex): Finding[] {
+  return columns
+    .slice(count?.length ?? columns.length)
+    .filter((column) => column.part === undefined && partType(key.value, column.name).kind === 'optional')
+    .map((column) => {
+      const totals = sum === undefined ? 'counts' : 'counts and sums'
+      const sentence = `the ${totals} of ${name} omit every record without ${abbreviate(column.name)}; make the field required, or count in another index without it`
+      return { at: column.at, rule: 'optional-column', sentence }
+    })
 }
 
 function isAlwaysUnique({ isUnique, key, columns }: DeclaredIndex): boolean {

@@ -21,7 +21,7 @@ let warnings: string[]
 
 beforeEach(async () => {
   // A process emits each warning once, so each test needs its own names.
-  name = `gaps${String.fromCharCode(97 + modules++)}`
+  name = `gaps${'x'.repeat(modules++)}`
   plain = `module ${name}; ${KEYS}`
   indexed = `${plain} ${INDEXES}`
   warnings = []
@@ -52,6 +52,20 @@ describe('a record that does not fit', () => {
     await db.load([[written, value]])
     expect(await db.get(written)).toEqual(value)
     expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)])
+  })
+
+  it.each<[Value, boolean]>([
+    [{ cents: 12.5 }, true],
+    [{ cents: '12' }, true],
+    [12, true],
+    [{ cents: 12 }, false],
+    [{}, false],
+  ])('%j is counted, with a warning about the sum: %s', async (value, isReported) => {
+    await db.modules.deploy(`module ${name}; key bill("bill", id: string): {cents: int?};
+      index all of bill(id) count() sum(cents); export program size() { return all().count; }`)
+    await db.put('bill/a', value)
+    expect((await db.call(`${name}.size`)).value).toBe(1)
+    expect(warnings).toEqual(isReported ? [expect.stringContaining('whose summed field is not an int')] : [])
   })
 
   it('causes no warning if its longer key is declared, the program aborts, or warnings are off', async () => {
@@ -119,6 +133,11 @@ it.each([
   ['unique index i of user(email, id);', ['always-unique']],
   ['index i of user(email, id);', []],
   ['unique index i of user(email);', []],
+  ['index i of user(id, email) count(id);', ['optional-column']],
+  ['index i of user(email) count();', ['optional-column']],
+  ['index i of user(email) count(); // decree-ignore(optional-column)', []],
+  ['index i of user(email, id) count(email);', []],
+  ['index i of member(email) count();', []],
 ])('check reports for "%s": %j', (index, rules) => {
   const { findings, errors } = compileModule(`${plain} ${index}`)
   expect([findings.map(({ rule }) => rule), errors.size]).toEqual([rules, 0])

@@ -81,6 +81,15 @@ export function describeIndexes(open: () => Promise<Store>): void {
     await checkTally(await store.rows(), store.db)
   })
 
+  it('names a record whose group does not have the declared type', async () => {
+    await deploy(TALLY)
+    await store.db.load([...tasks(4), ['task/odd', { labels: [7], points: 1 }]])
+    await expect(store.db.call('tally.summary')).rejects.toMatchObject({
+      code: 'type_error',
+      message: expect.stringMatching(/at the key "task\/odd", .*labels must be string, not int/),
+    })
+  })
+
   it('shows no expired record in columns', async () => {
     await deploy(TALLY)
     await store.db.load(tasks(4))

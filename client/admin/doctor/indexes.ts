@@ -34,8 +34,11 @@ export const bypassedIndexes: Rule = (view) => {
           remedy: 'Deploy the module that declares the index, or update the application if it is outdated.',
         }
       : {
-          observed: `A record whose ${cause} does not fit the index ${name} was written ${ago} ago.`,
-          effect: 'The index does not find the record, and does not keep its values unique.',
+          observed: `A record whose ${cause === 'sum' ? 'summed field' : cause} does not fit the index ${name} was written ${ago} ago.`,
+          effect:
+            cause === 'sum'
+              ? 'The record adds 0 to the sum.'
+              : 'The index does not find the record, and does not keep its values unique.',
           remedy: 'Run `verify` with the module to list such records. Correct them, and the code that wrote them.',
         }
     return [{ code: 'index-bypassed', nodes: [], ...details }]
