@@ -7,6 +7,7 @@ import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { shiftChunkTimes } from '../../admin/backup/source.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
+import { encodeValue } from '../../value.ts'
 import { NO_PROGRESS } from '../command-result.ts'
 import { copy, copyEntries, verifyCopy } from './copy.ts'
 import { type CopyTarget, openCopyTarget } from './place.ts'
@@ -189,5 +190,36 @@ describe('verification after a copy', () => {
     }
     rmSync(to, { recursive: true })
     expect(await compared(later)).toEqual({ changed: 1, wrong: null })
+  })
+})
+
+describe('a difference after a copy', () => {
+  const lasting = { key: 'k', value: encodeValue(1, ''), revision: 1, version: 0, expiresMs: 0, created: 0, owner: '' }
+  const expired = { ...lasting, expiresMs: 2 }
+  const owned = { ...lasting, key: 'a', owner: 'k' }
+  const counter = (revision: number, text: string) => ({
+    ...lasting,
+    key: '\0x/1#',
+    revision,
+    value: encodeValue(text, ''),
+  })
+  const storeOf = (entries: readonly object[]) => {
+    const read = async function* () {
+      yield* [{ state: { revision: 9, timeMs: 1 } }, { entries }]
+    }
+    return { read } as unknown as CopyTarget
+  }
+
+  it.each([
+    ['an expired key', 0, [], [expired]],
+    ['the key of an expired owner', 0, [owned, expired], []],
+    ['the counter of a key that one store has deleted', 0, [counter(1, '2 0'), expired], [counter(7, '1 0')]],
+    ['the counter of a key that both stores have deleted', 0, [counter(2, '1 0')], [counter(7, '1 0')]],
+    ['a counter without a cause', 1, [counter(2, '2 0')], [counter(7, '1 0')]],
+    ['a renewed key', 1, [{ ...lasting, revision: 2 }], [expired]],
+    ['the deleted key of a lasting owner', 1, [lasting], [owned, lasting]],
+  ])('in %s counts as %i changes', async (_, changed, source, target) => {
+    const found = await verifyCopy(storeOf(source), storeOf(target), { revision: 1, entries: 2 }, ignoreProgress)
+    expect(found).toEqual({ changed, wrong: null })
   })
 })

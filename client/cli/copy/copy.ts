@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto'
+import { isCounter, isIndexEntry } from '../../../lang/indexes/catalog.ts'
+import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { isIndexKey, MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { ACCESS_KEY, formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -14,6 +16,7 @@ import { type ReportOnExit, trackRestore } from '../../admin/partial-change.ts'
 import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
+import { asString } from '../../wire/parts.ts'
 import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
@@ -158,7 +161,8 @@ export async function copyEntries(
  * copied. Throws a DecreeError on failure.
  *
  * The result includes:
- * - `changed`: the number of entries written or deleted in either store since the snapshot.
+ * - `changed`: the number of entries written or deleted in either store since the snapshot. Expiry does not count,
+ *   because both stores delete the same keys, although not at the same moment.
  * - `wrong`: the first key that differs for any other reason, or null if there is none.
  */
 export async function verifyCopy(
@@ -169,26 +173,32 @@ export async function verifyCopy(
 ): Promise<{ readonly changed: number; readonly wrong: string | null }> {
   const [source, target] = await Promise.all([openSnapshot(from), openSnapshot(to)])
   const hasChanged = source.state.revision > copied.revision
-  let [compared, changed] = [0, 0]
-  let wrong: string | null = null
-  let wrongEntry: string | null = null
+  const nowMs = Math.max(Date.now(), source.state.timeMs, target.state.timeMs)
+  let compared = 0
+  const expired = new Set<string>()
+  /** For each owner, the number of its keys that only one store has. */
+  const missingByOwner = new Map<string, number>()
+  const inRecords = { changed: 0, wrong: null as string | null }
+  const inIndexes = { ...inRecords }
   const entriesOf = ({ chunks }: typeof source) => flattenChunks(chunks, ({ entries }) => entries)
   for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
     if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress({ entries: compared, all: copied.entries })
-    if (isCopied(a, b, from, copied)) continue
-    const nowMs = Date.now()
-    const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // A key with an owner is deleted when the owner expires. Such a key may legitimately be missing from one store.
-    const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
-    // If the target's entry is newer than the snapshot, an application must have written it after the copy.
-    const isNew = b !== undefined && b.revision > copied.revision
-    if (hasChanged || hasExpired || hasGone || isNew) changed += 1
-    else if (isIndexKey((a ?? b)?.key ?? '')) wrongEntry ??= a?.key ?? b?.key ?? ''
-    else wrong ??= a?.key ?? b?.key ?? ''
+    if (isCopied(a, b, from, copied) && a?.expiresMs !== BEING_DELETED_EXPIRY) continue
+    const { key = '', owner = '' } = a ?? b ?? {}
+    const hasExpired = (entry?: BackupEntry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs
+    const isExplained = hasChanged || (b?.revision ?? 0) > copied.revision || [a, b].some(hasExpired)
+    if ([a, b].every((entry) => entry === undefined || hasExpired(entry))) expired.add(key)
+    else if (owner !== '' && !(a && b)) missingByOwner.set(owner, (missingByOwner.get(owner) ?? 0) + 1)
+    else {
+      const differences = isIndexEntry(key) ? inIndexes : inRecords
+      if (isExplained) differences.changed += 1
+      else differences.wrong ??= key
+    }
   }
+  for (const [owner, count] of missingByOwner) if (!expired.has(owner)) inRecords.changed += count
   // A record that has expired or changed in one store also explains a difference in the indexes.
-  return { changed, wrong: wrong ?? (changed === 0 ? wrongEntry : null) }
+  return inRecords.changed + expired.size > 0 || inRecords.wrong !== null ? inRecords : inIndexes
 }
 
 /** The keys of the hidden entries that store access tokens or mark a feature as used. */
@@ -207,6 +217,8 @@ function isCopied(
   // Access tokens can differ even after a correct copy: the target may have kept its own tokens, or stored the copied
   // ones at a new revision. Just check that the source's tokens have not changed since the snapshot.
   if (UNCOMPARED_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
+  // If a record expires in both stores, each rewrites the counter at one of its own revisions.
+  if (isCounter(entry?.key ?? '')) return asString(entry?.value) === asString(copy?.value)
   return (
     entry !== undefined &&
     copy !== undefined &&
