@@ -35,6 +35,14 @@ interface Written {
 /** How long a single-request session must be idle before the cluster may drop it, in ms. */
 const ONE_SHOT_IDLE_MS = 600_000
 
+/** The keys that workloads delete and then write again. One program writes or deletes such a key up to `writesMax` times. */
+const RECREATED_KEYS = [
+  { prefix: 'mixed', writesMax: 9 },
+  { prefix: 'team', writesMax: 2 },
+  { prefix: 'live/', writesMax: 1 },
+  { prefix: ITEM_PREFIX, writesMax: 1 },
+]
+
 /** Tracks the contents of the chosen decrees in slot order, and checks that they are consistent. */
 export class Decrees {
   readonly clock = new TrueClock()
@@ -110,6 +118,7 @@ export class Decrees {
       if (restored.has(key)) this.#addRestored(slot, key, entry)
       else this.#addEntry(slot, key, entry, revision)
     }
+    this.#checkVersions(patch, restored)
     this.#access.add(slot, patch)
     this.modules.add(slot, patch)
     this.indexes.add(slot, patch, this.restore?.isInProgress === true)
@@ -277,19 +286,25 @@ export class Decrees {
     }
   }
 
-  /** Checks a written entry's revision and version, and records the write. `last` is the decree's last revision. */
-  #addEntry(slot: number, key: string, { revision, version, value }: PatchEntry, last: number): void {
+  /** Checks that each version follows the key's previous one. Only a deletion resets the version. */
+  #checkVersions({ entries, replaced = [], isWhole }: Patch, restored: ReadonlySet<string>): void {
+    for (const [key, { revision, version, value }] of [...(isWhole ? replaced : []), ...entries]) {
+      const before = this.#versions.get(key) ?? -1
+      this.#versions.set(key, value === null ? -1 : version)
+      if (value === null || restored.has(key)) continue
+      const writesMax = RECREATED_KEYS.find(({ prefix }) => key.startsWith(prefix))?.writesMax
+      // A decree omits what a program has overwritten itself. A partial decree also omits earlier programs' writes.
+      const omittedMax = (writesMax ?? 1) * (isWhole ? 1 : revision - this.#revision) - 1
+      const isNext = version > before && version <= before + 1 + omittedMax
+      const mayFollowDeletion = writesMax !== undefined && version < omittedMax
+      const isRight = isModuleKey(key) || isIndexKey(key) ? version === 0 : isNext || mayFollowDeletion
+      if (!isRight) fail(`version ${version} of ${key} follows ${before}`)
+    }
+  }
+
+  /** Checks a written entry's revision, and records the write. `last` is the decree's last revision. */
+  #addEntry(slot: number, key: string, { revision, value }: PatchEntry, last: number): void {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
-    const before = this.#versions.get(key) ?? -1
-    const isNext = version > before && version - before <= last - this.#revision
-    // Some keys are exempt from the version check. The keys of modules and indexes always have version 0. Workloads
-    // delete the `mixed`, `team`, `live` and `item` keys, and a delete resets the version.
-    const mayResetVersion =
-      ['mixed', 'team', 'live/', ITEM_PREFIX].some((prefix) => key.startsWith(prefix)) ||
-      isModuleKey(key) ||
-      isIndexKey(key)
-    if (value !== null && !isNext && !mayResetVersion) fail(`version ${version} of ${key} follows ${before}`)
-    if (value !== null) this.#versions.set(key, version)
     const written = this.#written.get(key) ?? []
     written.push({ slot, revision, isDelete: value === null })
     this.#written.set(key, written)
@@ -299,8 +314,7 @@ export class Decrees {
    * Records an entry restored from a backup. Unlike `#addEntry`, this method does not check the revision, because a
    * restored entry keeps its original revision.
    */
-  #addRestored(slot: number, key: string, { revision, version }: PatchEntry): void {
-    this.#versions.set(key, version)
+  #addRestored(slot: number, key: string, { revision }: PatchEntry): void {
     this.#written.set(key, [{ slot, revision, isDelete: false }])
   }
 

@@ -93,6 +93,13 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   ),
   mutant('columns names overdue records', READER, ' || this.#state.isExpired(key)', ''),
   mutant('an offset skips too few entries', READER, 'skipped++ < offset', '++skipped < offset'),
+  {
+    name: 'index: a backup receives the intermediate values of a counter',
+    changes: [
+      { file: 'node/exec/layers.ts', from: 'replaced.revision !== entry.revision', to: 'true' },
+      { file: 'node/watch/decree-changes.ts', from: 'intermediate.has(change)', to: 'false' },
+    ],
+  },
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

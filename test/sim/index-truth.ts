@@ -13,6 +13,8 @@ export const OWNERS = [`${ITEM_PREFIX} owner 1`, `${ITEM_PREFIX} owner 2`]
 export const CATALOG = '\0x'
 /** The index with counters. */
 export const COUNTED = 'stock.byTag'
+/** Takes the place of `COUNTED` in some runs. */
+const PLAIN_LIST = 'stock.byPlainTag'
 
 export interface Item {
   readonly key: string
@@ -38,6 +40,7 @@ export function entriesOf({ id, name }: Listed, { key, group, rank, tags, mail, 
   const prefix = `${CATALOG}/${id}/`
   if (name === 'stock.byGroup') return [[`${prefix}s${group}\0s${rank}\0${key}`, true]]
   if (name === COUNTED) return tags.map((tag) => [`${prefix}s${tag}\0${key}`, points])
+  if (name === PLAIN_LIST) return tags.map((tag) => [`${prefix}s${tag}\0${key}`, true])
   return mail === null ? [] : [[`${prefix}s${mail}\0`, key]]
 }
 
@@ -181,7 +184,7 @@ export class IndexTruth {
   }
 
   #recordWitnesses(
-    { entries, timeMs }: Patch,
+    { entries, timeMs, isWhole }: Patch,
     listedBefore: readonly Listed[],
     storedBefore: ReadonlyMap<string, PatchEntry>,
   ): void {
@@ -190,14 +193,23 @@ export class IndexTruth {
       listedBefore.some(({ name, state }) => state === from && listed.find((now) => now.name === name)?.state === to)
     if (has('building', 'ready')) this.#witness('index became ready')
     if (has('removing', undefined)) this.#witness('index removed in several steps')
+    const isReady = (index: string) => listed.some(({ name, state }) => name === index && state === 'ready')
+    const expiredGroups = [...entries].flatMap(([key, { value, revision }]) => {
+      const old = isRecord(key) && value === null ? storedBefore.get(key) : undefined
+      const { expiresMs = Number.POSITIVE_INFINITY } = storedBefore.get(old?.owner ?? key) ?? {}
+      return old && expiresMs <= timeMs ? [...new Set(itemOf(key, old.value).tags)].map((tag) => revision + tag) : []
+    })
+    if (isWhole && isReady(COUNTED) && new Set(expiredGroups).size < expiredGroups.length)
+      this.#witness('records of one group expired in one revision')
     for (const [key, { value }] of entries) {
       if (!isRecord(key)) continue
+      if (isReady(PLAIN_LIST)) this.#witness('list indexed without counters')
       if (has('building', 'building')) this.#witness('write during an index build')
       if (value !== null || !has('ready', 'ready')) continue
       const { expiresMs = Number.POSITIVE_INFINITY, owner } = storedBefore.get(key) ?? {}
       if (expiresMs === BEING_DELETED_EXPIRY) this.#witness('indexed owner deleted in several decrees')
       else if (expiresMs <= timeMs) this.#witness('indexed record expired')
-      if (listed.some(({ name, state }) => name === COUNTED && state === 'ready') && expiresMs === BEING_DELETED_EXPIRY)
+      if (isReady(COUNTED) && expiresMs === BEING_DELETED_EXPIRY)
         this.#witness('counted owner deleted in several decrees')
       if (owner === undefined) continue
       if (!this.#stored.has(owner)) this.#witness('indexed record deleted with its owner')

@@ -15,11 +15,13 @@ import type { Machine } from './machine.ts'
 import { ADMIN, leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
-const STOCK = compileModule(`module stock;
+/** `list` is the name of the index of tags, and `more` declares it. */
+const stockWith = (list: string, more: string) =>
+  compileModule(`module stock;
 type Item = {id: string, group: string, rank: string, tags: [string], mail: string?, points: int};
 key item("${ITEM_PREFIX}", name: string): Item;
 index byGroup of item(group, rank);
-index byTag of item(tags) count(tags) sum(points);
+${more}
 unique index byMail of item(mail);
 export program save(name: string, given: Item) { put item(name) given; }
 export program lend(name: string, given: Item, ms: int) { put item(name) given ttl ms; }
@@ -36,22 +38,34 @@ export program succeed(given: Item) {
 }
 export program drop(target: string) { delete target; }
 export program expire(target: string) { if exists target { put target (get target) ttl 10; } }
-export program clear(tag: string) { delete scan byTag(tag) limit 1; }
+export program clear(tag: string) { delete scan ${list}(tag) limit 1; }
+export program skip(tag: string, n: int) { return [found.id for _, found in scan ${list}(tag) reverse offset n limit 2]; }
+export program labels() { return [now(), [[c.tags, item(c.name)] for _, c in scan ${list}() columns]]; }
+export program tagged(tag: string) { return [found.id for _, found in scan ${list}(tag)]; }
+export program find(mail: string) { return get byMail(mail); }
+export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }`)
+
+const COUNTING_STOCK = stockWith(
+  'byTag',
+  `index byTag of item(tags) count(tags) sum(points);
 export program retag(name: string, given: Item, tag: string) {
   put item(name) given;
   return [byTag(tag).count, byTag(tag).sum, [found.id for _, found in scan byTag(tag)]];
 }
 export program totals(tag: string) {
   return [byTag(tag).count, byTag(tag).sum, [[g.tags, t.count, t.sum] for g, t in scan byTag() groups]];
-}
-export program skip(tag: string, n: int) { return [found.id for _, found in scan byTag(tag) reverse offset n limit 2]; }
-export program labels() { return [now(), [[c.tags, item(c.name)] for _, c in scan byTag() columns]]; }
-export program tagged(tag: string) { return [found.id for _, found in scan byTag(tag)]; }
-export program find(mail: string) { return get byMail(mail); }
-export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }`)
+}`,
+)
+const PLAIN_STOCK = stockWith(
+  'byPlainTag',
+  `index byPlainTag of item(tags);
+export program retag(name: string, given: Item, tag: string) {
+  put item(name) given;
+  return [[found.id for _, found in scan byPlainTag(tag)]];
+}`,
+)
 
-const INDEXES = STOCK.indexes.map((index) => ({ name: `stock.${index.name}`, definition: definitionOf(index) }))
-type Definition = (typeof INDEXES)[number]
+type Definition = Pick<IndexRequest, 'name' | 'definition'>
 
 const NAMES = [...'abcdefgh']
 const GROUPS = ['g', 'gg']
@@ -73,6 +87,8 @@ export class IndexUsers {
   readonly #world: World
   readonly #random: Random
   readonly #operator: Operator
+  readonly #stock: typeof PLAIN_STOCK
+  readonly #indexes: readonly Definition[]
   /** False if a clock may jump, which can expire a request's record before its retry arrives. */
   readonly #isTimely: boolean
   /** Whether expiry is never paused, so that no read may return an overdue record. */
@@ -81,7 +97,12 @@ export class IndexUsers {
   #hasWriter = false
   #requests = 0
 
-  constructor(world: World, random: Random, isTimely: boolean, isExpiryBounded: boolean) {
+  constructor(world: World, random: Random, hasCounters: boolean, isTimely: boolean, isExpiryBounded: boolean) {
+    this.#stock = hasCounters ? COUNTING_STOCK : PLAIN_STOCK
+    this.#indexes = this.#stock.indexes.map((index) => ({
+      name: `stock.${index.name}`,
+      definition: definitionOf(index),
+    }))
     this.#isExpiryBounded = isExpiryBounded
     this.#world = world
     this.#isTimely = isTimely
@@ -91,8 +112,8 @@ export class IndexUsers {
 
   /** Starts the administrator and the application. Both run until fault injection stops. */
   begin(): void {
-    for (const index of INDEXES) this.#later(1_000, () => this.#add(index))
-    for (const index of INDEXES) if (index.name === COUNTED) this.#later(1_000, () => this.#recount(index))
+    for (const index of this.#indexes) this.#later(1_000, () => this.#add(index))
+    for (const index of this.#indexes) if (index.name === COUNTED) this.#later(1_000, () => this.#recount(index))
     this.#use()
     if (this.#world.caller === undefined) return
     const token = { name: 'writer', hash: WRITER.hash, read: [], write: [ITEM_PREFIX], isAdmin: false, expiresMs: null }
@@ -101,6 +122,17 @@ export class IndexUsers {
         this.#hasWriter = true
       }),
     )
+  }
+
+  /** Returns the entries of a backup that contains some records and a ready index, in key order. */
+  backup(random: Random): readonly (readonly [key: string, value: Value])[] {
+    const { name, definition: text } = random.pick(this.#indexes.filter((index) => index.name !== 'stock.byMail'))
+    const index = { id: 2, name, state: 'ready', text }
+    const records = NAMES.slice(0, 3).map((each) => [`${ITEM_PREFIX}/${each}`, randomValue(random, each)] as const)
+    const entries = new Map(records.flatMap(([key, value]) => entriesOf(index, itemOf(key, value))))
+    const { marker } = name === COUNTED ? FEATURES.counts : FEATURES.indexes
+    const hidden = [[marker, true] as const, [CATALOG, JSON.stringify([index])] as const]
+    return [...hidden, ...countersOf(index, entries), ...entries, ...records].sort(([a], [b]) => (a < b ? -1 : 1))
   }
 
   #later(msMax: number, act: () => void): void {
@@ -184,7 +216,7 @@ export class IndexUsers {
     const caller = this.#hasWriter && random.chance(0.4) ? WRITER : this.#world.caller
     const checkTagged = (value: Value, items: readonly Item[]) => expectEqual(value, idsWith(tag, items))
     const checkRetagged = (value: Value, items: readonly Item[]) =>
-      expectEqual(value, [...totalsOf(tag, items), idsWith(tag, items)])
+      expectEqual(value, [...(this.#stock === PLAIN_STOCK ? [] : totalsOf(tag, items)), idsWith(tag, items)])
     const checkFound = (value: Value, items: readonly Item[]) =>
       expectEqual(value && itemOf('', value).id, items.find((item) => item.mail === mail)?.id ?? null)
     random.pick([
@@ -210,6 +242,7 @@ export class IndexUsers {
 
   /** The program reads no records, because that would make it wait for their owners. */
   #readTotals(tag: string): void {
+    if (this.#stock === PLAIN_STOCK) return
     this.#call('totals', { tag }, (value, items) => {
       const groups = TAGS.map((each) => [each, ...totalsOf(each, items)]).filter(([, count]) => count !== 0n)
       expectEqual(value, [...totalsOf(tag, items), groups])
@@ -267,7 +300,7 @@ export class IndexUsers {
     caller = this.#world.caller,
   ): void {
     const { witness, truth, network, machines } = this.#world
-    const text = STOCK.programs.find((program) => program.name === name)?.text ?? ''
+    const text = this.#stock.programs.find((program) => program.name === name)?.text ?? ''
     // A node keeps the records in a request encoded.
     const encoded = new Map(Object.entries(parameters).map(([parameter, value]) => [parameter, toEncoded(value)]))
     const kind = { type: 'program', text, parameters: encoded } as const
@@ -321,17 +354,6 @@ export class IndexUsers {
     }
     send((this.#random.chance(0.7) ? this.#leader : undefined) ?? this.#random.pick(machines), 4)
   }
-}
-
-/** Returns the entries of a backup that contains some records and a ready index, in key order. */
-export function indexedBackup(random: Random): readonly (readonly [key: string, value: Value])[] {
-  const { name, definition: text } = random.pick(INDEXES.filter((index) => index.name !== 'stock.byMail'))
-  const index = { id: 2, name, state: 'ready', text }
-  const records = NAMES.slice(0, 3).map((each) => [`${ITEM_PREFIX}/${each}`, randomValue(random, each)] as const)
-  const entries = new Map(records.flatMap(([key, value]) => entriesOf(index, itemOf(key, value))))
-  const { marker } = name === COUNTED ? FEATURES.counts : FEATURES.indexes
-  const hidden = [[marker, true] as const, [CATALOG, JSON.stringify([index])] as const]
-  return [...hidden, ...countersOf(index, entries), ...entries, ...records].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
 function randomValue(random: Random, id: string): Value {

@@ -61,6 +61,7 @@ export class ModuleCallers {
   readonly #calls: ModuleCall[] = []
   #confirmed: Rules
   #revocations = 0
+  #deployments = 0
 
   /**
    * `mayRepeat` allows calls to be resent. Pass false if clock skew could make the cluster forget a call's result too
@@ -99,9 +100,29 @@ export class ModuleCallers {
       this.#world.schedule.after(this.#random.between(0, 300), () => this.#change())
     }
     const choice = this.#random.fraction()
-    if (choice < 0.65) this.#operator.manageModules(deploymentOf(this.#random.pick(VERSIONS)), next)
+    if (choice < 0.65) this.#deploy(next)
     else if (choice < 0.8) this.#operator.manageModules({ type: 'remove', name: 'app' }, next)
     else this.#replaceToken(next)
+  }
+
+  /** Deploys a version, and delivers a copy of the request after later changes. `Decrees` fails if it runs twice. */
+  #deploy(done: () => void): void {
+    const { machines, schedule, truth, witness } = this.#world
+    const requestId = this.#mayResend ? ++this.#deployments : undefined
+    const request = { ...deploymentOf(this.#random.pick(VERSIONS)), requestId }
+    const repeat = (): void => {
+      for (const machine of machines) {
+        machine.manageModules(request, ADMIN, (response) => {
+          if (response.type === 'committed' && response.revision < this.#truth.current.revision)
+            witness.record('late copy of a deployment got its recorded result')
+        })
+      }
+    }
+    this.#operator.manageModules(request, () => {
+      // A deployment that has changed nothing has no record.
+      if (truth.decrees.resultOf(`xadmin ${requestId}`, 1)) schedule.after(400, repeat)
+      done()
+    })
   }
 
   /** Revokes the token and adds it again, and then delivers a late copy of the revocation. */

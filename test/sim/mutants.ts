@@ -955,7 +955,11 @@ export const MUTANTS: readonly Mutant[] = [
       ),
       // We want the lock workload to catch this bug. Exempt lock keys from the simulator's check on key versions, which
       // would otherwise catch the bug first.
-      change('test/sim/decrees.ts', "['mixed', ", "['lock/', 'mixed', "),
+      change(
+        'test/sim/decrees.ts',
+        'value === null || restored',
+        "value === null || key.startsWith('lock/') || restored",
+      ),
     ],
   },
   mutant(
@@ -998,6 +1002,18 @@ export const MUTANTS: readonly Mutant[] = [
     'layers.view.get(ACCESS_KEY)',
   ),
   mutant('a late undo deletes a newer restore', 'node/exec/restore.ts', 'hasTakenPart(command, latest)', 'false'),
+  mutant(
+    'a late chunk reports that its restore failed',
+    'node/exec/restore.ts',
+    'backup && hasTakenPart(chunk, latest)',
+    'backup && false',
+  ),
+  mutant(
+    'a late copy of a deployment is applied again',
+    'node/exec/manage-modules.ts',
+    'recordedResult(layers, session)',
+    'null',
+  ),
   mutant('a late revocation is applied again', 'node/exec/change-tokens.ts', 'applied.includes(requestId)', 'false'),
   mutant(
     'a late deployment undoes the rollback of a module',

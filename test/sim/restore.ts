@@ -17,6 +17,7 @@ export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
 const TIMEOUT_MS = 400
 const REQUEST_ID = 1
+const LATE_MS = 1_000
 const NAME = 'c restore'
 
 /** A backup that is restored during fault injection. Its keys do not overlap with any workload's. */
@@ -69,6 +70,7 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         restored = Number(response.value)
         if (isFirst) begun()
         sendLateUndo(world)
+        if (restored === backup.entries.size) world.schedule.after(LATE_MS, () => sendLateChunk(world, backup))
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
@@ -106,6 +108,17 @@ function sendLateUndo({ machines, witness }: World): void {
   for (const machine of machines) {
     machine.restore({ type: 'undoRestore', requestId: REQUEST_ID }, ({ type }) => {
       if (type === 'committed') witness.record('late undo of a restore ignored')
+    })
+  }
+}
+
+/** Repeats a chunk after programs may have changed its entries. A cluster that remembers the restore must accept it. */
+function sendLateChunk(world: World, backup: SimBackup): void {
+  for (const machine of world.machines) {
+    machine.restore({ type: 'restore', chunk: backup.chunk(0, backup.entries.size) }, (response) => {
+      if (response.type === 'committed') world.witness.record('late chunk of a finished restore acknowledged')
+      if (response.type === 'failed' && response.message.includes('restored here before'))
+        world.checkSoon(() => fail('a late chunk of a finished restore was rejected'))
     })
   }
 }

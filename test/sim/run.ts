@@ -10,7 +10,7 @@ import { damageLeader } from './damaged-leader.ts'
 import { Failure } from './failure.ts'
 import { canRepairWithout } from './good-copies.ts'
 import { HistoryReader } from './history-reader.ts'
-import { IndexUsers, indexedBackup } from './index-users.ts'
+import { IndexUsers } from './index-users.ts'
 import { LiveUsers } from './live-users.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
@@ -81,6 +81,8 @@ export function run(seed: number, size: 3 | 5, trace: ((line: string) => void) |
   return new Run(seed, size, trace).result()
 }
 
+const CONTINUOUS_BACKUP = { prefix: ALL_ENTRIES, patienceMs: 1_500, readMs: 5, leaves: 0.01, awayMs: 300, forgets: 0 }
+
 class Run {
   readonly #seed: number
   readonly #swarm: Swarm
@@ -134,7 +136,8 @@ class Run {
       { length: clients },
       (_, n) => new Client(`c${n + 1}`, this.#world, clientOptions, random.stream(`c${n + 1}`)),
     )
-    this.#watchers = this.#swarm.watchers.map((how, n) => {
+    const backups = hasIndexes && random.stream('continuous backup').chance(0.6) ? [CONTINUOUS_BACKUP] : []
+    this.#watchers = [...this.#swarm.watchers, ...backups].map((how, n) => {
       const name = `w${n + 1}`
       const previous = this.#swarm.hasHistory && random.stream(`${name} previous`).chance(0.6)
       const isBackup = (hasTenants || hasModules) && random.stream(`${name} backup`).chance(0.4)
@@ -157,7 +160,13 @@ class Run {
     this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
     this.#indexUsers = hasIndexes
-      ? new IndexUsers(this.#world, random.stream('indexes'), isTimely, bounds.renewalMs === 0)
+      ? new IndexUsers(
+          this.#world,
+          random.stream('indexes'),
+          random.stream('counters').chance(0.7),
+          isTimely,
+          bounds.renewalMs === 0,
+        )
       : null
     this.#liveUsers = hasLive
       ? new LiveUsers(this.#world, random.stream('live queries'), swarm.faults.length === 0)
@@ -209,7 +218,7 @@ class Run {
   /** Restores a backup, and calls `begun` once the first entries have been restored. */
   #restore(begun: () => void): void {
     const { truth, witness } = this.#world
-    const backup = new SimBackup(this.#restores, this.#indexUsers === null ? [] : indexedBackup(this.#restores))
+    const backup = new SimBackup(this.#restores, this.#indexUsers?.backup(this.#restores) ?? [])
     truth.decrees.restore = new RestoreTruth(backup)
     this.#watchers[0]?.resumeFromLostCluster(LOST_REVISION)
     restoreInSim(this.#world, backup, this.#restores, () => {
@@ -345,6 +354,7 @@ class Run {
       if (machine.hash() !== first?.hash())
         throw new Failure('final state', `${machine.name} has a different final state from ${first?.name}`)
     }
+    if (first?.store) for (const watcher of this.#watchers) watcher.checkStore(first.store.view)
     // Cut the power and read everything again, to verify that the data is durable.
     for (const machine of able) machine.crash('power')
     return this.#readAll()

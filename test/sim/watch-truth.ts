@@ -34,7 +34,7 @@ export class WatchTruth {
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) return this.#addStep(revision, false, entries)
     const revisions = new Map<number, Map<string, PatchEntry>>()
-    for (const [key, entry] of [...entries, ...replaced]) {
+    for (const [key, entry] of [...replaced, ...entries]) {
       const changes = revisions.get(entry.revision) ?? new Map()
       revisions.set(entry.revision, changes.set(key, entry))
     }

@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
+import { isCounter } from '../../lang/indexes/catalog.ts'
+import type { ReadView } from '../../node/store/index.ts'
 import type { WatchCall, WatchDetail } from '../../node/watch/index.ts'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
-import { isWatched, textOfChange } from './watch-truth.ts'
+import { isWatched, textOf, textOfChange } from './watch-truth.ts'
 import type { World } from './world.ts'
 
 /** The behaviour of a simulated watch client. Numeric fields without a unit are probabilities. */
@@ -129,6 +131,20 @@ export class Watcher {
     this.#isOver = true
     this.#connection?.close()
     this.#connection = null
+  }
+
+  /**
+   * Compares the replayed changes, including those to hidden keys, with a store that has merged all decrees. Unlike the
+   * other checks, this one does not depend on how `WatchTruth` reads a decree.
+   */
+  checkStore(view: ReadView): void {
+    if (this.#options.prefix !== ALL_ENTRIES) return
+    const stored = new Map([...view.scan('\0', ''), ...view.scan('', '')].map(([key, entry]) => [key, textOf(entry)]))
+    for (const key of new Set([...stored.keys(), ...this.#state.keys()])) {
+      const [replayed, actual] = [this.#state.get(key), stored.get(key)]
+      if (replayed !== actual) this.#fail(`has replayed ${JSON.stringify(key)} as ${replayed}; the store has ${actual}`)
+    }
+    if ([...stored.keys()].some(isCounter)) this.#world.witness.record('replayed counters compared with the store')
   }
 
   #connect(target?: Machine): void {
