@@ -4,10 +4,12 @@ import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync } 
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { backupName } from '../../client/admin/backup/series.ts'
+import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, killAndWait, run } from '../support/commands.ts'
+import { HOLDS, verifyHolds } from '../support/holds.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { areFullyConnected, leaderOf } from '../support/status.ts'
@@ -75,6 +77,7 @@ class Trial {
   }
 
   async write(): Promise<Truth> {
+    await this.db.call('holds.reserve', { show: this.truths.length % 50 }, PATIENT)
     const result = await this.db.run<Truth>(WRITE, { a: this.random.below(5), b: this.random.below(5) }, PATIENT)
     if (result.status !== 'committed' || !result.complete) throw new Error('a write returned no state')
     const now = async () => Number((await this.db.run('return now();', {}, PATIENT)).value)
@@ -110,6 +113,7 @@ class Trial {
     expect
       .soft((await local.run(`return ${STATE};`, {}, PATIENT)).value, `${this.fault}: the state at ${at}`)
       .toEqual(status === 0 ? state : [])
+    if (status === 0) await verifyHolds(local.modules)
     return status === 0
   }
 }
@@ -206,6 +210,7 @@ it(
         BULK.map((key) => [key, 0]),
         PATIENT,
       )
+      await administer(cluster.addresses).modules.deploy(HOLDS, PATIENT)
       try {
         for (let left = rounds(faults.length, 2); left > 0; left -= 1) {
           const [name, inject] = faults.splice(random.below(faults.length), 1)[0]!

@@ -12,6 +12,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { closedLoop } from '../harness/callers/closed-loop.ts'
 import { withCluster } from '../support/cluster.ts'
 import { CLIENT, killAndWait } from '../support/commands.ts'
+import { HOLDS, verifyHolds } from '../support/holds.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { areFullyConnected } from '../support/status.ts'
@@ -85,6 +86,7 @@ it(
         )
       }
       await modules.deploy(bank(0), PATIENT)
+      await modules.deploy(HOLDS, PATIENT)
       let backup = start()
       await waitFor('the first backup', () => openBackupAt(backups).then(({ close }) => close().then(() => true)))
       await caughtUp()
@@ -97,6 +99,7 @@ it(
         const result = await db.call<Truth>('bank.transfer', { from: random.below(4), to: random.below(4) }, PATIENT)
         if (!result.complete) throw new Error('a transfer returned no state')
         truths.push({ ...result.value, revision: Number(result.revision) })
+        if (truths.length % 4 === 0) await db.call('holds.reserve', { show: truths.length % 100 }, PATIENT)
         return !isDone
       }
       const disturb = async () => {
@@ -150,6 +153,7 @@ it(
         if (isExact) expect(index).toBeGreaterThanOrEqual(truths.indexOf(wanted) - CALLERS)
         await using local = await openLocal({ directory })
         expect((await local.run(`return ${STATE};`)).value).toEqual(state)
+        await verifyHolds(local.modules)
         expect([deployed, truths[index + 1]?.deployed]).toContain((await local.call('bank.current')).value)
       }
     }),

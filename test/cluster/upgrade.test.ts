@@ -4,9 +4,10 @@ import { connect, type Database } from '../../client/index.ts'
 import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
-import { unpackServer } from '../released/released.ts'
+import { RELEASED, unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
+import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
 import { IS_SHORT } from '../support/rounds.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
@@ -140,6 +141,22 @@ async function storedModule(admin: Admin, servers: readonly string[]): Promise<F
   }
 }
 
+async function counters({ modules }: Admin, servers: readonly string[], token: string): Promise<Feature> {
+  await modules.deploy(HOLDS)
+  let shows = 0
+  return {
+    async use() {
+      await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+      await reserveAndExpire(db, ++shows)
+      await verifyHolds(modules)
+    },
+    async finish() {
+      await modules.remove('holds')
+      expect(await modules.removeIndex('holds.byShow')).toBe(true)
+    },
+  }
+}
+
 /** Writes new keys during and after `step`, and waits until the watch has reported them. */
 type WhileWriting = (step: Promise<unknown>) => Promise<void>
 
@@ -177,11 +194,7 @@ async function waitForEqualData(admin: Admin, servers: readonly string[]): Promi
   })
 }
 
-it.each(
-  IS_SHORT
-    ? (['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const)
-    : (['78228cdf', '0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const),
-)(
+it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
   'the features of release %s keep working during a rolling upgrade',
   async (version) => {
     const servers = await freeAddresses(3)
@@ -211,6 +224,7 @@ it.each(
       await owner(db),
       await etcdLease(db, servers, token),
       ...(version === '78228cdf' ? [] : [await storedModule(admin, servers)]),
+      ...(version === '0.6.0' ? [await counters(admin, servers, secret)] : []),
     ]
 
     await withWatch(db, async (whileWriting) => {

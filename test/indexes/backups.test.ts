@@ -2,6 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
+import { readDirectory } from '../../client/admin/backup/directory.ts'
+import { followChain } from '../../client/admin/backup/periods.ts'
 import { openBackupAt } from '../../client/admin/backup/recovery.ts'
 import { administer } from '../../client/admin.ts'
 import { verifyCopy } from '../../client/cli/copy/copy.ts'
@@ -13,7 +15,11 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
 import { lifecycleOf } from '../../lang/keys.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { unpackServer } from '../released/released.ts'
 import { startWriter } from '../support/backup-writer.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { SERVER } from '../support/commands.ts'
+import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 import { AGES, checkEntries, checkQueries, indexKeys, LARGEST, READY, rowsOf, SHOP, tags, user, users } from './shop.ts'
@@ -100,6 +106,48 @@ it('a point in time can lie within a build, or within the deletion of an owner',
   await deleting.check({ ...READY, 'ages.byAge': 'ready' })
 })
 
+it.each([
+  ['this build', false],
+  ['0.6.0', true],
+] as const)('the change files of %s restore the totals of records that expired together', async (release, isFaulty) => {
+  await using source = new ProcessCluster(await freeAddresses(1), () => ({ prefix: [], options: [] }))
+  const [[address = ''], directory] = [source.addresses, newDirectory()]
+  source.start(address, { server: release === '0.6.0' ? unpackServer(release, source.directory) : SERVER })
+  await using db = await connect({ servers: address, timeoutMs: 60_000, callTimeoutMs: 60_000 })
+  await administer(address).modules.deploy(HOLDS)
+  // The entry of the first show's lasting record is only in the full backup.
+  await reserveAndExpire(db, 1)
+  await using writer = startWriter(address, directory, { continuous: true })
+  await writer.next()
+  for (const show of [1, 2]) await reserveAndExpire(db, show)
+  await writer.stop()
+
+  let repeatsKey = false
+  const revisions: number[] = []
+  await followChain((await readDirectory(directory)).chains[0]!, ({ revision, changes }) => {
+    repeatsKey ||= new Set(changes.map((change) => `${change.revision} ${change.key}`)).size < changes.length
+    return revisions.push(revision) > 0
+  })
+  expect(repeatsKey).toBe(isFaulty)
+  for (const at of revisions) {
+    const target = await start()
+    await target.admin.restore(directory, { at })
+    await verifyHolds(target.admin.modules)
+    await reserveAndExpire(target.db, 2)
+  }
+})
+
+it('a copy succeeds although records and owners expire in both stores', async () => {
+  const [source, target] = [await start(), await start()]
+  await source.admin.modules.deploy(HOLDS)
+  await source.db.run(`for n in range(300) {
+    put key("app", "cart", n) true ttl 5 * n + 1;
+    put key("app", "hold", n % 3, n) {cents: n} ttl key("app", "cart", n);
+  }`)
+  expect(await runClient(['copy', source.address, target.address])).toMatchObject({ status: 0, stderr: '' })
+  await verifyHolds(target.admin.modules)
+})
+
 /** Returns the output of `backup --skip-damaged` after damaging every copy of `text` in the data file. */
 async function backUpDamaged(text: string, more = {}): Promise<string> {
   const source = await startFilled()
@@ -172,11 +220,11 @@ it('a copy is wrong if it lacks an index entry, unless a record has expired', as
   const entry = { key: '\0x/1/sa\0', value: encodeValue('k', ''), revision: 1, expiresMs: 0, owner: '' }
   const storeOf = (...entries: readonly object[]) => {
     const read = async function* () {
-      yield* [{ state: { revision: 1 } }, { entries }]
+      yield* [{ state: { revision: 1, timeMs: 1 } }, { entries }]
     }
     return { read } as unknown as CopyTarget
   }
   const verify = (source: CopyTarget) => verifyCopy(source, storeOf(), { revision: 1, entries: 2 }, () => {})
   expect(await verify(storeOf(entry))).toEqual({ changed: 0, wrong: entry.key })
-  expect(await verify(storeOf(entry, { ...entry, key: 'k', expiresMs: 2 }))).toEqual({ changed: 1, wrong: null })
+  expect(await verify(storeOf(entry, { ...entry, key: 'k', expiresMs: 2 }))).toEqual({ changed: 0, wrong: null })
 })

@@ -8,18 +8,25 @@ import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { expand, HELPERS, KEYS, PARAMETERS, TYPES } from './typed-grammar.ts'
 
+/** Declarations that need the release's syntax, and that a later release warns about. */
+const INDEXES: Readonly<Record<string, string>> = {
+  '0.5.0': 'unique index byId of row(id);',
+  '0.6.0': 'key bill("bill", id: int): {dueAt: int?}; index byDue of bill(dueAt) count();',
+}
+
 test.each([
   ['0.3.0', false],
   ['0.4.0', false],
   ['0.4.0', true],
   ['0.5.0', true],
+  ['0.6.0', true],
 ] as const)(
   'a module that %s could deploy remains deployable (declared keys: %s)',
   async (release, hasKeys) => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-checker-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const released: { compileModule: typeof compileModule } = await import(unpackChecker(release, directory))
-    const index = release === '0.5.0' ? 'unique index byId of row(id);' : ''
+    const index = INDEXES[release] ?? ''
     const head = `${TYPES} ${hasKeys ? KEYS : ''} ${index} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
     const textOf = (lines: readonly string[]) => {
       const text = [head, ...lines, '}'].join('\n')
