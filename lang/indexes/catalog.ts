@@ -21,15 +21,6 @@ export function encodedColumns(key: string): readonly string[] {
   return key.replace(/^..\/\d+./, '').split('\0')
 }
 
-/** Returns the key that an entry's counter would have for each number of grouped columns. Empty for any other key. */
-export function possibleCounters(key: string): readonly string[] {
-  const id = isIndexEntry(key) ? /^..\/(\d+)\//.exec(key)?.[1] : undefined
-  if (id === undefined) return []
-  const counters = [prefixesOf(Number(id)).counterPrefix]
-  for (const column of encodedColumns(key).slice(0, -1)) counters.push(`${counters.at(-1)}${column}\0`)
-  return counters
-}
-
 export function prefixesOf(id: number): Pick<Index, 'prefix' | 'counterPrefix'> {
   return { prefix: `${CATALOG_KEY}/${id}/`, counterPrefix: `${CATALOG_KEY}/${id}#` }
 }

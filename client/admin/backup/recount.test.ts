@@ -5,7 +5,20 @@ import { asString } from '../../wire/parts.ts'
 import { Recount } from './recount.ts'
 
 const [GROUP, ALL] = ['\0x/1#sa\0', '\0x/12#']
-const BASE = { '\0x/1/sa\0sz\0k/1': 5, '\0x/1/sab\0sz\0k/2': 70, '\0x/12/sa\0k/1': true, 'k/1': 900 }
+const catalogOf = (...indexes: (readonly [id: number, count?: number])[]) =>
+  JSON.stringify(
+    indexes.map(([id, count]) => {
+      const text = JSON.stringify({ layout: [['k'], 'string'], columns: ['a', `b${id}`], isUnique: false, count })
+      return { id, name: 'm.i', state: 'ready', text }
+    }),
+  )
+const BASE = {
+  '\0x': catalogOf([1, 1], [12, 0]),
+  '\0x/1/sa\0sz\0k/1': 5,
+  '\0x/1/sab\0sz\0k/2': 70,
+  '\0x/12/sa\0k/1': true,
+  'k/1': 900,
+}
 
 function changeOf(key: string, value: string | number | boolean | null): KeyChange {
   return { ...KeyChange.decode(new Uint8Array()), key, value: value === null ? undefined : encodeValue(value, key) }
@@ -16,9 +29,14 @@ it.each<[string, Record<string, string | number | null>, (string | undefined)[]]
   ['corrects a counter that was recorded only once', { [GROUP]: '2 505', [ALL]: '2 0' }, ['1 5', '1 0']],
   ['counts new entries', { [GROUP]: '3 0', '\0x/1/sa\0sy\0k/3': -8 }, ['2 -3']],
   ['deletes the counter of an empty group', { [GROUP]: '1 5', '\0x/1/sa\0sz\0k/1': null }, [undefined]],
+  [
+    'deletes the counters of indexes whose ids were reused',
+    { [GROUP]: '1 5', [ALL]: '1 0', '\0x': catalogOf([1, 2], [12]) },
+    [undefined, undefined],
+  ],
   ['leaves deleted and unknown counters alone', { [GROUP]: null, [ALL]: '?' }, []],
 ])('a recount %s', (_, changes, expected) => {
   const recount = new Recount(new Map(Object.entries(changes).map(([key, value]) => [key, changeOf(key, value)])))
   for (const [key, value] of Object.entries(BASE)) if (!(key in changes)) recount.add(key, () => changeOf(key, value))
-  expect(recount.corrections().map(({ value }) => asString(value))).toEqual(expected)
+  expect(recount.finish().map(({ value }) => asString(value))).toEqual(expected)
 })

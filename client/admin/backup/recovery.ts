@@ -145,7 +145,7 @@ export async function recover(
         const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
         if (!(await confirm?.(warning))) throw invalid(warning)
       }
-      const corrections = recount.corrections()
+      const corrections = recount.finish()
       for (const change of corrections) changes.set(change.key, change)
       return withChanges(base, changes, replaced, reached, corrections.length > 0)
     } catch (error) {
