@@ -239,19 +239,3 @@ describe('a counter', () => {
     await expectTotals(4, 14)
   })
 })
-
-it('retries of a deployment and a removal get their first responses, although the module has changed', async () => {
-  const deploy = (source: string, more = {}) => {
-    const module = { name: 'app', source, description: '', programs: [], indexes: [], hash: '', deployedMs: 0 }
-    return manage({ type: 'deploy', module, ...more })
-  }
-  const deployAndRemove = async () =>
-    [
-      await deploy('one', { expectedHash: '', requestId: 1 }),
-      await manage({ type: 'remove', name: 'app', requestId: 2 }),
-    ].map((response) => response.type === 'committed' && response.revision)
-  expect(await deployAndRemove()).toEqual([1, 2])
-  await deploy('two')
-  expect(await deployAndRemove()).toEqual([1, 2])
-  expect(leader.view.revision).toBe(3)
-})

@@ -84,7 +84,8 @@ function sessionOfChange(request: ModuleRequest): string | undefined {
 
 function recordedResult(layers: Layers, session: string | undefined): Result | null {
   const status = session === undefined ? undefined : lookUp(layers, session, 1)
-  return status?.type === 'recorded' ? decodeResult(status.result) : null
+  const result = status?.type === 'recorded' ? decodeResult(status.result) : null
+  return result?.type === 'committed' ? committed(result, opened(result.value)) : null
 }
 
 function decide(layers: Layers, request: ModuleRequest, context: ChangeContext): Result | Change {

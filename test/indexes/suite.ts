@@ -1,4 +1,8 @@
 import { afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { credentialsOf } from '../../client/access.ts'
+import { withCluster } from '../../client/admin/diagnosis.ts'
+import { administerModules } from '../../client/admin/modules/modules.ts'
+import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { type Admin, type AdminModules, administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -260,6 +264,24 @@ export function describeServers(addressesOf: () => readonly string[]): void {
     const [db, other] = [await connectTo(0), await connectTo(-1)]
     const close = async () => void (await Promise.all([db.close(), other.close()]))
     return { db, other, modules: admin.modules, rows: () => rowsOf(servers, token), close }
+  })
+
+  it('gives the retry of a deployment or a removal its first result, although the module has changed since', async () => {
+    const access = { servers: addressesOf(), credentials: credentialsOf({ token }) }
+    const version = (n: number) => `module retried; export program f() { return ${n}; }`
+    const retrying = administerModules(
+      async (request) => {
+        if (request.type === 'deploy' || request.type === 'remove') {
+          await sendToLeader(access, request)
+          await admin.modules.deploy(version(2))
+        }
+        return sendToLeader(access, request)
+      },
+      (_, act) => withCluster(access, undefined, act),
+    )
+    expect(await retrying.deploy(version(1))).toMatchObject({ previousHash: null })
+    expect(await retrying.remove('retried')).toBe(true)
+    expect(await admin.modules.get('retried')).toMatchObject({ source: version(2) })
   })
 
   it('reports in doctor the indexes that did not apply to a write', async () => {

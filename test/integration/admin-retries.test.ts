@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { callLeader, LeaderClient } from '../../client/admin/leader-client.ts'
+import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { administer } from '../../client/admin.ts'
 import type { ChangeMembersRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
@@ -42,8 +43,18 @@ it('a retried first deployment does not undo the removal', async () => {
   const deploy = await retryOf(() => modules.deploy(source), -2)
   await modules.remove('m')
   expect(await modules.list()).toEqual([])
-  expect(await deploy()).toMatchObject({ error: { message: expect.stringContaining('in the meantime') } })
+  expect(await deploy()).toMatchObject({ modules: [{ name: 'm' }] })
   expect(await modules.deploy(source)).toMatchObject({ previousHash: null })
+})
+
+it('a first deployment that arrives late does not undo a removal', async () => {
+  const { address, admin } = await start()
+  await admin.modules.deploy('module m; export program f() {}')
+  const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
+  const [module] = (await sendToLeader(access, { type: 'get', name: 'm' })).modules
+  await admin.modules.remove('m')
+  const late = { type: 'deploy', module, expectedHash: '', unchangedSince: 0 } as const
+  await expect(sendToLeader(access, late)).rejects.toThrow('in the meantime')
 })
 
 it('a retried addition of a member does not undo its cancellation', async () => {

@@ -230,13 +230,15 @@ it('token add warns about grants that match no deployed program', async () => {
   expect(JSON.stringify(added)).toContain('"unmatchedGrants":["shop.pong"]')
 })
 
-it.each(['deploy', 'remove'] as const)('a retried %s does not undo a rollback', async (action) => {
+it.each(['deploy', 'remove'] as const)('a retried %s without an id does not undo a rollback', async (action) => {
   const other = await startWithFrontends()
   onTestFinished(() => other.stop())
   const access = { servers: [other.address], credentials: PLAIN_CREDENTIALS }
   await other.admin.modules.deploy(SHOP)
   const retrying = administerModules(
-    async (request) => {
+    async (given) => {
+      // Clients up to 0.6.0 send no id.
+      const request = { ...given, requestId: undefined }
       if (request.type === action) {
         await sendToLeader(access, request)
         await other.admin.modules.deploy(SHOP)
