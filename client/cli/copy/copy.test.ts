@@ -210,6 +210,18 @@ describe('a difference after a copy', () => {
     return { read } as unknown as CopyTarget
   }
 
+  it('in a renewed lease counts, even if the lease has run out since the snapshot', async () => {
+    const clock = vi.spyOn(Date, 'now').mockReturnValueOnce(1_000)
+    const found = verifyCopy(
+      storeOf([{ ...lasting, revision: 2, expiresMs: 2_000 }]),
+      storeOf([]),
+      { revision: 1, entries: 1 },
+      ignoreProgress,
+    )
+    clock.mockRestore()
+    expect(await found).toEqual({ changed: 1, wrong: null })
+  })
+
   it.each([
     ['an expired key', 0, [], [expired]],
     ['the key of an expired owner', 0, [owned, expired], []],

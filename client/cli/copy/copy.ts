@@ -171,9 +171,16 @@ export async function verifyCopy(
   copied: CopiedSnapshot,
   onProgress: OnEntries,
 ): Promise<{ readonly changed: number; readonly wrong: string | null }> {
+  const beganMs = Date.now()
   const [source, target] = await Promise.all([openSnapshot(from), openSnapshot(to)])
   const hasChanged = source.state.revision > copied.revision
-  const nowMs = Math.max(Date.now(), source.state.timeMs, target.state.timeMs)
+  const openedMs = Date.now()
+  const hasExpired = (entry: BackupEntry | undefined): boolean => {
+    // An entry that has been renewed since the copy may have been renewed again while the snapshots were opening.
+    const mayBeRenewed = from.renewsSilently === true || (entry?.revision ?? 0) > copied.revision
+    const nowMs = Math.max(mayBeRenewed ? beganMs : openedMs, source.state.timeMs)
+    return entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs
+  }
   let compared = 0
   const expired = new Set<string>()
   /** For each owner, the number of its keys that only one store has. */
@@ -186,8 +193,10 @@ export async function verifyCopy(
     if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress({ entries: compared, all: copied.entries })
     if (isCopied(a, b, from, copied) && a?.expiresMs !== BEING_DELETED_EXPIRY) continue
     const { key = '', owner = '' } = a ?? b ?? {}
-    const hasExpired = (entry?: BackupEntry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs
-    const isExplained = hasChanged || (b?.revision ?? 0) > copied.revision || [a, b].some(hasExpired)
+    const isExplained =
+      hasChanged ||
+      (b?.revision ?? 0) > copied.revision ||
+      [a, b].some((entry) => entry?.expiresMs && entry.expiresMs <= openedMs)
     if ([a, b].every((entry) => entry === undefined || hasExpired(entry))) expired.add(key)
     else if (owner !== '' && !(a && b)) missingByOwner.set(owner, (missingByOwner.get(owner) ?? 0) + 1)
     else {
