@@ -152,20 +152,20 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Returns what reveals that the data has moved to another server, or has lost writes:
      * - `used`: the highest of `$1` and the revisions of all entries and session ids.
      * - `next`: the first revision of the next transaction.
-     * - `timeline`: the value of the latest `recordTimeline`, or null.
+     * - `started`: when the server started.
+     * - `recorded`: the value of the latest `recordTimeline`, or null.
      */
     counter: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
         (SELECT max(substr(split_part(encode(id, 'escape'), '.', 1), 2)::int8) FROM ${sessions}
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) AS used,
         (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next,
-        (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS timeline FROM ${meta}`),
+        (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS recorded,
+        extract(epoch FROM pg_postmaster_start_time())::text AS started FROM ${meta}`),
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
-    timeline: `SELECT system_identifier || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
+    timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,
-    /** Replaces `timeline` on a server that does not allow it. */
-    startTime: 'SELECT extract(epoch FROM pg_postmaster_start_time())::text AS timeline',
-    /** Stores the timeline `$1` in a row among the sessions, where older versions ignore it. The row never expires. */
+    /** Stores `$1`, the start time and the timeline, in a lasting row among the sessions, where older versions ignore it. */
     recordTimeline:
       prepared(`INSERT INTO ${sessions} (id, record, changed) VALUES ('t', $1::bytea, ${Number.MAX_SAFE_INTEGER})
       ON CONFLICT (id) DO UPDATE SET record = excluded.record`),

@@ -1,5 +1,5 @@
 import type { Connection, Row } from './connection.ts'
-import { failureKindOf, INSUFFICIENT_PRIVILEGE, PostgresRejection, sqlStateOf } from './failures.ts'
+import { AwaitingWriter, INSUFFICIENT_PRIVILEGE, sqlStateOf } from './failures.ts'
 import { allFrom, type Horizon, type Horizons, type Range } from './horizons.ts'
 import {
   type ChangeQuery,
@@ -15,7 +15,10 @@ import {
  * How many extra blocks of revisions to skip after the data moves to a new database server. Other Decree processes and
  * their clients may have seen higher revisions than we have, so this must exceed the transactions that a failover can lose.
  */
-const COUNTER_MARGIN = 100_000_000
+const COUNTER_MARGIN = 10_000_000
+
+/** The SQLSTATE codes with which hosted databases reject a function: forbidden, missing, unsupported or disabled. */
+const UNAVAILABLE_FUNCTION_CODES = [INSUFFICIENT_PRIVILEGE, '42883', '0A000', '55000']
 
 /**
  * Orders transactions on a single PostgreSQL primary, where serializable transactions are already strictly
@@ -27,14 +30,18 @@ export class TransactionIdOrdering implements Ordering {
   readonly entryParameters = []
   readonly #connection: Connection
   readonly #horizons: Horizons
+  /** Whether the counter may need a raise that this connection cannot make. */
+  #mayBeBehind: boolean
 
   constructor(connection: Connection, horizons: Horizons) {
     this.#connection = connection
     this.#horizons = horizons
+    this.#mayBeBehind = !connection.acceptsWrites
   }
 
   async begin({ mayWrite, caution }: Plan): Promise<Start> {
     const { begin, run, statements } = this.#connection
+    if (mayWrite && this.#mayBeBehind) throw new AwaitingWriter()
     const ended = this.#horizons.floor - 1
     const [, , [head]] = await Promise.all([
       begin(mayWrite ? statements.begin : statements.beginReading),
@@ -71,32 +78,44 @@ export class TransactionIdOrdering implements Ordering {
       for (const statement of statements.beginRaising) await run(statement)
       const { hasMoved, highest } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      await run(statements.recordTimeline, [Buffer.from(timeline)])
+      await run(statements.recordTimeline, [found.record])
       await commit()
     } catch (error) {
       await rollback()
-      // A user who may only read leaves the first record to a writer.
-      if (found.hasMoved || sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error
+      if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error
+      // A user who may only read, as for a backup, leaves this to a writer.
+      this.#mayBeBehind = found.hasMoved
     }
   }
 
+  async #rejectIfBehind(): Promise<void> {
+    this.#mayBeBehind = (await this.#readCounter(await this.#readTimeline())).hasMoved
+    if (this.#mayBeBehind) throw new AwaitingWriter()
+  }
+
+  /** Returns an empty string if the server does not reveal its timeline to this user. */
   async #readTimeline(): Promise<string> {
     const { run, statements } = this.#connection
-    const [row] = await run(statements.timeline).catch((error: unknown) => {
-      if (failureKindOf(error) !== 'failed') throw error
-      return run(statements.startTime)
-    })
-    return String(row?.timeline)
+    try {
+      return String((await run(statements.timeline))[0]?.timeline)
+    } catch (error) {
+      if (!UNAVAILABLE_FUNCTION_CODES.includes(sqlStateOf(error) ?? '')) throw error
+      return ''
+    }
   }
 
   /** The counter alone is not enough, because other transactions can advance it before any Decree process connects. */
   async #readCounter(timeline: string) {
     const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
-    const [used, next, isRecorded] = [Number(row?.used), Number(row?.next), row?.timeline !== null]
+    const [used, next] = [Number(row?.used), Number(row?.next)]
+    const [lastStarted, lastTimeline] = typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
+    const isSameRun = lastStarted === row?.started
+    const isSameHistory = lastStarted === undefined || isSameRun || (timeline !== '' && timeline === lastTimeline)
     return {
-      isRecorded,
-      hasMoved: used >= next || (isRecorded && row?.timeline !== timeline),
+      hasMoved: used >= next || !isSameHistory,
       highest: Math.max(used, next),
+      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline),
+      record: Buffer.from(`${row?.started} ${timeline}`),
     }
   }
 
@@ -112,9 +131,8 @@ export class TransactionIdOrdering implements Ordering {
   }
 
   async readChanges({ name, unseen, values }: ChangeQuery): Promise<ChangeSnapshot> {
-    const { begin, run, commit, check, statements, acceptsWrites } = this.#connection
-    if (!acceptsWrites && (await this.#readCounter(await this.#readTimeline())).hasMoved)
-      throw new PostgresRejection('closed', 'after a failover, watches need a server that accepts writes.')
+    const { begin, run, commit, check, statements } = this.#connection
+    if (this.#mayBeBehind) await this.#rejectIfBehind()
     const { floor } = this.#horizons
     const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
     const [, [row], [collected], rows] = await Promise.all([

@@ -17,7 +17,7 @@ test('a watch reloads if tombstones are dropped between two pages of changes', a
     const progress = watch.read()
     if (typeof progress !== 'string') batches.push(...WatchResponse.decode(progress.encodeFor([1])).batches)
   }
-  const watch = postgresWatch('k', 1_023, reader, expect.unreachable, take)
+  const watch = postgresWatch('k', 1_023, reader, (error) => expect.unreachable(String(error)), take)
   take()
   await vi.waitUntil(() => batches.at(-1)?.more === false)
   watch.close()

@@ -27,7 +27,7 @@ export function postgresWatch(
   prefix: string,
   after: number | null,
   reader: ChangeReader,
-  failed: () => void,
+  failed: (error: unknown) => void,
   wake: () => void,
 ) {
   let chunk: Batch | null = null
@@ -127,8 +127,8 @@ export function postgresWatch(
         chunk = value
         wake()
       },
-      () => {
-        if (!isClosed) failed()
+      (error: unknown) => {
+        if (!isClosed) failed(error)
       },
     )
   }

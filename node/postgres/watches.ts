@@ -13,6 +13,7 @@ import {
 import { changeReader, pageAfter } from './change-reader.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
+import { AwaitingWriter } from './failures.ts'
 import { allFrom, type SeenChanges } from './horizons.ts'
 import { toName } from './rows.ts'
 import { type PostgresWatch, postgresWatch } from './watch.ts'
@@ -72,7 +73,8 @@ export function postgresWatches(connector: Connector) {
     streams.clear()
     for (const stream of ended) stream.reject(why)
   }
-  const fail = (): void => reject('the database cannot be reached.')
+  const fail = (error: unknown): void =>
+    reject(error instanceof AwaitingWriter ? error.message : 'the database cannot be reached.')
 
   const readNames = ({ unseen }: SeenChanges, previous: readonly Row[]) =>
     reader.read(pageAfter(previous, { name: 'names', unseen, values: [POLLED_KEYS_MAX] }))

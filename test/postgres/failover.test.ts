@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Database } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
+import { Connector } from '../../node/postgres/connector.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { Relay } from '../support/relay.ts'
 
@@ -47,7 +48,7 @@ test.each([
   expect(await firstBatch(first, lost.revision), 'a watch that moves to a new process').toMatchObject(reloaded)
 })
 
-test('a restart of the database does not make watches reload', async () => {
+test('watches do not reload after a restart, or if a user connects who may not read the timeline', async () => {
   await using server = await PostgresServer.start()
   await using db = await connectPostgres(server.url(), PATIENT)
   await db.put('order', 'open')
@@ -55,5 +56,21 @@ test('a restart of the database does not make watches reload', async () => {
   await server.kill('SIGINT')
   await server.start()
   await db.put('order', 'paid')
+  server.query(
+    `CREATE USER app IN ROLE pg_read_all_data, pg_write_all_data; REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC`,
+  )
+  await using _ = await connectPostgres(server.url('postgres', 'app'), PATIENT)
   expect(await firstBatch(db, revision)).toMatchObject({ reset: false, changes: [{ value: 'paid' }] })
+})
+
+test('after a failover, a user who may only read can connect, and follows the changes once a writer has connected', async () => {
+  await using server = await PostgresServer.start()
+  await (await connectPostgres(server.url(), PATIENT)).close()
+  server.query(`CREATE USER app IN ROLE pg_read_all_data; UPDATE decree.sessions SET record = '1 1/1' WHERE id = 't'`)
+  const { ordering, close } = await (await Connector.at({ url: server.url('postgres', 'app') })).open()
+  const read = () => ordering.readChanges({ name: 'names', unseen: [], values: [0, Buffer.alloc(0), 1] })
+  await expect(read()).rejects.toThrow('a process that can write')
+  await using _ = await connectPostgres(server.url(), PATIENT)
+  expect((await read()).collected).toBeGreaterThan(0)
+  await close()
 })
