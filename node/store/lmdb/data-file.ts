@@ -12,6 +12,7 @@ import { runInTurns, type TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
+import { LoadedTwiceError } from './library.ts'
 import { checkMetaPages, readHeader } from './meta.ts'
 import { openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
@@ -117,7 +118,11 @@ function unmendable(message: string, thrown: unknown): StoreError {
   const code = thrown instanceof StoreError ? thrown.code : null
   if (thrown instanceof StoreError && code === 'newer_format') return thrown
   const more = code === 'corrupt' ? '' : ` ${reasonOf(thrown)}`
-  return new StoreError(isOutOfMemory(thrown) ? 'unusable' : 'corrupt', `${message}${more}`, thrown)
+  return new StoreError(
+    isOutOfMemory(thrown) || thrown instanceof LoadedTwiceError ? 'unusable' : 'corrupt',
+    `${message}${more}`,
+    thrown,
+  )
 }
 
 /**

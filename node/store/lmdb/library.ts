@@ -27,6 +27,9 @@ export async function loadOpen(directory: string): Promise<typeof open> {
   }
 }
 
+/** Reports a fault of the process, which says nothing about the data file. */
+export class LoadedTwiceError extends StoreError {}
+
 /** The first attempt may only reveal the buffer, and a value can begin with one of the other two markers. */
 const MARKERS = [0xf7, 0xef, 0xe7]
 
@@ -34,7 +37,7 @@ let readBuffer: Uint8Array = new Uint8Array(1)
 
 /**
  * Calls `read`, which must use `getBinaryFast`, and checks that it overwrites a marker in lmdb's buffer. Throws a
- * StoreError `unusable` if another package has loaded lmdb again, so that stale bytes are not mistaken for damage.
+ * LoadedTwiceError if another package has loaded lmdb again, so that stale bytes are not mistaken for damage.
  */
 export function readFresh(directory: string, read: () => Uint8Array | undefined): Uint8Array | undefined {
   for (const marker of MARKERS) {
@@ -45,7 +48,7 @@ export function readFresh(directory: string, read: () => Uint8Array | undefined)
     if (value === readBuffer && value[0] !== marker) return value
     readBuffer = value
   }
-  throw new StoreError(
+  throw new LoadedTwiceError(
     'unusable',
     `${directory} cannot be read, because this process has loaded the package lmdb twice. The data is intact. Install only one copy of lmdb, do not remove it from require.cache, and restart the process.`,
   )
