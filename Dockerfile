@@ -1,4 +1,4 @@
-# A Decree node and the client. See docs/operating/deployment.md. `.ci/run` tests the Node.js version below.
+# A Decree node and the client. See docs/operating/deployment.md. `.ci/run release newest` tests the Node.js version below.
 ARG NODE=26.15.1
 
 FROM node:${NODE}-bookworm-slim AS sources

@@ -2,7 +2,6 @@
 // because each step runs only if its inputs have changed. See docs/internals/build.md.
 //
 //   --force       Rebuilds everything.
-//   --skip-types  Compiles without checking types.
 //   --for NAME    Builds only what is needed to run dist/NAME.js.
 //   --prepare     Builds only what the package contains. npm runs this after an install and before packing.
 //
@@ -25,7 +24,6 @@ if (major < 20 || (major === 20 && minor < 19)) {
 const { values: flags } = parseArgs({
   options: {
     force: { type: 'boolean', default: false },
-    'skip-types': { type: 'boolean', default: false },
     for: { type: 'string', default: '' },
     prepare: { type: 'boolean', default: false },
   },
@@ -54,7 +52,8 @@ await step({ stamp: 'proto/gen/.stamp', inputs: [...listFiles('proto', ['.proto'
 
 const sources = SOURCE_DIRECTORIES.flatMap((directory) => listFiles(directory, ['.ts', '.ohm']))
 const inputs = [...sources.filter((file) => !file.startsWith(join(CONSOLE_DIRECTORY))), ...tools]
-const didBundle = await step({ stamp: join(PACKAGE_DIST, '.stamp'), inputs, force }, buildPackage)
+const productInputs = inputs.filter((file) => !/^(test|bench)\//.test(file))
+const didBundle = await step({ stamp: join(PACKAGE_DIST, '.stamp'), inputs: productInputs, force }, buildPackage)
 
 if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
   await step({ stamp: 'dist/.stamp', inputs, force }, compileModules)
@@ -99,13 +98,12 @@ async function buildPackage() {
 
 /**
  * Compiles each module to a separate file, for tests, the simulator and benchmarks. Replaces everything in dist/ except
- * the bundles and the console.
+ * the bundles and the console. `npm run check:static` checks the types.
  */
 function compileModules() {
   logProgress('compiling')
   rmSync(STAGING, { recursive: true, force: true })
-  const noCheck = flags['skip-types'] ? ['--noCheck'] : []
-  run('node_modules/typescript-native/bin/tsc', ['-p', 'scripts/tsconfig.dist.json', '--outDir', STAGING, ...noCheck])
+  run('node_modules/typescript-native/bin/tsc', ['-p', 'scripts/tsconfig.dist.json', '--outDir', STAGING, '--noCheck'])
   for (const output of [...BUNDLE_OUTPUTS, CONSOLE_DIRECTORY]) {
     if (existsSync(join('dist', output))) replace(join('dist', output), join(STAGING, output))
   }

@@ -20,15 +20,13 @@ jobs:
   linux:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 30
     # .ci/run installs Debian's packages as root, and some tests create namespaces.
     container:
       image: node:20-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5
-      # Without micromamba, .ci/run leaves out the tests on CockroachDB.
-      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
   macos:
@@ -41,6 +39,33 @@ jobs:
         with:
           node-version: 20
       - run: npm test
+
+  suites:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        run: echo "names=$(.ci/run suites | jq -cnR '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  release:
+    needs: suites
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.suites.outputs.names) }}
+    container:
+      image: node:20-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v5
+      # The tests install CockroachDB, kube-apiserver and SeaweedFS with micromamba.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run release ${{ matrix.suite }}
 
   simulator:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -1,8 +1,9 @@
 import type { BrowserContextOptions, Page } from 'playwright-core'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import type { ProcessCluster } from '../support/cluster.ts'
 import { stopOnError } from '../support/commands.ts'
 import { startHttpCluster } from '../support/http-cluster.ts'
+import { connect } from '../support/patience.ts'
 import { Chromium } from './chromium.ts'
 
 /** A test fixture that consists of a browser and a three-node cluster serving the web console. */
@@ -26,7 +27,7 @@ export class ConsoleFixture {
   static async open(given?: readonly string[]): Promise<ConsoleFixture> {
     const { cluster, http } = await startHttpCluster(given ?? 3)
     return stopOnError(cluster, async () => {
-      const db = await connect({ servers: cluster.addresses, timeoutMs: 30_000 })
+      const db = await connect({ servers: cluster.addresses })
       return new ConsoleFixture(cluster, db, http, await Chromium.start())
     })
   }

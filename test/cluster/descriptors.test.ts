@@ -1,9 +1,9 @@
 import { connect as connectSocket } from 'node:net'
 import { expect, it } from 'vitest'
-import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
+import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** A file descriptor limit low enough for idle clients to exhaust. */
@@ -19,13 +19,13 @@ it('a node keeps writing when idle clients exhaust its connection limit, and tel
   const cluster = new ProcessCluster(addresses, () => ({ prefix: LIMITED, options: [] }))
   try {
     cluster.start(address)
-    const db = await connect({ servers: address, timeoutMs: 20_000 })
+    const db = await connect({ servers: address })
     const [host = '', port = ''] = address.split(':')
     const idle = Array.from({ length: IDLE }, () => connectSocket(Number(port), host).on('error', () => undefined))
     await waitFor('clients to be refused', () =>
       cluster.output(address).includes('connection limit reached; rejecting new clients'),
     )
-    for (let n = 0; n < WRITES; n += 1) await db.put(`k${n % 10}`, VALUE, { timeoutMs: 20_000 })
+    for (let n = 0; n < WRITES; n += 1) await db.put(`k${n % 10}`, VALUE)
     const ask = () => run(CLIENT, ['--server-ip', address, '--timeout', '3s', '-e', 'get "k0";'])
     const refused = await ask()
     expect(refused.status).toBe(1)

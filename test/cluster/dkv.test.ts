@@ -4,10 +4,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { SERVER } from '../support/commands.ts'
 import { curl, curlsIn } from '../support/curl.ts'
+import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 
 const EXAMPLES = curlsIn('docs/reference/compatibility.md', 'DKV')
@@ -53,7 +54,7 @@ describe("three nodes configured only with DKV's environment variables", { timeo
       const env = { ...process.env, ...variables }
       processes.push(spawn(process.execPath, [SERVER], { cwd: directory, env, stdio: 'ignore' }))
     }
-    db = await connect({ servers: NODES.map(({ rpc }) => `${host}:${rpc}`), timeoutMs: 60_000 })
+    db = await connect({ servers: NODES.map(({ rpc }) => `${host}:${rpc}`) })
     for (const { rest } of NODES) {
       await waitFor('HTTP', async () => (await call('/key/bm9uZQ==', {}, rest)).status === 404)
     }

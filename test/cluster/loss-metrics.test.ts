@@ -1,4 +1,4 @@
-// The metrics for the losses that `doctor` reports. audit.test.ts covers the audit log's metric.
+// The metrics for the losses that `doctor` reports. audit.release.test.ts covers the audit log's metric.
 import { rmSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'

@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { curl, curlsIn } from '../support/curl.ts'
+import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 
 const EXAMPLES = curlsIn('docs/reference/compatibility.md', 'Ogorod')
@@ -27,7 +28,7 @@ describe('an application written for Ogorod', { timeout: 180_000 }, () => {
       options: address === addresses[0] ? ['--http', http] : [],
     }))
     for (const address of addresses) cluster.start(address)
-    db = await connect({ servers: addresses, timeoutMs: 60_000 })
+    db = await connect({ servers: addresses })
     await waitFor('HTTP', async () => (await call('GET', 'none')).status === 404)
   }, 180_000)
 

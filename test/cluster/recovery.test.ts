@@ -13,6 +13,7 @@ import { closedLoop } from '../harness/callers/closed-loop.ts'
 import { withCluster } from '../support/cluster.ts'
 import { CLIENT, killAndWait } from '../support/commands.ts'
 import { HOLDS, verifyHolds } from '../support/holds.ts'
+import { PATIENT } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { areFullyConnected } from '../support/status.ts'
@@ -23,7 +24,6 @@ const CALLERS = 3
 const FAULTS = rounds(16, 2)
 /** After each fault, the backup must record this many consecutive transfers separately. */
 const EXACT_TRANSFERS_MIN = 20
-const PATIENT = { timeoutMs: 60_000 }
 
 /** Keys under `short/` expire during the test. They are left out, because they also expire after a restore. */
 const STATE = '[[e[0], entry(e[0])] for e in scan "k/"]'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
@@ -8,11 +8,11 @@ import { RELEASED, unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
 import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
+import { connect, PATIENT } from '../support/patience.ts'
 import { IS_SHORT } from '../support/rounds.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-const LONG_TIMEOUT = { timeoutMs: 30_000 }
 /** A TTL that outlasts the test. */
 const TTL_MS = 600_000
 
@@ -29,13 +29,13 @@ interface Feature {
 const etcdAddressOf = (node: string) => `${hostOf(node)}:2379`
 
 async function evaluate(db: Database, text: string, parameters = {}): Promise<unknown> {
-  return (await db.run(text, parameters, LONG_TIMEOUT)).value
+  return (await db.run(text, parameters)).value
 }
 
 async function restrictedToken(admin: Admin, servers: readonly string[]): Promise<Feature> {
   const { secret: token } = await admin.tokens.add({ name: 'reader', read: ['public/'] })
   const runAsReader = async (text: string) => {
-    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+    await using db = await connect({ servers, token })
     return await evaluate(db, text)
   }
   return {
@@ -73,12 +73,12 @@ async function owner(db: Database): Promise<Feature> {
   let owned = 0
   return {
     async use() {
-      expect(await db.touch('app/owner', TTL_MS, LONG_TIMEOUT)).toBe(true)
+      expect(await db.touch('app/owner', TTL_MS)).toBe(true)
       await evaluate(db, 'put $key 1 ttl "app/owner";', { key: `app/owned/${owned++}` })
       expect(await countOwned()).toBe(owned)
     },
     async finish() {
-      await db.touch('app/owner', 1, LONG_TIMEOUT)
+      await db.touch('app/owner', 1)
       await waitFor('the keys to expire with their owner', async () => (await countOwned()) === 0)
     },
   }
@@ -126,8 +126,8 @@ async function storedModule(admin: Admin, servers: readonly string[]): Promise<F
   const { hash } = await admin.modules.deploy(counter(1))
   const { secret: token } = await admin.tokens.add({ name: 'caller', call: ['counter.next'] })
   const next = async () => {
-    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
-    return (await db.call('counter.next', {}, LONG_TIMEOUT)).value
+    await using db = await connect({ servers, token })
+    return (await db.call('counter.next')).value
   }
   let calls = 0
   return {
@@ -146,7 +146,7 @@ async function counters({ modules }: Admin, servers: readonly string[], token: s
   let shows = 0
   return {
     async use() {
-      await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+      await using db = await connect({ servers, token })
       await reserveAndExpire(db, ++shows)
       await verifyHolds(modules)
     },
@@ -162,7 +162,7 @@ type WhileWriting = (step: Promise<unknown>) => Promise<void>
 
 /** Keeps one watch open while `act` runs, and checks that it reports each written key exactly once. */
 async function withWatch(db: Database, act: (whileWriting: WhileWriting) => Promise<void>) {
-  const { revision } = await db.put('app/count', 0, LONG_TIMEOUT)
+  const { revision } = await db.put('app/count', 0)
   const append = 'n = get "app/count"; put "app/count" n + 1; put ("app/log/" + str(n)) n; return n;'
   let [written, reported] = [0, 0]
   const whileWriting: WhileWriting = async (step) => {
@@ -183,7 +183,7 @@ async function withWatch(db: Database, act: (whileWriting: WhileWriting) => Prom
       }
     }
   }
-  await Promise.all([watch(), act(whileWriting).then(() => db.put('app/log/last', written, LONG_TIMEOUT))])
+  await Promise.all([watch(), act(whileWriting).then(() => db.put('app/log/last', written))])
 }
 
 async function waitForEqualData(admin: Admin, servers: readonly string[]): Promise<void> {
@@ -217,7 +217,7 @@ it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
     // While 78228cdf leads, a token needs access to the keys that store leases.
     const prefixes = version === '78228cdf' ? ['app/', 'etcd/lease/'] : ['app/']
     const { secret: token } = await admin.tokens.add({ name: 'app', read: prefixes, write: prefixes })
-    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+    await using db = await connect({ servers, token })
     const features = [
       await restrictedToken(admin, servers),
       await expiringKey(db),
@@ -264,21 +264,21 @@ it.each([
     for (const node of servers) start(node)
     await leaderOf(servers)
     const admin = administer(servers)
-    await using db = await connect({ servers: others, ...LONG_TIMEOUT })
-    await db.put('deleted', 1, LONG_TIMEOUT)
+    await using db = await connect({ servers: others })
+    await db.put('deleted', 1)
     await waitForEqualData(admin, servers)
     await cluster.kill(lagging, 'SIGTERM')
 
     // The node misses more decrees than its peers keep. The values fill several chunks of the largest size.
-    await db.delete('deleted', LONG_TIMEOUT)
+    await db.delete('deleted', PATIENT)
     const keys = Array.from({ length: DEFAULT_OPTIONS.recentSlotsMax + 50 }, (_, n) => `missed/${n}`)
     const entries = new Map(keys.map((key) => [key, key.padEnd(8_000, '.')]))
-    for (const [key, value] of entries) await db.put(key, value, LONG_TIMEOUT)
+    for (const [key, value] of entries) await db.put(key, value)
     start(lagging)
 
     await waitForEqualData(admin, servers)
     await waitFor(`${lagging} to lead`, () => admin.handOff({ to: lagging }))
-    expect(await db.getMany([...keys, 'deleted'], LONG_TIMEOUT)).toEqual(entries)
+    expect(await db.getMany([...keys, 'deleted'], PATIENT)).toEqual(entries)
     expect(cluster.strays).toEqual([])
   },
   120_000,

@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { credentials, Metadata } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Database, DecreeError } from '../../client/index.ts'
+import { type Database, DecreeError } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { KVClient, type Response } from '../../proto/gen/client.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { connect } from '../support/patience.ts'
 
 /**
  * The invalid programs try to overwrite this key. Its value must not change, since a rejected program has no effect.

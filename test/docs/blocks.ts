@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 /** The project root, with a trailing slash. */
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
-/** The pages that follow docs/start.md in the introduction. They build on each other, so path.test.ts runs them. */
+/** The pages that follow docs/start.md in the introduction. They build on each other, so path.release.test.ts runs them. */
 export const TUTORIAL = [
   'docs/first-module.md',
   'docs/first-application.md',

@@ -5,11 +5,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { key } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { compileModule } from '../../lang/module/module.ts'
+import { PATIENT } from '../support/patience.ts'
 import { readPage, tableRows } from './blocks.ts'
 
 const TICKETS = 4_000
 const PEOPLE = 1_000
-const PATIENT = { timeoutMs: 60_000 }
 
 const update = (name: string) =>
   `for id in range(n) { t = get ${name}(id) ?? abort "missing"; t.status = "closed"; put ${name}(id) t; }`

@@ -29,21 +29,21 @@ const RUN_ELSEWHERE = [
   /^npm run perseus -- --rolling\b/,
   // Skipped because the exit status of `doctor` depends on the health of the test machine.
   /^npm run client .*\bdoctor\b/,
-  // `top` runs until it is interrupted. client/cli/top/top.test.ts covers it.
+  // `top` runs until it is interrupted. client/cli/top/top.merge.test.ts covers it.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
-  // Skipped because membership changes need a fourth node. test/cluster/members.test.ts covers them.
+  // Skipped because membership changes need a fourth node. test/cluster/members.release.test.ts covers them.
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // Skipped because adding a token would turn on access control and lock the remaining examples out of the shared
-  // cluster. test/cluster/access.test.ts covers the token commands.
+  // cluster. test/cluster/access.timing.release.test.ts covers the token commands.
   /^npm run (--silent )?client .*\btoken (add|list|update|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
-  // Skipped because these commands need certificates. test/cluster/tls.test.ts covers TLS.
+  // Skipped because these commands need certificates. test/cluster/tls.release.test.ts covers TLS.
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
-  // Skip the simulator and the explorer in the short version of this test. CI runs both separately, and
-  // test/sim/sim.test.ts covers trace output.
+  // Skip the simulator and the explorer in the short version of this test. The release check runs both separately, and
+  // test/sim/sim.release.test.ts covers trace output.
   ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),
 ]
 

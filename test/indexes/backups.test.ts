@@ -8,7 +8,6 @@ import { openBackupAt } from '../../client/admin/backup/recovery.ts'
 import { administer } from '../../client/admin.ts'
 import { verifyCopy } from '../../client/cli/copy/copy.ts'
 import type { CopyTarget } from '../../client/cli/copy/place.ts'
-import { connect } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -20,6 +19,7 @@ import { startWriter } from '../support/backup-writer.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
 import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
+import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 import { AGES, checkEntries, checkQueries, indexKeys, LARGEST, READY, rowsOf, SHOP, tags, user, users } from './shop.ts'
@@ -35,7 +35,7 @@ afterAll(() => rmSync(root, { recursive: true }))
 async function start() {
   const [[address = ''], dataDir] = [await freeAddresses(1), newDirectory()]
   const server = await startServer({ myIp: address, nodeIps: [address], dataDir, logLevel: 'silent' })
-  const db = await connect({ servers: address, callTimeoutMs: 30_000 })
+  const db = await connect({ servers: address })
   onTestFinished(() => db.close().then(() => server.stop()))
   const check = async (states: object = READY) => {
     const rows = await rowsOf([address])
@@ -113,7 +113,7 @@ it.each([
   await using source = new ProcessCluster(await freeAddresses(1), () => ({ prefix: [], options: [] }))
   const [[address = ''], directory] = [source.addresses, newDirectory()]
   source.start(address, { server: release === '0.6.0' ? unpackServer(release, source.directory) : SERVER })
-  await using db = await connect({ servers: address, timeoutMs: 60_000, callTimeoutMs: 60_000 })
+  await using db = await connect({ servers: address })
   await administer(address).modules.deploy(HOLDS)
   // The entry of the first show's lasting record is only in the full backup.
   await reserveAndExpire(db, 1)

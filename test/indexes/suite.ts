@@ -4,8 +4,9 @@ import { withCluster } from '../../client/admin/diagnosis.ts'
 import { administerModules } from '../../client/admin/modules/modules.ts'
 import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { type Admin, type AdminModules, administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { waitFor } from '../support/wait.ts'
 import {
@@ -254,11 +255,11 @@ export function describeServers(addressesOf: () => readonly string[]): void {
   let admin: Admin
   let token: string
   const connectTo = (position: number, secret = token) =>
-    connect({ servers: addressesOf().at(position)!, token: secret, callTimeoutMs: PATIENT.timeoutMs, ...PATIENT })
+    connect({ servers: addressesOf().at(position)!, token: secret })
 
   describeIndexes(async () => {
     const servers = addressesOf()
-    await (await connect({ servers, ...PATIENT })).close()
+    await (await connect({ servers })).close()
     token = (await administer(servers).tokens.add({ name: 'ops', admin: true }, PATIENT)).secret
     admin = administer({ servers, token })
     const [db, other] = [await connectTo(0), await connectTo(-1)]

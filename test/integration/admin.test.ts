@@ -5,9 +5,9 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Admin, administer } from '../../client/admin.ts'
-import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 
 let directory: string

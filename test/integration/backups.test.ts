@@ -7,12 +7,13 @@ import { backupName } from '../../client/admin/backup/series.ts'
 import { countPrefix, deletePrefix } from '../../client/admin/prefix/delete.ts'
 import { administer } from '../../client/admin.ts'
 import { connectSession } from '../../client/connect.ts'
-import { connect, type Database, DecreeError } from '../../client/index.ts'
+import { type Database, DecreeError } from '../../client/index.ts'
 import { createRequester, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { startWriter } from '../support/backup-writer.ts'
+import { connect } from '../support/patience.ts'
 
 /** The shortest usable interval, because the timestamp in a backup's name has a resolution of one second. */
 const BACKUP_INTERVAL_MS = 1_000

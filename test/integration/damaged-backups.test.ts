@@ -5,13 +5,14 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { receiveBackup } from '../../client/admin/backup/source.ts'
 import { administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { openLocalData } from '../../client/local-data.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { connect } from '../support/patience.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'decree-salvage-'))
 const [crashed, file] = [join(root, 'crashed'), join(root, 'backup.gz')]

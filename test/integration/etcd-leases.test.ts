@@ -1,9 +1,10 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { leaseKey } from '../../client/frontends/etcd/keys.ts'
 import { serveEtcd } from '../../client/frontends/etcd/server.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
+import { connect } from '../support/patience.ts'
 import { statusOf } from '../support/status.ts'
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }

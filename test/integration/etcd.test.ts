@@ -2,9 +2,10 @@ import { connect as connectHttp2 } from 'node:http2'
 import { Etcd3, type IOptions } from 'etcd3'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { serveEtcd } from '../../client/frontends/etcd/server.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
+import { connect } from '../support/patience.ts'
 
 let address: string
 let db: Database

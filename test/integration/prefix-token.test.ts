@@ -1,13 +1,15 @@
 // Everything that the manual promises to a token for one prefix. client/lock/rights.test.ts covers the locks in detail.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
 const SAVED = 'shop/a\t1\nshop/lease\t2\nshop/owned\t3\n'

@@ -8,7 +8,6 @@ import { type ChannelCredentials, Client, type ServiceDefinition, type ServiceEr
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import type { CertificateSubject } from '../../client/cli/certificates/sign.ts'
-import { connect } from '../../client/index.ts'
 import { serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
 import { type ListenerTlsOptions, manageConnections, NodeServer } from '../../node/connections/index.ts'
@@ -20,6 +19,7 @@ import * as peerServices from '../../proto/gen/decree/v1/peer.ts'
 import * as storeServices from '../../proto/gen/decree/v1/store.ts'
 import { credentialsFor, renewConnections } from '../../proto/transport/channel.ts'
 import { type CertificateFiles, TestAuthority } from '../support/certificates.ts'
+import { connect } from '../support/patience.ts'
 
 const { ForwardFrame, ForwardService, PeerFrame, PeerService } = peerServices
 const { StoreService } = storeServices

@@ -1,13 +1,12 @@
 import { beforeAll, expect, it } from 'vitest'
 import { type Admin, type AdminModules, administer } from '../../client/admin.ts'
-import { connect, type Database, program } from '../../client/index.ts'
+import { type Database, program } from '../../client/index.ts'
 import { hasNoExpiringTask, TALLY, writeRandomly } from '../indexes/tally.ts'
+import { connect, PATIENT } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { follow } from './follow.ts'
-
-const PATIENT = { timeoutMs: 60_000 }
 
 /** Each program has one kind of read, so that no other read can conceal a missing dependency. */
 const READS = [
@@ -121,11 +120,11 @@ export function describeLiveServers(
   let admin: Admin
   let writer: Database
   const connectTo = (position: number, token: string | (() => string)) =>
-    connect({ servers: addressesOf().at(position)!, token, callTimeoutMs: PATIENT.timeoutMs, ...PATIENT })
+    connect({ servers: addressesOf().at(position)!, token })
 
   describeLive(async () => {
     const servers = addressesOf()
-    await (await connect({ servers, ...PATIENT })).close()
+    await (await connect({ servers })).close()
     const { secret } = await administer(servers).tokens.add({ name: 'ops', admin: true }, PATIENT)
     admin = administer({ servers, token: secret })
     const db = await connectTo(0, secret)

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { connect } from '../support/patience.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { follow } from './follow.ts'
@@ -15,7 +15,7 @@ it('live queries need one upgraded node, even if the leader runs 0.5.0', async (
   const server = unpackServer('0.5.0', cluster.directory)
   for (const node of servers) cluster.start(node, { server })
   await leaderOf(servers)
-  await using db = await connect({ servers, callTimeoutMs: 60_000 })
+  await using db = await connect({ servers })
   const watch = db.watch('k')[Symbol.asyncIterator]()
   expect(await follow(db.live('return 1;')).ended).toMatchObject({ code: 'version_mismatch' })
   await db.put('k', 0)

@@ -190,14 +190,10 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
       }`
     for (const file of ['use.mts', 'use.cts', 'use.ts']) writeFileSync(join(project, file), use)
     const compiler = join(process.cwd(), 'node_modules/typescript/lib/tsc.js')
-    // `.ci/run` supplies the newest TypeScript compiler through `NEWEST_TSC`. We cannot add that compiler as a
-    // dependency, because two packages would then provide the `tsc` command.
-    const newest = process.env.NEWEST_TSC || compiler
+    const newest = join(process.cwd(), 'node_modules/typescript-native/bin/tsc')
     const check = (tsc: string, ...args: string[]) =>
       runOrThrow(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
-    // A short run uses only one compiler here. CI still covers both compilers, because `.ci/run` runs this test once
-    // with each.
-    const compilers = new Set(IS_SHORT ? [newest] : [compiler, newest])
+    const compilers = IS_SHORT ? [newest] : [compiler, newest]
     for (const tsc of compilers) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
     await check(compiler, '--module', 'commonjs', '--moduleResolution', 'node10', '--skipLibCheck', 'use.ts')
   })

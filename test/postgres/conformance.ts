@@ -15,10 +15,9 @@ import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { expireBehindBacklog } from '../support/expiry-backlog.ts'
+import { PATIENT } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 import { clientOf } from './open-store.ts'
-
-const PATIENT = { timeoutMs: 30_000 }
 
 /** Runs a statement on a separate connection. */
 async function query(url: string, sql: string) {

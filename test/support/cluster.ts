@@ -3,15 +3,14 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect, type Database } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { SERVER, stopOnError } from './commands.ts'
+import { connect } from './patience.ts'
+import { patience } from './rounds.ts'
 import { leaderOf } from './status.ts'
 
-/**
- * Server options for tests that rely on a stable leader. By default, a brief stall on a busy machine can trigger an
- * election, so we raise the failure detection timeout (`--suspect`).
- */
+/** Server options for tests that need the same leader throughout. */
 export const STABLE_LEADER_OPTIONS: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
 /** How to launch a node's process. */
@@ -174,6 +173,8 @@ export class ProcessCluster extends Processes {
     const members = store?.startsWith('postgres:') ? [] : ['--node-ips', ...nodeIps]
     const data = store === undefined ? ['--data-dir', this.dataDirectory(dataOf)] : ['--store', store]
     const own = ['--my-ip', address, ...members, ...data, '--exit-with-stdin']
+    // With the default, a brief stall on a busy machine causes an election.
+    if (patience.isOn && members.length > 0 && ![...options, ...more].includes('--suspect')) own.push('--suspect', '2s')
     this.run(address, [...prefix, process.execPath, server, ...own, ...options, ...more])
   }
 
@@ -194,7 +195,7 @@ export async function withCluster(
 ): Promise<void> {
   const cluster = await ProcessCluster.start(size, options)
   try {
-    const db = await connect({ servers: cluster.addresses, timeoutMs: 30_000 })
+    const db = await connect({ servers: cluster.addresses })
     await use(cluster, db).finally(() => db.close())
   } finally {
     await cluster.stop()

@@ -51,7 +51,7 @@ export async function runCommand(
 export function run(
   script: string,
   args: readonly string[],
-  { before = [], msMax = 20_000, ...options }: RunOptions & { readonly before?: readonly string[] } = {},
+  { before = [], msMax = 60_000, ...options }: RunOptions & { readonly before?: readonly string[] } = {},
 ): Promise<CommandResult> {
   return runCommand([...before, process.execPath, script, ...args], { msMax, ...options })
 }

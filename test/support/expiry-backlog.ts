@@ -1,7 +1,7 @@
 import type { Database } from '../../client/index.ts'
+import { PATIENT } from './patience.ts'
 import { waitFor } from './wait.ts'
 
-const PATIENT = { timeoutMs: 50_000 }
 const FILL = 'for n in range(1000) { put key("cache", $part, n) 1 ttl max(1, $at - now()); }'
 /** A key is invisible this long after its expiry time, measured with `now()`. */
 const OVERDUE_MS = 100

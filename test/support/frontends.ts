@@ -1,10 +1,10 @@
 import { administer } from '../../client/admin.ts'
 import { serveEtcd } from '../../client/frontends/etcd/server.ts'
 import { createApp } from '../../client/frontends/http/app.ts'
-import { connect } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { checkResponses } from './openapi.ts'
+import { connect } from './patience.ts'
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 

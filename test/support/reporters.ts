@@ -5,7 +5,7 @@ const SLOWEST_COUNT = 20
 
 /**
  * Prints the slowest test files, in descending order of duration. Durations include hooks, but exclude imports, which
- * are shared between files.
+ * are shared between files. On Linux, the CPU time includes the child processes.
  */
 export const slowestFiles: Reporter = {
   onTestRunEnd(modules: readonly TestModule[]) {
@@ -13,11 +13,12 @@ export const slowestFiles: Reporter = {
     const files = modules.map((module) => ({
       name: module.relativeModuleId,
       seconds: module.diagnostic().duration / 1_000,
+      cpu: module.meta().cpuSeconds?.toFixed(1) ?? '?',
     }))
     const total = files.reduce((sum, { seconds }) => sum + seconds, 0)
     process.stdout.write(`The slowest of ${files.length} files, which took ${total.toFixed(0)} s in total:\n`)
-    for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT)) {
-      process.stdout.write(`${seconds.toFixed(1).padStart(7)} s  ${name}\n`)
+    for (const { name, seconds, cpu } of files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT)) {
+      process.stdout.write(`${seconds.toFixed(1).padStart(7)} s ${cpu.padStart(6)} s of CPU  ${name}\n`)
     }
   },
 }

@@ -1,6 +1,4 @@
 import fc from 'fast-check'
-import { IS_SHORT } from './rounds.ts'
+import { SEED } from './rounds.ts'
 
-// Short test runs use a fixed seed, so that their results are reproducible. `npm run test:all` uses a random seed, and
-// reports the seed on failure.
-if (IS_SHORT) fc.configureGlobal({ seed: 1 })
+fc.configureGlobal({ seed: SEED })

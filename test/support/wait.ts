@@ -3,7 +3,7 @@ const PAUSE_MS_MAX = 200
 
 /**
  * Polls `check` until it returns a value other than undefined or false, and returns that value. Throws an Error after
- * `timeoutMs` (default 30 s). The Error's `cause` is the last error that `check` threw.
+ * `timeoutMs` (default 60 s). The Error's `cause` is the last error that `check` threw.
  *
  * We poll every 20 ms, or less often if the check is slow. Otherwise an expensive check, such as starting a process,
  * would take CPU time away from the work that we are waiting for.
@@ -11,7 +11,7 @@ const PAUSE_MS_MAX = 200
 export async function waitFor<T>(
   what: string,
   check: () => T | undefined | false | Promise<T | undefined | false>,
-  timeoutMs = 30_000,
+  timeoutMs = 60_000,
 ): Promise<T> {
   const deadline = performance.now() + timeoutMs
   let cause: unknown

@@ -1,0 +1,56 @@
+// The command line of .ci/run. See docs/internals/testing.md.
+import { spawnSync } from 'node:child_process'
+import { readFileSync, rmSync } from 'node:fs'
+import { constants } from 'node:os'
+import { resolve } from 'node:path'
+import { fail, readIfExists } from '../steps.mjs'
+import { MERGE_JOBS, releaseJobs } from './jobs.mjs'
+import { Journal } from './journal.mjs'
+import { runJobs, stopJobs } from './run.mjs'
+
+const RESULTS = resolve('.ci/results')
+const SUITES = [...new Set(releaseJobs().map(({ suite }) => suite))].sort()
+const USAGE = `Usage:
+  .ci/run [STEP…]         the merge check, or some of its steps: ${MERGE_JOBS.map(({ name }) => name).join(' ')}
+  .ci/run release         the jobs of the release check that have not passed yet
+  .ci/run release SUITE…  all jobs of these suites. A job's name selects only that job
+  .ci/run status          the state of the release check
+  .ci/run suites          the names of the suites`
+
+const args = process.argv.slice(2)
+const action = ['release', 'status', 'suites'].includes(args[0] ?? '') ? args.shift() : 'merge'
+const all = action === 'merge' ? MERGE_JOBS : releaseJobs()
+const named = (/** @type {string} */ wanted) =>
+  all.filter(({ name, suite }) => (action !== 'merge' && SUITES.includes(wanted) ? suite : name) === wanted)
+if (args.some((wanted) => named(wanted).length === 0)) fail(USAGE)
+if (action === 'suites') process.stdout.write(`${SUITES.join('\n')}\n`)
+else await check(args.length === 0 ? all : [...new Set(args.flatMap(named))])
+
+/** @param {typeof all} jobs */
+async function check(jobs) {
+  const git = (/** @type {string[]} */ ...words) => spawnSync('git', words, { encoding: 'utf8' }).stdout?.trim()
+  const head = git('rev-parse', '--short=9', 'HEAD')
+  const commit = head && !git('status', '--porcelain') ? head : `${head || 'unknown'}-dirty`
+  const isWholeRelease = action !== 'merge' && args.length === 0
+  if (isWholeRelease && commit !== head) fail('The release check needs a commit. Commit your changes, or name a suite.')
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const journal = new Journal(action === 'merge' ? null : `${RESULTS}/${version}.jsonl`, commit)
+
+  if (action !== 'status') {
+    if (spawnSync('.ci/prepare', { stdio: 'inherit' }).status !== 0) fail('The checks could not be prepared.')
+    process.stdout.write(`=== prepared after ${process.uptime().toFixed(0)} s\n`)
+    process.on('exit', stopJobs)
+    for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP']))
+      process.on(signal, () => process.exit(128 + constants.signals[signal]))
+    process.env.FAILED_TESTS = `${RESULTS}/failed-tests.txt`
+    rmSync(process.env.FAILED_TESTS, { force: true })
+    await runJobs(isWholeRelease ? jobs.filter((job) => !journal.hasPassed(job)) : jobs, journal, RESULTS)
+    const failures = readIfExists(process.env.FAILED_TESTS)
+    if (failures) process.stdout.write(`\n=== failed tests\n${failures}`)
+    process.stdout.write(`\n=== summary after ${process.uptime().toFixed(0)} s\n`)
+  }
+  const [passed, others] = [jobs.filter((job) => journal.hasPassed(job)), jobs.filter((job) => !journal.hasPassed(job))]
+  for (const job of [...passed, ...others]) process.stdout.write(`${journal.describe(job)}\n`)
+  process.stdout.write(`jobs: ${passed.length} passed, ${others.length} failed or unfinished\n`)
+  process.exitCode = others.length === 0 ? 0 : 1
+}

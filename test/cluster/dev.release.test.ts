@@ -1,0 +1,160 @@
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { beforeEach, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { startServer } from '../../client/server.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
+import { portOf } from '../../proto/transport/address.ts'
+import { killAndWait } from '../support/commands.ts'
+import { startDev } from '../support/dev.ts'
+import { connect } from '../support/patience.ts'
+import { waitFor } from '../support/wait.ts'
+
+const ADDRESS = /running at (\S+),/
+const UNIQUE = 'unique index byEmail of user(email);'
+const moduleOf = (name: string, more = '') => `module ${name};
+key user("user", id: string): {email: string};
+export program add(id: string, n: int): int {
+  log("adding", id);
+  if n < 0 { abort "negative"; }
+  put user(id) {email: "same"};
+  return 6 / n;
+}
+${more}`
+const withAge = (source: string) => source.replace('string}', 'string, age: int}').replace('"same"', '"same", age: n')
+
+let directory: string
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-dev-'))
+  return () => rmSync(directory, { recursive: true })
+})
+
+function save(file: string, source: string): void {
+  writeFileSync(join(directory, 'saving'), source)
+  renameSync(join(directory, 'saving'), join(directory, file))
+}
+
+async function startCluster() {
+  const address = await freeAddress()
+  return startServer({ myIp: address, nodeIps: address, memory: true, logLevel: 'silent' })
+}
+
+const namesOf = async (list: Promise<readonly { readonly name: string }[]>) => (await list).map(({ name }) => name)
+
+it('follows saves on its own node, whatever the environment names', async () => {
+  await using production = await startCluster()
+  const file = 'src/app.decree'
+  await using dev = await startDev(directory, [file, 'copy.decree'], { DECREE_SERVER_IP: production.address })
+  const address = await dev.take(ADDRESS)
+  await dev.take(/your application needs DECREE_SERVER_IP/)
+  await dev.take(/waiting for src\/app.decree/)
+  mkdirSync(join(directory, 'src'))
+  save(file, moduleOf('app', `${UNIQUE} export program all() { return scan user(); }`))
+  await dev.take(/app is deployed/)
+  await dev.take(/app.decree:9:\d+: warning: .*\[\S*grow\S*\]/)
+  await using db = await connect(address)
+  await db.call('app.add', { id: 'a', n: 1 })
+
+  save(file, moduleOf('app', 'export program broken( {'))
+  await dev.take(/app.decree:9:\d+: error/)
+  await dev.take(/the last good version stays deployed/)
+  await expect(db.call('app.add', { id: 'b', n: 1 })).rejects.toMatchObject({ code: 'duplicate' })
+
+  // The second save arrives while the first is being deployed.
+  const last = withAge(moduleOf('app', 'export program last() {}'))
+  dev.child.stdout.once('data', () => writeFileSync(join(directory, file), last))
+  save(file, moduleOf('app'))
+  await dev.take(/the index app.byEmail .* is removed/)
+  await dev.take(/"user\/a": the value.age must be int/)
+  await waitFor('the client', () => readFileSync(join(directory, 'src/app.gen.ts'), 'utf8').includes('last('))
+  await db.call('app.add', { id: 'b', n: 1 })
+  expect(await db.count('user/')).toBe(2)
+
+  save('copy.decree', 'module app; export program other() {}')
+  await dev.take(/also declares the module app/)
+  save(file, last.replace('module app', 'module shop'))
+  await dev.take(/wrote copy.gen.ts/)
+  expect(await namesOf(administer(address).modules.list())).toEqual(['app', 'shop'])
+  expect(await administer(production.address).modules.list()).toEqual([])
+})
+
+it('keeps its data across Ctrl-C, a rename and a restart on a busy port', async () => {
+  save('app.decree', moduleOf('app', `${UNIQUE} index byBoth of user(email, id);`))
+  await using first = await startDev(directory, ['app.decree', '--int', 'number'])
+  const address = await first.take(ADDRESS)
+  await first.take(/app is deployed/)
+  await runClient(['--server-ip', address, 'call', 'app.add', 'id=a', 'n=1'])
+  await using rival = await startDev(directory, ['app.decree'])
+  expect(await once(rival.child, 'close')).toEqual([1, null])
+  expect(rival.rest()).toMatch(/^error: .*\.decree/)
+  await killAndWait(first.child, 'SIGINT')
+  expect([first.child.signalCode, first.rest()]).toEqual(['SIGINT', expect.not.stringContaining('error')])
+
+  await using squatter = createServer((socket) => socket.destroy()).listen(portOf(address), '127.0.0.1')
+  await once(squatter, 'listening')
+  save('app.decree', moduleOf('shop', UNIQUE))
+  await using second = await startDev(directory, ['app.decree', '--port', `${portOf(address)}`])
+  const moved = await second.take(ADDRESS)
+  await second.take(/another process is using the port/)
+  await second.take(/shop is deployed/)
+  const { modules } = administer(moved)
+  expect([await namesOf(modules.list()), await namesOf(modules.listIndexes())]).toEqual([['shop'], ['shop.byEmail']])
+  expect(readFileSync(join(directory, 'app.gen.ts'), 'utf8')).toContain('--int number from the module shop')
+  await using db = await connect(moved)
+  await expect(db.call('shop.add', { id: 'b', n: 1 })).rejects.toMatchObject({ code: 'duplicate' })
+})
+
+it('prints the log of each call once, including those that the caller may not see', async () => {
+  save('app.decree', moduleOf('app'))
+  await using dev = await startDev(directory, ['app.decree'])
+  const [servers, web] = [await dev.take(ADDRESS), await dev.take(/http:\S+/)]
+  await dev.take(/app is deployed/)
+  const logsOf = (id: string) => ({ logs: [{ line: 4, text: `adding ${id}` }] })
+  await using db = await connect(servers)
+  expect(await db.call('app.add', { id: 'a', n: 1 }, { dryRun: true })).toMatchObject(logsOf('a'))
+  expect(await db.call('app.add', { id: 'b', n: -1 })).toMatchObject(logsOf('b'))
+  await expect(db.run(moduleOf('app'), { id: 'c', n: 0 })).rejects.toMatchObject(logsOf('c'))
+  expect((await runClient(['--server-ip', servers, '-e', 'log(7);'])).stderr).toBe('log, line 1: 7\n')
+
+  const post = async (id: string, n: number) => {
+    const headers = { 'content-type': 'application/json', 'idempotency-key': id }
+    return (await fetch(`${web}/v1/call/app.add`, { method: 'POST', headers, body: JSON.stringify({ id, n }) })).json()
+  }
+  expect([await post('d', 0), await post('e', 1)]).toMatchObject([logsOf('d'), logsOf('e')])
+  expect(await post('e', 1)).not.toHaveProperty('logs')
+
+  const ops = await administer(servers).tokens.add({ name: 'ops', admin: true })
+  const { secret } = await administer({ servers, token: ops.secret }).tokens.add({ name: 'web', call: ['app.add'] })
+  await using limited = await connect({ servers, token: secret })
+  for (const [id, n] of Object.entries({ f: 1, g: -1, h: 0 }))
+    expect(await limited.call('app.add', { id, n }).catch((error) => error)).not.toHaveProperty('logs')
+
+  save('app.decree', moduleOf('app', '// changed'))
+  await dev.take(/app is deployed/)
+  expect(dev.rest().match(/(?<=app.decree:4: log: adding )./g)).toEqual([...'abcdefgh'])
+  expect(dev.rest().match(/app.decree:7:12: error: division_by_zero.*\n {2}return 6 \/ n;/g)).toHaveLength(3)
+})
+
+it("on an existing cluster, protects the records and other modules' indexes", async () => {
+  await using server = await startCluster()
+  const { modules } = administer(server.address)
+  await modules.deploy('module apps; key a("a", id: int): {n: int}; unique index unused of a(n);')
+  await modules.remove('apps')
+  await modules.deploy(moduleOf('other', UNIQUE))
+  await modules.deploy(moduleOf('app', `${UNIQUE} unique index own of user(email, id);`), { noteWarnings: false })
+  save('app.decree', moduleOf('app'))
+  await using dev = await startDev(directory, ['app.decree', '--server-ip', server.address])
+  await dev.take(/app is deployed/)
+  expect(await namesOf(modules.listIndexes())).toEqual(['apps.unused', 'other.byEmail'])
+  await runClient(['--server-ip', server.address, 'call', 'app.add', 'id=a', 'n=1'])
+  save('app.decree', withAge(moduleOf('app')))
+  await dev.take(/error: .*cannot read some stored records/)
+  save('app.decree', moduleOf('shop'))
+  await dev.take(/app stays deployed/)
+  expect((await modules.get('app'))?.source).toBe(moduleOf('app'))
+  expect(existsSync(join(directory, '.decree'))).toBe(false)
+})
