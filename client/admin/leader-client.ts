@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
 import { AdminClient, type RestoreResponse, type StatusResponse } from '../../proto/gen/decree/v1/store.ts'
@@ -70,6 +71,9 @@ export function routeToLeader(
   const why = servers.flatMap((server) => (!server.reached && server.address === leader ? `: ${server.why}` : []))
   return { why: `${leader} leads, but cannot be reached from here${why.join('')}.` }
 }
+
+/** Returns an id by which the cluster recognizes the retries of an administrative request. */
+export const newRequestId = (): number => randomInt(2 ** 48 - 1)
 
 /** The per-request timeout, in ms. */
 const REQUEST_TIMEOUT_MS = 5_000

@@ -1,11 +1,10 @@
-import { randomInt } from 'node:crypto'
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
 import { hasToken } from '../../proto/transport/channel.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { checkObject, invalid, rejectDryRun } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
-import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader } from './leader-client.ts'
+import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader, newRequestId } from './leader-client.ts'
 import type { ModuleSummary } from './modules/modules.ts'
 import { sendToLeader } from './modules/transports.ts'
 
@@ -60,9 +59,6 @@ export function tokensIn({ tokens }: TokensResponse): readonly Token[] {
     created: new Date(createdMs),
   }))
 }
-
-/** Returns an id by which the cluster recognizes the retries of a token change. */
-export const newRequestId = (): number => randomInt(2 ** 48 - 1)
 
 /** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
 export function additionOf({ name, expires = null, ...rights }: NewToken) {

@@ -1,9 +1,9 @@
 import { decodeTokenRequest, decodeTokenUpdate, type LocalNode, type TokenRequest } from '../../node/runtime/local.ts'
 import type { AdminTokens } from '../admin/administer.ts'
 import { cancellable } from '../admin/cancellable.ts'
-import { ADMIN_RETRY_MS_MAX, checkAdminResponse, retryTemporaryFailures } from '../admin/leader-client.ts'
+import { ADMIN_RETRY_MS_MAX, checkAdminResponse, newRequestId, retryTemporaryFailures } from '../admin/leader-client.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
-import { additionOf, newRequestId, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
+import { additionOf, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
 import { invalid, rejectDryRun } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 

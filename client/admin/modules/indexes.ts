@@ -11,9 +11,8 @@ import { unexpectedResponse } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { BackgroundPace, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
-import { ADMIN_RETRY_MS_MAX, retryTemporaryFailures, withLeader } from '../leader-client.ts'
+import { ADMIN_RETRY_MS_MAX, newRequestId, retryTemporaryFailures, withLeader } from '../leader-client.ts'
 import { BatchSize } from '../migration/batch-size.ts'
-import { newRequestId } from '../tokens.ts'
 
 /** The number of differences that are named for each index. */
 const EXAMPLES_MAX = 10
