@@ -25,7 +25,14 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
     return statement === statements.head ? [{ ms: 1, revision: REVISIONS_PER_TRANSACTION }] : []
   }
   const succeed = async () => undefined
-  const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
+  const connection = {
+    statements,
+    acceptsWrites: true,
+    run,
+    begin: succeed,
+    commit: succeed,
+    check: succeed,
+  } as unknown as Connection
   const ordering = new TransactionIdOrdering(connection, new Horizons())
 
   const calls = {
