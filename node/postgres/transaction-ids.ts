@@ -41,7 +41,11 @@ export class TransactionIdOrdering implements Ordering {
 
   async begin({ mayWrite, caution }: Plan): Promise<Start> {
     const { begin, run, statements } = this.#connection
-    if (mayWrite && this.#mayBeBehind) throw new AwaitingWriter()
+    if (mayWrite && this.#mayBeBehind) {
+      await this.#rejectIfBehind()
+      // The batch has already sent its first reads, outside a transaction, so it must start over.
+      throw new RevisionCounterBehind(this.#horizons.highest)
+    }
     const ended = this.#horizons.floor - 1
     const [, , [head]] = await Promise.all([
       begin(mayWrite ? statements.begin : statements.beginReading),
@@ -76,9 +80,9 @@ export class TransactionIdOrdering implements Ordering {
     try {
       // Only the first process may raise the counter. Watches would miss the writes that are running during a second raise.
       for (const statement of statements.beginRaising) await run(statement)
-      const { hasMoved, highest } = await this.#readCounter(timeline)
+      const { hasMoved, highest, isRecorded } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      await run(statements.recordTimeline, [found.record])
+      if (!isRecorded) await run(statements.recordTimeline, [found.record])
       await commit()
     } catch (error) {
       await rollback()

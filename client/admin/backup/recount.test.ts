@@ -34,6 +34,7 @@ it.each<[string, Record<string, string | number | null>, (string | undefined)[]]
     { [GROUP]: '1 5', [ALL]: '1 0', '\0x': catalogOf([1, 2], [12]) },
     [undefined, undefined],
   ],
+  ['leaves the indexes of a later release alone', { [GROUP]: '2 5', '\0x': '[{}]' }, []],
   ['leaves deleted and unknown counters alone', { [GROUP]: null, [ALL]: '?' }, []],
 ])('a recount %s', (_, changes, expected) => {
   const recount = new Recount(new Map(Object.entries(changes).map(([key, value]) => [key, changeOf(key, value)])))

@@ -29,12 +29,21 @@ export class Recount {
   /** Must be called for each key of the full backup that has no change, in key order, so that the catalog comes first. */
   add(key: string, read: () => Pick<KeyChange, 'value'>): void {
     if (this.#groups.size === 0 || !key.startsWith(CATALOG_KEY)) return
-    if (key === CATALOG_KEY) this.#catalog = Catalog.decode(asString(read().value) ?? null)
+    if (key === CATALOG_KEY) this.#setCatalog(asString(read().value) ?? null)
     const index = this.#catalog.all.find(
       ({ prefix, definition }) => definition.count !== undefined && key.startsWith(prefix),
     )
     const group = index && this.#groups.get(index.counterPrefix + groupOf(index, key))
     if (group) group.actual = { count: group.actual.count + 1, sum: group.actual.sum + (asInt(read().value) ?? 0n) }
+  }
+
+  #setCatalog(text: string | null): void {
+    try {
+      this.#catalog = Catalog.decode(text)
+    } catch {
+      // The definitions are from a later release, which records correct counters. The target validates them.
+      this.#groups.clear()
+    }
   }
 
   /** Counts the changed entries, and returns the replacements for the changes that contain wrong totals. */

@@ -175,6 +175,7 @@ export async function verifyCopy(
   const [source, target] = await Promise.all([openSnapshot(from), openSnapshot(to)])
   const hasChanged = source.state.revision > copied.revision
   const openedMs = Date.now()
+  const latestMs = Math.max(openedMs, source.state.timeMs, target.state.timeMs)
   const hasExpired = (entry: BackupEntry | undefined): boolean => {
     // An entry that has been renewed since the copy may have been renewed again while the snapshots were opening.
     const mayBeRenewed = from.renewsSilently === true || (entry?.revision ?? 0) > copied.revision
@@ -196,7 +197,7 @@ export async function verifyCopy(
     const isExplained =
       hasChanged ||
       (b?.revision ?? 0) > copied.revision ||
-      [a, b].some((entry) => entry?.expiresMs && entry.expiresMs <= openedMs)
+      [a, b].some((entry) => entry?.expiresMs && entry.expiresMs <= latestMs)
     if ([a, b].every((entry) => entry === undefined || hasExpired(entry))) expired.add(key)
     else if (owner !== '' && !(a && b)) missingByOwner.set(owner, (missingByOwner.get(owner) ?? 0) + 1)
     else {
