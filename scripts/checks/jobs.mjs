@@ -36,6 +36,7 @@ const TOOL_JOBS = Object.entries({
   'sim: coverage': 'npm run sim -- --seeds 300',
   'sim: mutants': 'npm run sim -- --mutants',
   'explore: search': 'npm run explore -- --minutes 0.5',
+  'explore: mutants': 'npm run explore -- --mutants',
   'spec: model': 'npm run spec',
   'newest: Node.js': ON_NEWEST_NODE,
 }).map(([name, command]) => ({ name, suite: name.replace(/:.*/, ''), command }))

@@ -6,19 +6,23 @@ import { readIfExists } from '../steps.mjs'
 /** @import { Job } from './jobs.mjs' */
 /** @typedef {{ job: string, outcome: 'pending' | 'passed' | 'FAILED', commit: string, seed: number, seconds: number }} Line */
 
+const isDirty = (/** @type {string} */ commit) => commit.endsWith('-dirty')
+
 export class Journal {
   /** @type {Line[]} */
   #lines
   #file
+  #checkout
   #commit
 
   /**
    * @param {string | null} file Null keeps the lines only in memory.
-   * @param {string} commit
+   * @param {typeof import('./checkout.mjs').checkout} checkout
    */
-  constructor(file, commit) {
+  constructor(file, checkout) {
     this.#file = file
-    this.#commit = commit
+    this.#checkout = checkout
+    this.#commit = checkout.commit()
     const text = (file && readIfExists(file)) ?? ''
     this.#lines = text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
   }
@@ -30,7 +34,11 @@ export class Journal {
    */
   record(job, outcome, seconds = 0) {
     const last = this.#linesOf(job).at(-1)
-    const seed = last === undefined || last.outcome === 'passed' ? randomInt(1_000_000, 2 ** 31) : last.seed
+    const needsSeed = last === undefined || (last.outcome === 'passed' && !isDirty(last.commit))
+    const seed = needsSeed ? randomInt(1_000_000, 2 ** 31) : last.seed
+    // After an edit during the run, the sources and the build no longer belong to one commit.
+    if (outcome !== 'pending' && !isDirty(this.#commit) && this.#checkout.commit() !== this.#commit)
+      this.#commit += '-dirty'
     const line = { job: job.name, outcome, commit: this.#commit, seed, seconds, at: new Date() }
     this.#lines.push(line)
     if (this.#file !== null) appendFileSync(this.#file, `${JSON.stringify(line)}\n`)
@@ -44,7 +52,8 @@ export class Journal {
   hasPassed(job) {
     const last = this.#linesOf(job).at(-1)
     if (last?.outcome !== 'passed') return false
-    return last.commit === this.#commit || (job.suite !== 'merge' && !last.commit.endsWith('-dirty'))
+    if (last.commit === this.#commit || `${last.commit}-dirty` === this.#commit) return true
+    return job.suite !== 'merge' && !isDirty(last.commit) && this.#checkout.contains(last.commit)
   }
 
   /**
@@ -60,6 +69,11 @@ export class Journal {
     const state = outcome === 'passed' && !this.hasPassed(job) ? 'outdated' : outcome
     const details = `${job.suite === 'merge' ? '' : `, seed ${seed}`}${isFlaky ? ', but has also FAILED on this commit' : ''}`
     return `${state.padEnd(8)} ${commit} ${String(seconds).padStart(5)} s  ${job.name}${details}`
+  }
+
+  /** Whether the jobs have run with uncommitted changes. */
+  get isDirty() {
+    return isDirty(this.#commit)
   }
 
   /** @param {Job} job */

@@ -4,6 +4,7 @@ import { readFileSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
 import { fail, readIfExists } from '../steps.mjs'
+import { checkout } from './checkout.mjs'
 import { MERGE_JOBS, releaseJobs } from './jobs.mjs'
 import { Journal } from './journal.mjs'
 import { runJobs, stopJobs } from './run.mjs'
@@ -28,13 +29,10 @@ else await check(args.length === 0 ? all : [...new Set(args.flatMap(named))])
 
 /** @param {typeof all} jobs */
 async function check(jobs) {
-  const git = (/** @type {string[]} */ ...words) => spawnSync('git', words, { encoding: 'utf8' }).stdout?.trim()
-  const head = git('rev-parse', '--short=9', 'HEAD')
-  const commit = head && !git('status', '--porcelain') ? head : `${head || 'unknown'}-dirty`
   const isWholeRelease = action !== 'merge' && args.length === 0
-  if (isWholeRelease && commit !== head) fail('The release check needs a commit. Commit your changes, or name a suite.')
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
-  const journal = new Journal(action === 'merge' ? null : `${RESULTS}/${version}.jsonl`, commit)
+  const journal = new Journal(action === 'merge' ? null : `${RESULTS}/${version}.jsonl`, checkout)
+  if (isWholeRelease && journal.isDirty) fail('The release check needs a commit. Commit your changes, or name a suite.')
 
   if (action !== 'status') {
     if (spawnSync('.ci/prepare', { stdio: 'inherit' }).status !== 0) fail('The checks could not be prepared.')
@@ -52,5 +50,6 @@ async function check(jobs) {
   const [passed, others] = [jobs.filter((job) => journal.hasPassed(job)), jobs.filter((job) => !journal.hasPassed(job))]
   for (const job of [...passed, ...others]) process.stdout.write(`${journal.describe(job)}\n`)
   process.stdout.write(`jobs: ${passed.length} passed, ${others.length} failed or unfinished\n`)
+  if (isWholeRelease && journal.isDirty) fail('The checkout has changed during the run. Repeat the command.')
   process.exitCode = others.length === 0 ? 0 : 1
 }

@@ -10,7 +10,8 @@ const [{ releaseJobs }, { Journal }, { runJobs }, { testFiles, tierOf }] = await
 const jobs: { suite: string; command: string }[] = releaseJobs()
 
 let directory: string
-const journalAt = (commit: string) => new Journal(join(directory, 'journal'), commit)
+const journalAt = (commit: string, current = () => commit) =>
+  new Journal(join(directory, 'journal'), { commit: current, contains: (other: string) => other !== 'branch' })
 const jobOf = (name: string, command = 'true', suite = 'sim') => ({ name, suite, command })
 
 beforeEach(() => {
@@ -64,4 +65,16 @@ it('a pass does not count for a later merge check, with uncommitted changes, or 
   const running = runJobs([jobOf('d'), repeated], journalAt('two'), directory)
   expect([merge, dirty, repeated].filter((job) => journalAt('two').hasPassed(job))).toEqual([])
   await running
+})
+
+it('a pass does not count if it is from another branch, or if the checkout changed during the run', async () => {
+  const [foreign, edited, file] = [jobOf('a'), jobOf('b', `printf two > ${directory}/head`), join(directory, 'head')]
+  writeFileSync(file, 'one')
+  await runJobs([foreign], journalAt('branch'), directory)
+  await runJobs(
+    [edited],
+    journalAt('one', () => readFileSync(file, 'utf8')),
+    directory,
+  )
+  for (const job of [foreign, edited]) expect(journalAt('two').describe(job)).toMatch(/^outdated/)
 })
