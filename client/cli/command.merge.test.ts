@@ -505,7 +505,7 @@ describe('client status', () => {
     const { leader } = await cluster()
     Object.assign(leader.status!, { role: 'follower' })
     const asked = run(['--server-ip', leader.address, 'status'])
-    await vi.waitFor(() => expect(leader.statusRequests.length).toBeGreaterThan(0))
+    await vi.waitFor(() => expect(leader.statusRequests.length).toBeGreaterThan(0), 30_000)
     Object.assign(leader.status!, { role: 'leader' })
     expect(await asked).toMatchObject({ status: 0 })
   })

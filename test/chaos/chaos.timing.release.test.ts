@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { parseHistory } from '../check/history.ts'
+import { SEED } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 const CHAOS = fileURLToPath(new URL('../../dist/test/chaos/main.js', import.meta.url))
@@ -28,7 +29,7 @@ describe('chaos', () => {
 
   it('passes a 30-second run and saves its history', async () => {
     const file = join(directory, 'history.jsonl')
-    const { ended, output } = start('--minutes', '0.5', '--history', file)
+    const { ended, output } = start('--minutes', '0.5', '--seed', String(SEED), '--history', file)
     const [status] = await ended
     expect(status, output()).toBe(0)
     expect(output()).toMatch(/^seed \d+: 3 nodes, proxies on loopback\n/)

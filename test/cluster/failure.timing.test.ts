@@ -4,7 +4,8 @@ import { DecreeError } from '../../client/index.ts'
 import { withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 import { connect } from '../support/patience.ts'
-import { rounds } from '../support/rounds.ts'
+import { Random } from '../support/random.ts'
+import { rounds, SEED } from '../support/rounds.ts'
 import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -18,7 +19,7 @@ describe('three processes under load', () => {
         const load = new Load(db)
         for (let round = 0; round < KILLS; round += 1) {
           await load.progress(100)
-          const delayMs = Math.floor(Math.random() * 300)
+          const delayMs = new Random(SEED + round).below(300)
           await pause(delayMs)
           // Kill the current leader in every other round.
           const [leader] = await leaders(cluster.addresses)

@@ -9,7 +9,7 @@ import { stream } from '../support/raw.ts'
 import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-describe('in a running cluster', { timeout: 60_000 }, () => {
+describe('in a running cluster', () => {
   let cluster: ProcessCluster
 
   // Followers forward requests to the leader, so any node can serve any request.

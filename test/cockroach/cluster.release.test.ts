@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Database } from '../../client/index.ts'
+import { connect, type Database } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -18,7 +18,6 @@ import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CockroachCluster, cockroachUrl, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { Relay } from '../support/relay.ts'
 import { IS_SHORT, rounds, SEED } from '../support/rounds.ts'
@@ -78,7 +77,7 @@ test('the first index locks out a running server of 0.4.0', async () => {
   const store = cluster.url(0, 'upgraded')
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
   old.start(address, { server: unpackServer('0.4.0', old.directory) })
-  await using outdated = await connect({ servers: address })
+  await using outdated = await connect({ servers: address, ...PATIENT })
   await outdated.put('user/o/a', user('a'), PATIENT)
   await using db = await connectPostgres(store, PATIENT)
   await db.modules.deploy(SHOP, PATIENT)
@@ -155,9 +154,9 @@ test('histories, watches and a lock stay correct while servers restart, nodes fa
     onTestFinished(() => gateway.stop().finally(() => relay.close()))
     return gateway
   })
-  await using first = await connect({ servers: servers[0]! })
-  await using second = await connect({ servers: servers[1]! })
-  await using third = await connect({ servers: servers[2]! })
+  await using first = await connect({ servers: servers[0]!, ...PATIENT })
+  await using second = await connect({ servers: servers[1]!, ...PATIENT })
+  await using third = await connect({ servers: servers[2]!, ...PATIENT })
   const options = { clients: 3, lanes: 3, timeoutMs: 10_000, thinkMs: 0 }
   const clients = new JudgedClients(servers, databaseWorkloads(), options, random, join(directory, 'history'))
   onTestFinished(() => clients.close())
@@ -174,7 +173,7 @@ test('histories, watches and a lock stay correct while servers restart, nodes fa
     await progress()
   }
 
-  await using watcher = await connect({ servers })
+  await using watcher = await connect({ servers, ...PATIENT })
   const rooms = mirror(watcher, first, rounds(50, 15), SETTLE_MS_MAX)
   await clients.connect()
   clients.begin(false)
@@ -236,7 +235,7 @@ test('a store moves from a Decree cluster to five nodes, none of which has all t
 
   const [address = ''] = await freeAddresses(1)
   await using _ = ProcessCluster.gateways([address], cluster.url(4, 'moved'))
-  await using db = await connect({ servers: address })
+  await using db = await connect({ servers: address, ...PATIENT })
   expect(await contentOf(db)).toEqual(original)
   const migration = join(directory, 'add.decree')
   writeFileSync(migration, 'module add; export program one(name: string, n: int) { put name n + 1; }')

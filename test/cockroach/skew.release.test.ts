@@ -2,14 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { Database } from '../../client/index.ts'
+import { connect, type Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
 import { mirror } from '../postgres/mirror.ts'
 import { CHECKERS } from '../postgres/workloads.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CockroachCluster, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
-import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { SEED } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
@@ -34,7 +33,7 @@ test('real-time order holds although the clocks of the nodes differ', async () =
   const all: Database[] = []
   for (const [node, address] of servers.entries()) {
     const gateway = ProcessCluster.gateways([address], cluster.url(node))
-    const db = await connect({ servers: address })
+    const db = await connect({ servers: address, ...PATIENT })
     onTestFinished(() => db.close().finally(() => gateway.stop()))
     all.push(db)
   }

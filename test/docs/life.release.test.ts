@@ -97,7 +97,8 @@ it.each(IS_SHORT ? (['0.1.0', '0.2.0-dev'] as const) : RELEASED)(
     const released = unpackServer(version, directory)
     await Promise.all(['1', '2', '3'].map((node) => start(node, commandFor(node).replace(SERVER, released))))
 
-    await using db = await connect({ servers: ['1', '2', '3'].map((node) => network + node) })
+    // The library's default timeout must be enough throughout the upgrade.
+    await using db = await connect({ servers: ['1', '2', '3'].map((node) => network + node), callTimeoutMs: 5_000 })
     const values = new Map(Array.from({ length: 200 }, (_, n) => [`users/${n}`, { n, name: 'é'.repeat(n), at: n / 8 }]))
     for (const [key, value] of values) await db.put(key, value)
     const status = documentedCommand('docs/operating/status-and-logs.md', ' status')

@@ -38,7 +38,7 @@ const RUN_ELSEWHERE = [
   // cluster. test/cluster/access.timing.release.test.ts covers the token commands.
   /^npm run (--silent )?client .*\btoken (add|list|update|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
-  // Skipped because these commands need certificates. test/cluster/tls.release.test.ts covers TLS.
+  // Skipped because these commands need certificates. test/cluster/tls.timing.release.test.ts covers TLS.
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),

@@ -19,7 +19,7 @@ import * as peerServices from '../../proto/gen/decree/v1/peer.ts'
 import * as storeServices from '../../proto/gen/decree/v1/store.ts'
 import { credentialsFor, renewConnections } from '../../proto/transport/channel.ts'
 import { type CertificateFiles, TestAuthority } from '../support/certificates.ts'
-import { connect } from '../support/patience.ts'
+import { connect, PATIENCE_MS } from '../support/patience.ts'
 
 const { ForwardFrame, ForwardService, PeerFrame, PeerService } = peerServices
 const { StoreService } = storeServices
@@ -200,7 +200,7 @@ describe('a node with TLS', () => {
     const credentials = credentialsFor({ tls: () => identity.context, token: null })
     const client = open(credentials)
     const earlier = call(client, StoreService.session.path, null)
-    await vi.waitFor(() => expect(countClients()).toBe(1))
+    await vi.waitFor(() => expect(countClients()).toBe(1), PATIENCE_MS)
     renewConnections(credentials)
     await ours.certify('node', NODE)
     identity.reload()

@@ -1,11 +1,11 @@
 import { status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Admin, administer } from '../../client/admin.ts'
-import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import * as calls from '../../client/session/unary.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Load } from '../support/load.ts'
+import { connect } from '../support/patience.ts'
 import { rounds } from '../support/rounds.ts'
 
 let server: Server

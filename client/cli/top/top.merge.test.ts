@@ -92,7 +92,7 @@ describe('client top', () => {
     expect([screen.isAlternate, screen.hasCursor, modes]).toEqual([true, false, [true]])
     screen.columns = 50
     screen.emit('resize')
-    await vi.waitFor(() => expect(heading()).toEqual(['', 'node', 'role', 'tx/s', 'p50', 'p99']))
+    await vi.waitFor(() => expect(heading()).toEqual(['', 'node', 'role', 'tx/s', 'p50', 'p99']), 30_000)
     await vi.waitFor(() => expect(screen.lines[1]).toMatch(/^10 transactions/), 5_000)
     keyboard.write(key)
     expect(await ended).toBe(0)

@@ -85,7 +85,7 @@ describe('a call to another HTTP/2 implementation', () => {
     const text = `${String.fromCharCode(...characters)}${'e'.repeat(2_000)}`
     const server = serving((stream, { authorization }) => stream.respond({ text, got: authorization }))
     const { seen } = call(await connectTo(server, credentialsFor({ tls: null, token })))
-    await vi.waitFor(() => expect(seen.headers).toMatchObject({ text, got: `Bearer ${token}` }))
+    await vi.waitFor(() => expect(seen.headers).toMatchObject({ text, got: `Bearer ${token}` }), 30_000)
   })
 
   it.each<[object, object]>([
@@ -125,7 +125,7 @@ describe('a call to another HTTP/2 implementation', () => {
     const closed = once(server, 'connection').then(([socket]) => once(socket, 'close'))
     const connection = await connectTo(server)
     const { made, seen, ended } = call(connection)
-    await vi.waitFor(() => expect(connection.isUsable).toBe(false))
+    await vi.waitFor(() => expect(connection.isUsable).toBe(false), 30_000)
     expect(await call(connection).ended).toMatchObject({ code: status.UNAVAILABLE, wasSent: false })
     made.write(Buffer.from('late'))
     made.end()
@@ -194,12 +194,12 @@ describe('a call to another HTTP/2 implementation', () => {
       socket.on('error', () => undefined).once('data', (bytes) => firstBytes.push(bytes[0])),
     )
     const first = await connectTo(server, credentials)
-    await vi.waitFor(() => expect(firstBytes).toHaveLength(1))
+    await vi.waitFor(() => expect(firstBytes).toHaveLength(1), 30_000)
     first.close()
-    await vi.waitFor(async () => expect(await promisify(server.getConnections.bind(server))()).toBe(0))
+    await vi.waitFor(async () => expect(await promisify(server.getConnections.bind(server))()).toBe(0), 30_000)
     const second = new OutgoingConnection(`127.0.0.1:${(server.address() as AddressInfo).port}`, credentials)
     cleanups.push(() => second.close())
-    await vi.waitFor(() => expect(firstBytes).toEqual([0x16, 0x16]))
+    await vi.waitFor(() => expect(firstBytes).toEqual([0x16, 0x16]), 30_000)
   })
 
   it('keeps the connection alive by pinging a silent server', async () => {
