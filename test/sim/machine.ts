@@ -93,6 +93,8 @@ export class Machine {
   isRemoved = false
   /** Whether the node automatically asks to join the cluster when it starts without data. */
   joins = false
+  /** The `--node-ips` of the latest process. */
+  nodeIps: readonly string[] = []
   /** If set, delays the parts of a data file on their way to this machine. */
   slowLink: SlowLink | null = null
   /** If false, `start` does nothing. */
@@ -703,11 +705,12 @@ export class Machine {
       this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
       checkChangedKeys(store, null, this.#world)
     }
+    this.nodeIps = this.#addresses(restored.config === null)
     this.#engine = new Engine(
       {
         id,
         address: this.address,
-        addresses: this.#addresses(restored.config === null),
+        addresses: this.nodeIps,
         joins: this.joins,
         receivesFile: true,
         restored,

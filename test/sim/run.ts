@@ -304,10 +304,12 @@ class Run {
       machine.resume()
     }
     // Restart non-members with automatic joining enabled. Otherwise they would wait forever for an operator to add
-    // them.
+    // them. A joining node also needs a restart if all the members in its `--node-ips` have left.
+    const hasStaleAddresses = ({ engine, nodeIps }: Machine) =>
+      engine?.core === null && truth.config?.members.some(({ address }) => nodeIps.includes(address)) === false
     const isMember = ({ identity }: Machine) => truth.config?.members.some(({ id }) => id === identity) !== false
     for (const machine of machines) {
-      if (machine.joins || !truth.isFormedEverywhere || isMember(machine)) continue
+      if ((machine.joins && !hasStaleAddresses(machine)) || !truth.isFormedEverywhere || isMember(machine)) continue
       machine.crash()
       machine.joins = true
     }
