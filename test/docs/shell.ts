@@ -32,7 +32,7 @@ const RUN_ELSEWHERE = [
   // `top` runs until it is interrupted. client/cli/top/top.merge.test.ts covers it.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
-  // Skipped because membership changes need a fourth node. test/cluster/members.release.test.ts covers them.
+  // Skipped because membership changes need a fourth node. test/cluster/members.timing.release.test.ts covers them.
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // Skipped because adding a token would turn on access control and lock the remaining examples out of the shared
   // cluster. test/cluster/access.timing.release.test.ts covers the token commands.

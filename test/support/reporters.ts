@@ -52,7 +52,7 @@ function listFailures(name: string, errors: readonly SerializedError[] = []): vo
   const list = process.env.FAILED_TESTS
   if (list === undefined) return
   for (const { message, stack } of errors) {
-    const place = /[\w-]+\.test\.ts:\d+/.exec(stack ?? '')?.[0] ?? 'unknown line'
+    const place = /[\w.-]+\.test\.ts:\d+/.exec(stack ?? '')?.[0] ?? 'unknown line'
     appendFileSync(list, `${name}\n  ${place}: ${String(message).slice(0, 500)}\n`)
   }
 }
