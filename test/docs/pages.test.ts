@@ -15,7 +15,7 @@ import { LIMIT_TABLES, settingRows } from './tables.ts'
 const PAGES = pages()
 const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs', 'spec', 'scripts', '.ci']
 /** Paths created by the build, the tests or users. */
-const GENERATED_PATH = /^(data|dist|node_modules)\b/
+const GENERATED_PATH = /^(data|dist|node_modules|\.ci\/results)\b/
 
 /** The manual's heading for each log level. */
 const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Information' }

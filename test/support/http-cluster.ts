@@ -33,6 +33,8 @@ export async function startHttpCluster(
     for (const address of addresses) {
       await waitFor(`${address} to serve HTTP`, () => cluster.output(address).includes('serving HTTP'), 60_000)
     }
+    // The port opens before the first election.
+    await waitFor('a leader', () => addresses.some((address) => cluster.output(address).includes('leading')))
     return { cluster, http, hosts }
   } catch (error) {
     const output = addresses.map((address) => cluster.output(address)).join('\n')
