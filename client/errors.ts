@@ -1,7 +1,7 @@
 import { isNativeError } from 'node:util/types'
 import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
-import type { LogLine, Position } from '../lang/source.ts'
+import { type LogLine, type Position, withOptionalFile } from '../lang/source.ts'
 import { escapeInvisible } from '../lang/tools/visible.ts'
 import { brand } from '../proto/util/brand.ts'
 import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
@@ -116,12 +116,12 @@ export class DecreeError extends Error {
     this.code = code
     this.outcome = details.outcome ?? 'none'
     this.retryable = RETRYABLE.has(code)
-    this.position = details.position
+    this.position = details.position && withOptionalFile(details.position)
     this.requestId = details.requestId
     this.retryAfterMs = details.retryAfterMs
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
-    if (details.logs !== undefined) this.logs = details.logs
+    if (details.logs !== undefined) this.logs = details.logs.map(withOptionalFile)
     if (details.readable !== undefined) this.readable = details.readable
     if (details.partial !== undefined) this.partial = details.partial
     // If the cause has the same code, this error only adds context. In that case, default to the cause's details.

@@ -124,7 +124,7 @@ export class ProgramCache {
     const fault = this.#errors.get(scanned.shape)
     if (fault !== undefined) {
       this.#shapeHits += 1
-      throw new TokenError(fault.code, fault.message, fault.at)
+      throw Object.assign(new TokenError(fault.code, fault.message, fault.at), { alsoAt: fault.alsoAt })
     }
     this.#misses += 1
     return this.#bind(text, this.#addShape(scanned.shape, outcome), scanned)
@@ -139,8 +139,8 @@ export class ProgramCache {
       return known
     } catch (error) {
       if (error instanceof TokenError) {
-        const { code, message, at } = error
-        this.#errors.add(key, { code, message, at }, CACHED_ERROR_BYTES + key.length + 2 * message.length)
+        const { code, message, at, alsoAt } = error
+        this.#errors.add(key, { code, message, at, alsoAt }, CACHED_ERROR_BYTES + key.length + 2 * message.length)
       }
       throw error
     }
@@ -176,7 +176,7 @@ interface CachedShape {
 }
 
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
-type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
+type CachedError = Pick<TokenError, 'code' | 'message' | 'at' | 'alsoAt'>
 
 // Parsing blocks the event loop, which delays the leader's heartbeats. Followers suspect a failure after 150 ms without
 // a heartbeat. The limits below keep a `prepare` call to about 50 ms, even before the parser has warmed up.

@@ -83,6 +83,8 @@ export class TokenError extends Error {
   readonly limit: LimitDetails | undefined
   parameter: string | undefined
   indexHash: string | undefined
+  /** For a duplicate name, the first token of the other declaration. */
+  alsoAt: number | undefined
   /** The calls between a module's programs that led to the error, outermost first. */
   readonly calls: { readonly name: string; readonly at: number }[] = []
 

@@ -13,6 +13,7 @@ import { checkKnownKeys, fixedKeys } from './runtime/guard.ts'
 import { checkNames, checkParameters } from './runtime/parameters.ts'
 import type { ProgramView, RunOptions, RunResult } from './runtime/run.ts'
 import { valueBytes } from './size.ts'
+import { comparePositions, type Line } from './source.ts'
 import type { Value } from './value.ts'
 
 /** A compiled program. It is stateless, so it can run any number of times. */
@@ -80,7 +81,7 @@ export class BoundProgram implements Program {
    * would rescan the source to find the line and column.
    */
   #runNotes: Map<string, readonly Note[]> | undefined
-  #tokenLines: Uint32Array | undefined
+  #lines: readonly Line[] | undefined
 
   /**
    * Binds the literals from `text` to the compiled code. Throws a TokenError if a literal is invalid where it is used.
@@ -175,7 +176,7 @@ export class BoundProgram implements Program {
     const known = this.#runNotes.get(id)
     if (known !== undefined) return known
     const { message, position } = this.#toLanguageError(new TokenError('invalid_argument', sentence, at))
-    const isSame = ({ position: { line, column } }: Note) => line === position?.line && column === position.column
+    const isSame = (note: Note) => position !== undefined && comparePositions(note.position, position) === 0
     const notes = position === undefined || this.notes.some(isSame) ? [] : [{ message, position }]
     this.#runNotes.set(id, notes)
     return notes
@@ -196,7 +197,7 @@ export class BoundProgram implements Program {
       return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
     } finally {
       options.onCost?.(frame.cost, frame)
-      options.onLogs?.(frame.logs?.map(({ at, text }) => ({ line: this.#lineOf(at), text })))
+      options.onLogs?.(frame.logs?.map(({ at, text }) => ({ ...this.#lineOf(at), text })))
     }
   }
 
@@ -208,9 +209,9 @@ export class BoundProgram implements Program {
     }
   }
 
-  #lineOf(at: number): number {
-    this.#tokenLines ??= tokenLines(this.text)
-    return this.#tokenLines[at] ?? 1
+  #lineOf(at: number): Line {
+    this.#lines ??= tokenLines(this.text)
+    return this.#lines[at] ?? { line: 1 }
   }
 
   #reads(frame: Frame): RunResult['reads'] {

@@ -1,21 +1,48 @@
-/** A position in the text of a program. Line and column start at 1; the column counts code points. */
-export interface Position {
+/** A line of source code. */
+export interface Line {
+  /** The file's name within its directory. Present only if the module is a directory. */
+  readonly file?: string | undefined
+  /** Starts at 1. */
   readonly line: number
+}
+
+/** A position in the text of a program. The column starts at 1, and counts code points. */
+export interface Position extends Line {
   readonly column: number
 }
 
 /** The output of one `log` statement, and the statement's line in the source. */
-export interface LogLine {
-  readonly line: number
+export interface LogLine extends Line {
   readonly text: string
+}
+
+/** Returns `orders.decree:3`, or `line 3` if there is no file. */
+export function formatLine({ file, line }: Line): string {
+  return file === undefined ? `line ${line}` : `${file}:${line}`
+}
+
+/** Appends a position to a message. */
+export function withPosition(sentence: string, position: Position): string {
+  return `${sentence} (${formatLine(position)}${position.file === undefined ? ', column ' : ':'}${position.column})`
+}
+
+export function comparePositions(a: Position, b: Position): number {
+  if (a.file !== b.file) return (a.file ?? '') < (b.file ?? '') ? -1 : 1
+  return a.line - b.line || a.column - b.column
+}
+
+/** Removes the property `file` if it is undefined, as it is in a decoded message. */
+export function withOptionalFile<T extends Line>({ file, ...rest }: T): T {
+  return (file === undefined ? rest : { file, ...rest }) as T
 }
 
 /** Matches the position at the end of the first line of an error, and of each note that follows it. */
 const POSITION = / \(line (\d+), column (\d+)\)(?=\n|$)/g
+const POSITION_IN_FILE = / \((?:[^()\n]|\([^()\n]*\)){1,255}\.decree:\d+:\d+\)(?=\n|$)/g
 
 /** Removes the position from a message, for a reader who cannot see the program or sees the position elsewhere. */
 export function withoutPosition(message: string): string {
-  return message.replace(POSITION, '')
+  return message.replace(POSITION, '').replace(POSITION_IN_FILE, '')
 }
 
 /** Moves a message's position up by one line, for a reader who cannot see the program's first line. */
@@ -36,18 +63,58 @@ export function lineEnd(text: string, offset: number): number {
   return next === -1 ? text.length : offset + next
 }
 
-/** Converts an offset in UTF-16 code units to a line and column. The offset may equal the text's length. */
+/** In the joined source of a directory, each file follows a line with this comment and its name. */
+export const FILE_MARKER = '// decree-file: '
+const MARKER_LINE = new RegExp(`(?:^|\\n)${FILE_MARKER}([^\\r\\n]{1,255})(?=\\n)`, 'g')
+
+/** The offsets of a file's text in a source. */
+export interface FileRange {
+  readonly name: string | undefined
+  readonly start: number
+  readonly end: number
+}
+
+/** Splits a joined source (see `joinFiles`). A text that does not begin with a marker is one file without a name. */
+export function filesIn(text: string): readonly FileRange[] {
+  const markers = text.startsWith(FILE_MARKER) ? [...text.matchAll(MARKER_LINE)] : []
+  if (markers[0]?.index !== 0) return [{ name: undefined, start: 0, end: text.length }]
+  return markers.map(({ 0: line, 1: name, index }, at) => ({
+    name,
+    start: index + line.length + 1,
+    end: markers[at + 1]?.index ?? text.length,
+  }))
+}
+
+/** Converts an offset in UTF-16 code units to a position. The offset may equal the text's length. */
 export function positionAt(text: string, offset: number): Position {
-  const { line, start } = lineAt(text, offset)
-  return { line, column: codePoints(text.slice(start, offset)) + 1 }
+  return locator(text)(offset)
+}
+
+/** Returns a function like `positionAt` that must be called with ascending offsets, and reads the text only once. */
+export function locator(text: string): (offset: number) => Position {
+  const files = filesIn(text)
+  let [index, from, line, column] = [0, files[0]?.start ?? 0, 1, 1]
+  return (offset) => {
+    for (let next = files[index + 1]; next !== undefined && next.start <= offset; next = files[index + 1])
+      [index, from, line, column] = [index + 1, next.start, 1, 1]
+    // The extra character completes a CRLF.
+    const found = lineAt(text.slice(from, offset + 1), offset - from)
+    line += found.line - 1
+    column = (found.line === 1 ? column : 1) + codePoints(text.slice(from + found.start, offset))
+    from = offset
+    const file = files[index]?.name
+    return file === undefined ? { line, column } : { file, line, column }
+  }
 }
 
 /** Converts a line and column to an offset in UTF-16 code units. Returns undefined if the text has no such line. */
-export function offsetAt(text: string, { line, column }: Position): number | undefined {
-  let offset = 0
+export function offsetAt(text: string, { file, line, column }: Position): number | undefined {
+  const found = filesIn(text).find(({ name }) => name === file)
+  if (found === undefined) return undefined
+  let offset = found.start
   let above = line - 1
-  for (const end of above > 0 ? text.matchAll(LINE_END) : []) {
-    offset = end.index + end[0].length
+  for (const end of above > 0 ? text.slice(found.start, found.end).matchAll(LINE_END) : []) {
+    offset = found.start + end.index + end[0].length
     above -= 1
     if (above === 0) break
   }

@@ -1,6 +1,6 @@
 import { limits } from '../../lang/limits.ts'
 import { calledName } from '../../lang/module/names.ts'
-import { excerptAt, offsetAt } from '../../lang/source.ts'
+import { excerptAt, formatLine, offsetAt } from '../../lang/source.ts'
 import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { countText } from '../admin/words.ts'
@@ -92,7 +92,7 @@ export function describeRemarks({ value }: ProgramResult, text?: string): readon
 
 /** Formats the output of a program's `log` statements. */
 export function describeLogs(logs: readonly LogLine[] = []): readonly string[] {
-  return logs.map(({ line, text }) => `log, line ${line}: ${escapeInvisible(text)}`)
+  return logs.map((log) => escapeInvisible(`log, ${formatLine(log)}: ${log.text}`))
 }
 
 /** Formats the notes about a program as text. */

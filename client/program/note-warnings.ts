@@ -1,5 +1,6 @@
 import { programName } from '../../lang/module/names.ts'
 import { withoutLiterals } from '../../lang/parse/without-literals.ts'
+import { formatLine } from '../../lang/source.ts'
 import type { Note } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { ProgramResult } from '../session/call.ts'
@@ -40,7 +41,7 @@ export class NoteWarnings {
     if (this.#emitted.size > LIMITS.noteWarningsMax) return
     const program = describeProgram(text)
     for (const { message, position } of notes) {
-      this.#emitOnce(program, `${position.line}\n${message.replace(QUOTED_VALUES, '?')}`, message, 'DECREE_NOTE')
+      this.#emitOnce(program, `${formatLine(position)}\n${message.replace(QUOTED_VALUES, '?')}`, message, 'DECREE_NOTE')
     }
   }
 

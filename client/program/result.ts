@@ -1,3 +1,4 @@
+import { withOptionalFile } from '../../lang/source.ts'
 import type { DecreeError, LogLine, Note } from '../errors.ts'
 import type { Conclusion, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
@@ -67,7 +68,7 @@ export function decodeResponse(response: ProgramResult): Result {
   const held = response.$case === 'aborted' || response.value.complete
   const value = held ? decodeValue(response.value.value) : null
   const found = notesIn(response.value)
-  const logs = response.value.logs?.lines
+  const logs = response.value.logs?.lines.map(withOptionalFile)
   const remarks = { ...(found.length > 0 && { notes: found }), ...(logs && { logs }) }
   if (response.$case === 'aborted') return withJson({ status: 'aborted', value, reads, ...remarks })
   const { revision, complete } = response.value

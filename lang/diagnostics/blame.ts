@@ -1,6 +1,6 @@
 import { LanguageError, SourceTextError, TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
-import { excerptAt, positionAt } from '../source.ts'
+import { excerptAt, formatLine, type Line, locator, positionAt, withOptionalFile, withPosition } from '../source.ts'
 
 /** Runs `act`, and converts any TokenError into a LanguageError that points to a line and column of `text`. */
 export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: () => T): T {
@@ -17,11 +17,13 @@ export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: 
  * with a caret under the error.
  */
 export function languageError(fault: TokenError, text: string, withExcerpt: boolean): LanguageError {
-  const { code, message, limit, parameter, indexHash } = fault
+  const { code, limit, parameter, indexHash, alsoAt } = fault
+  const other = alsoAt === undefined ? undefined : positionAt(text, tokenOffsets(text)[alsoAt] ?? 0)
+  const message = other === undefined ? fault.message : `${fault.message}; the other one is at ${formatLine(other)}`
   const offset = offsetOf(fault, text)
   if (offset === undefined) return new LanguageError(code, message, { limit, parameter, indexHash })
   const position = positionAt(text, offset)
-  const sentence = `${message} (line ${position.line}, column ${position.column})`
+  const sentence = withPosition(message, position)
   const excerpt = withExcerpt ? `\n${excerptAt(text, offset)}` : ''
   return new LanguageError(code, sentence + excerpt, { position, limit, parameter, indexHash })
 }
@@ -42,12 +44,13 @@ export function tokenOffsets(text: string): readonly number[] {
   return offsets
 }
 
-/** Returns the line on which each token of `text` starts. */
-export function tokenLines(text: string): Uint32Array {
-  let [line, previous] = [1, 0]
-  return Uint32Array.from(tokenOffsets(text), (offset) => {
-    line += positionAt(text.slice(previous, offset), offset - previous).line - 1
-    previous = offset
-    return line
+/** Returns the line on which each token of `text` starts. The tokens of one line share an object. */
+export function tokenLines(text: string): readonly Line[] {
+  const locate = locator(text)
+  let last: Line | undefined
+  return tokenOffsets(text).map((offset) => {
+    const { file, line } = locate(offset)
+    if (last?.line !== line || last.file !== file) last = withOptionalFile({ file, line })
+    return last
   })
 }

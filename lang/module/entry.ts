@@ -11,7 +11,7 @@ import { definitionOf, hasLayout, parseDefinition } from '../indexes/definition.
 import type { IndexGap } from '../indexes/gaps.ts'
 import { parseKey } from '../key-parts.ts'
 import type { Frame } from '../runtime/frame.ts'
-import { positionAt } from '../source.ts'
+import { formatLine, positionAt } from '../source.ts'
 import type { Value } from '../value.ts'
 import type { Spend } from '../values.ts'
 import { type CheckedProgram, checkModule, transactionFacts } from './check.ts'
@@ -120,7 +120,7 @@ export class EntryPoint {
     if (calls.length > 0) {
       const offsets = tokenOffsets(text)
       const chain = calls.map(
-        (call) => `, in ${call.name} (called at line ${positionAt(text, offsets[call.at] ?? 0).line})`,
+        (call) => `, in ${call.name} (called at ${formatLine(positionAt(text, offsets[call.at] ?? 0))})`,
       )
       return `${this.name}${chain.join('')}: ${message}`
     }

@@ -7,6 +7,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
+import { comparePositions } from '../source.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
@@ -72,9 +73,7 @@ export function compileModule(text: string, observe?: TypeObserver, parse = pars
       name: tree.name,
       doc: source.docBefore(tree.at),
       notes: notes.filter(({ since }) => since === undefined),
-      findings: [...findings, ...newer].sort(
-        ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
-      ),
+      findings: [...findings, ...newer].sort((a, b) => comparePositions(a.position, b.position)),
       errors,
       growthWarnings,
       syntax: syntaxOf(module),

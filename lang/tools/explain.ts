@@ -12,6 +12,7 @@ import { formatSignature } from '../module/signature.ts'
 import { ModuleSource } from '../module/source.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
+import { comparePositions } from '../source.ts'
 import { type CostEstimate, costOfAny, estimateCost, ModuleCosts } from './explain-cost.ts'
 import { type KeySets, keySets } from './explain-keys.ts'
 import { formatShape } from './format.ts'
@@ -123,7 +124,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
     notes: [
       ...notesOf(text, lints, literals),
       ...findings.map((note) => ({ ...note, isError: errors.has(note) })),
-    ].sort(({ position: a }, { position: b }) => a.line - b.line || a.column - b.column),
+    ].sort((a, b) => comparePositions(a.position, b.position)),
     ...measure(text, scanned, 'module'),
   }
 }

@@ -1,6 +1,6 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
-import type { LogLine, Note, Value } from '../../lang/index.ts'
+import type { LogLine, Note, Position, Value } from '../../lang/index.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Logs, Notes, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
@@ -16,7 +16,7 @@ export interface Failure {
   readonly message: string
   /** `none` means that the request had no effect. `unknown` means that it may have taken effect. */
   readonly outcome: 'none' | 'unknown'
-  readonly position?: { readonly line: number; readonly column: number }
+  readonly position?: Position
   /** For `overloaded`, the retry delay in ms. Not stored in session records. */
   readonly retryAfterMs?: number
   /**

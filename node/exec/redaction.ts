@@ -1,3 +1,4 @@
+import { formatLine } from '../../lang/source.ts'
 import { withSubject } from '../codec/result.ts'
 import { type Failure, failed, type Result } from './requests.ts'
 import { withoutNotes } from './results.ts'
@@ -37,7 +38,7 @@ export class Redactor {
         subject,
         indexHash,
       )
-    const summary = `${program} failed${position === undefined ? '' : ` at line ${position.line}`}`
+    const summary = `${program} failed${position === undefined ? '' : ` at ${formatLine(position)}`}`
     const second = Math.floor(nowMs / 1_000)
     if (second !== this.#second) {
       this.#second = second

@@ -1,5 +1,6 @@
 import { LANGUAGE_ERROR_CODES } from '../../lang/errors.ts'
 import type { Value } from '../../lang/index.ts'
+import { withOptionalFile } from '../../lang/source.ts'
 import { type Entry, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { CALL_ERROR_CODES } from '../../proto/wire/error-codes.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
@@ -83,9 +84,7 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
         subject,
         indexHash,
       )
-      return position === undefined
-        ? failure
-        : { ...failure, position: { line: position.line, column: position.column } }
+      return position === undefined ? failure : { ...failure, position: withOptionalFile(position) }
     }
     default:
       throw new Error(`a recorded result has the unexpected kind ${kind?.$case ?? 'none'}`)

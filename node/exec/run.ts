@@ -127,7 +127,7 @@ export function failureOf(error: unknown): Failure {
   }
   const { code, message, position, subject, indexHash } = error
   const failure = withSubject(failed(code, message), subject, indexHash)
-  return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
+  return position === undefined ? failure : { ...failure, position }
 }
 
 /** Estimates the memory used by a result that is waiting to be sent. */

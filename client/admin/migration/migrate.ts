@@ -1,4 +1,5 @@
 import { limits } from '../../../lang/limits.ts'
+import { withOptionalFile } from '../../../lang/source.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
 import { DecreeError, isCompileError, type LogLine, type PartialChange } from '../../errors.ts'
@@ -216,7 +217,8 @@ async function migrate(
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
-    if (finished || options.hasSeenEnough?.(keys - keysBefore)) return { ...progress, ...(logs.length > 0 && { logs }) }
+    if (finished || options.hasSeenEnough?.(keys - keysBefore))
+      return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
     // Shrinking finds both a size that fits the limits and a key for which the program fails.
     const [response, count] = await withinLimits(size.keys, runBatch, isCausedByKeys).catch(async (error: unknown) => {
       if (!isCausedByKeys(error)) throw error

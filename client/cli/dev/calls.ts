@@ -1,7 +1,7 @@
 import { programName } from '../../../lang/module/names.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { OnCall } from '../../../node/server/embedded.ts'
-import { locate, reportProblems } from '../modules/check-file.ts'
+import { locate, pathOf, reportProblems } from '../modules/check-file.ts'
 import type { Streams } from '../shared-options.ts'
 import type { Versions } from './project.ts'
 
@@ -14,7 +14,7 @@ export function printCalls(versions: Versions, streams: Streams): OnCall {
     if (call.type === 'call' && result.type === 'failed' && result.code === 'protocol_error') return
     const name = (call.type === 'call' ? call.name : programName(call.text)) ?? 'program'
     const [file = name, version] = [...versions].find(([, each]) => name.startsWith(`${each.name}.`)) ?? []
-    for (const { line, text } of result.logs ?? []) print(`${file}:${line}: log: ${text}`)
+    for (const log of result.logs ?? []) print(`${pathOf(file, log)}:${log.line}: log: ${log.text}`)
     if (result.type !== 'failed') return
     // A sent program has the lines of its module, but may be older than the file.
     const source = call.type === 'call' ? version?.source : call.text

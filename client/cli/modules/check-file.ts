@@ -1,9 +1,18 @@
+import { join } from 'node:path'
 import type { Release, Rule } from '../../../lang/diagnostics/rules.ts'
 import { LanguageError } from '../../../lang/errors.ts'
 import type { ModuleFinding } from '../../../lang/module/findings.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
-import { excerptAt, offsetAt, type Position, withoutPosition } from '../../../lang/source.ts'
+import {
+  comparePositions,
+  excerptAt,
+  filesIn,
+  type Line,
+  offsetAt,
+  type Position,
+  withoutPosition,
+} from '../../../lang/source.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
@@ -73,7 +82,7 @@ export function moduleProblems(file: string, text: string, module: Module, isStr
       'warning',
       findings.filter((finding) => !fails(finding)),
     ),
-  ].sort((a, b) => a.line - b.line || a.column - b.column)
+  ].sort(comparePositions)
 }
 
 export function isError({ severity }: Problem): boolean {
@@ -113,13 +122,19 @@ export function locate(
   severity: Problem['severity'],
   found: readonly (Pick<LanguageError, 'message' | 'position'> & Pick<Problem, 'rule' | 'since'>)[],
 ): readonly Problem[] {
-  const lines = text.split(/\r\n|\r|\n/)
+  const lines = new Map(filesIn(text).map(({ name, start, end }) => [name, text.slice(start, end).split(/\r\n|\r|\n/)]))
   return found.map(({ message, position, rule, since }) => {
     if (position === undefined) return fileError(file, message)
     // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
     const [sentence = message] = withoutPosition(message).split('\n')
-    const line = lines[position.line - 1] ?? ''
-    const excerpt = excerptAt(line, offsetAt(line, { ...position, line: 1 }) ?? 0)
-    return { file, ...position, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), excerpt }
+    const line = lines.get(position.file)?.[position.line - 1] ?? ''
+    const excerpt = excerptAt(line, offsetAt(line, { line: 1, column: position.column }) ?? 0)
+    const place = { file: pathOf(file, position), line: position.line, column: position.column }
+    return { ...place, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), excerpt }
   })
+}
+
+/** Returns the path of the file that contains a line. `path` is the module's file or directory. */
+export function pathOf(path: string, { file }: Line): string {
+  return file === undefined ? path : join(path, file)
 }

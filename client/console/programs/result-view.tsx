@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { formatLine } from '../../../lang/source.ts'
 import { Problem } from '../api/ask.ts'
 import { membersOf, pretty } from '../api/json-text.ts'
 import { diffLines } from '../keys/diff.ts'
@@ -32,7 +33,7 @@ export function ResultView() {
       {logs !== undefined && (
         <div class="json-text">
           <h2>Log</h2>
-          <pre>{logs.map(({ line, text }) => `line ${line}: ${text}`).join('\n')}</pre>
+          <pre>{logs.map((log) => `${formatLine(log)}: ${log.text}`).join('\n')}</pre>
         </div>
       )}
     </section>

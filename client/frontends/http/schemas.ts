@@ -66,7 +66,8 @@ export const DELETED = object({
   existed: { ...BOOLEAN, description: 'Whether the key existed.' },
 })
 
-const POSITION = object({ line: INTEGER, column: INTEGER })
+const FILE = { file: text('Present if the module is a directory.') }
+const POSITION = object({ line: INTEGER, column: INTEGER }, FILE)
 
 const NOTES = {
   type: 'array',
@@ -77,7 +78,7 @@ const NOTES = {
 const LOGS = {
   type: 'array',
   description: "The output of the program's `log` statements. Absent if there is none.",
-  items: object({ line: INTEGER, text: TEXT }),
+  items: object({ line: INTEGER, text: TEXT }, FILE),
 } as const
 
 export const RESULT = {
