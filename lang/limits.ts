@@ -18,15 +18,17 @@ export const limits = {
    * Maximum size of a module's source. In addition, each exported program and its helpers must together fit within the
    * program limits above, because nodes parse them as one program.
    */
-  moduleBytesMax: 256 * KiB,
-  moduleTokensMax: 32_000,
+  moduleBytesMax: 1 * MiB,
+  moduleTokensMax: 250_000,
+  /** The number of files in a module's directory. `dev` polls each of them. */
+  moduleFilesMax: 1_024,
   /**
    * Maximum number of exported programs in a module. Each exported program gets its own copy of the helpers that it
    * calls, so without this limit a module could expand far beyond the size of its source.
    */
-  exportsMax: 128,
+  exportsMax: 1_024,
   /** The number of key declarations in a module. The checker compares every pair. */
-  declaredKeysMax: 256,
+  declaredKeysMax: 512,
   /** The number of indexes in a store, and so in a module. */
   indexesMax: 256,
   /** Maximum size of an index's definition, which contains its key's fixed parts and unions, and its fields' names. */

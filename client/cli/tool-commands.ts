@@ -1,7 +1,9 @@
+import { join } from 'node:path'
 import { escapeInvisible } from '../../lang/tools/visible.ts'
 import type { DecodedText } from '../../proto/util/decode-text.ts'
 import { systemReason } from '../admin/words.ts'
 import { DecreeError } from '../errors.ts'
+import { isDirectory, requireSourceNames } from '../program/module-files.ts'
 import { explain, format } from '../program/tools.ts'
 import { describeExplanation } from './explain-text.ts'
 import { describeError, reportCommandFailure } from './output.ts'
@@ -46,11 +48,14 @@ export async function explainCommand(text: string, json: boolean, output: Output
  * `UsageError` if the arguments conflict, or if a file cannot be read or written.
  */
 export async function formatCommand(
-  files: readonly string[],
+  paths: readonly string[],
   given: FormatCommandOptions,
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
   const { check, write, json, encoding, execute } = given
+  const files = paths.flatMap((path) =>
+    isDirectory(path) ? requireSourceNames(path).map((name) => join(path, name)) : path,
+  )
   if (check && write) throw new UsageError('--check and --write cannot be used together.')
   if (write && files.length === 0) throw new UsageError('--write needs files.')
   if (execute !== undefined && files.length > 0) throw new UsageError('-e and files cannot be used together.')

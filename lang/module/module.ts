@@ -5,12 +5,14 @@ import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { RULES } from '../diagnostics/rules.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
-import { parseShape, treeOf } from '../parse/parse.ts'
+import { parseIncrementally } from '../parse/incremental.ts'
+import { treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { comparePositions } from '../source.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
+import { fileEnds } from './files.ts'
 import { type Findings, findingsOf } from './findings.ts'
 import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
@@ -51,13 +53,14 @@ export interface ExportedProgram extends Signature {
 
 /**
  * Checks a module's source and extracts a self-contained source text for each exported program. Throws a LanguageError
- * if the module is invalid. An editor can pass a `parse` function that reuses earlier work.
+ * if the module is invalid.
  */
-export function compileModule(text: string, observe?: TypeObserver, parse = parseShape): Module {
+export function compileModule(text: string, observe?: TypeObserver): Module {
   return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)
+    const options = { fileEnds: fileEnds(text) }
     const { shape, literals } = scan(text, source)
-    const tree = treeOf(parse({ type: 'parse', shape }))
+    const tree = treeOf(parseIncrementally(shape, options))
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
     const module = new ResolvedModule(tree, literals)
     const programs = checkModule(module)
@@ -106,16 +109,11 @@ function syntaxOf({
   return usesTypeSyntax || usesCaller ? 'types' : undefined
 }
 
-/** Half of the limit on a stored module. Larger texts do not carry unique indexes, which could prevent a deployment. */
-const CARRYING_TEXTS_BYTES_MAX = 512 * 1024
-
 function extractAll(exported: readonly CheckedProgram[], module: ResolvedModule, source: ModuleSource) {
   const unique = [...module.indexes.values()].filter(({ isUnique }) => isUnique)
   try {
     const programs = exported.map((program) => extract(program, module, source, unique))
-    const bytes = programs.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
-    if (unique.length === 0 || bytes <= CARRYING_TEXTS_BYTES_MAX)
-      return { programs, carriesUniqueIndexes: unique.length > 0 }
+    return { programs, carriesUniqueIndexes: unique.length > 0 }
   } catch (error) {
     // The program may fit the limits without the indexes.
     if (!(error instanceof TokenError)) throw error

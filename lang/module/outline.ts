@@ -11,7 +11,9 @@ export interface ModulePart {
   readonly id: string
   /** The ids of the parts that this part refers to directly. */
   readonly uses: readonly string[]
-  /** The source since the end of the previous part, with whitespace in place of comments. */
+  /** The line that names the part's file, if the part is the first one in a file of a directory. Otherwise empty. */
+  readonly marker: string
+  /** The source since the end of the previous part in the file, with whitespace in place of comments. */
   readonly text: string
   /** The strings in `abort "…"` and `abort {code: "…"}`. Null stands for a code that is computed at run time. */
   readonly abortCodes: readonly (string | null)[]
@@ -28,7 +30,7 @@ export function outline(
     id,
     at,
     uses: [...module.typesMentionedAt(at).map(({ name }) => `type ${name}`), ...called],
-    text: source.keepOnly([[at, end]], at - 1),
+    ...source.continueWith([at, end], at - 1),
     abortCodes: [],
   })
   return [

@@ -24,6 +24,8 @@ import { resolveIndex } from './resolve-index.ts'
 import { formatType } from './signature.ts'
 
 const BUILT_IN_TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any']
+/** Lower than the limit on tokens, because a node also resolves a program's types, on its main thread. */
+const INHERITED_FIELDS_MAX = 32_000
 const RESERVED_NAMES = ['key', 'keyPrefix', 'expires']
 const ALL_TYPES = '; the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'
 const TYPE_HINTS: ReadonlyMap<string, string> = new Map([
@@ -138,7 +140,7 @@ export class ResolvedModule {
     const { name, at } = node
     checkName(node)
     if (RESERVED_NAMES.includes(name)) throw syntaxError(`an index cannot be named ${name}`, at)
-    if (this.keys.has(name)) throw syntaxError(`a key and an index are both named ${name}`, at)
+    rejectDuplicate(`a key and an index are both named ${name}`, at, this.keys.get(name))
     const named = (label: Label) => (label.quoted ? { ...label, name: this.#text(label.quoted) } : label)
     const columns = node.columns.map(named)
     const counters = { ...(node.count && { count: node.count.map(named) }), ...(node.sum && { sum: named(node.sum) }) }
@@ -147,8 +149,8 @@ export class ResolvedModule {
   }
 
   #program(node: DeclarationNode): Declaration {
-    if (this.indexes.has(node.name)) throw syntaxError(`an index and a program are both named ${node.name}`, node.at)
-    if (this.keys.has(node.name)) throw syntaxError(`a key and a program are both named ${node.name}`, node.at)
+    rejectDuplicate(`an index and a program are both named ${node.name}`, node.at, this.indexes.get(node.name))
+    rejectDuplicate(`a key and a program are both named ${node.name}`, node.at, this.keys.get(node.name))
     this.#open.push(node)
     const parameters = this.#fields(node.parameters, 'parameter', 0)
     const result = node.result && this.#type(node.result, 0)
@@ -235,8 +237,10 @@ export class ResolvedModule {
     if (type.kind !== 'record')
       throw syntaxError(`only a record can be extended, and ${abbreviate(base.name)} is not one`, base.at)
     this.#inherited += type.fields.length
-    if (this.#inherited > limits.moduleTokensMax)
-      throw exceeded('moduleTokensMax', `inheriting ${this.#inherited} fields`, this.#inherited, base.at)
+    if (this.#inherited > INHERITED_FIELDS_MAX)
+      throw exceeded('moduleTokensMax', `inheriting ${this.#inherited} fields`, this.#inherited, base.at, {
+        bound: INHERITED_FIELDS_MAX,
+      })
     const fields = [...type.fields, ...own]
     checkDistinct(fields, 'field')
     return fields
@@ -277,11 +281,16 @@ export class ResolvedModule {
 type Named = Pick<Field, 'name' | 'at'>
 
 export function checkDistinct(items: readonly Named[], kind: string): void {
-  const seen = new Set<string>()
-  for (const { name, at } of items) {
-    if (seen.has(name)) throw syntaxError(`the ${kind} ${abbreviate(name)} is declared twice`, at)
-    seen.add(name)
+  const seen = new Map<string, Named>()
+  for (const item of items) {
+    const { name, at } = item
+    if (seen.has(name)) rejectDuplicate(`the ${kind} ${abbreviate(name)} is declared twice`, at, seen.get(name))
+    seen.set(name, item)
   }
+}
+
+function rejectDuplicate(sentence: string, at: number, other: Named | undefined): void {
+  if (other !== undefined) throw Object.assign(syntaxError(sentence, at), { alsoAt: other.at })
 }
 
 export function checkName({ name: { length }, at }: Named): void {

@@ -11,6 +11,16 @@ export function isModule(text: string): boolean {
   return end - start === 'module'.length && isWordStart(text.charCodeAt(skipSpace(text, end)))
 }
 
+/** Returns the name and the offsets of `module NAME;`, or undefined if the text does not begin with it. */
+export function headerOf(text: string): { name: string; start: number; end: number } | undefined {
+  if (!isModule(text)) return undefined
+  const start = skipSpace(text, 0)
+  const nameStart = skipSpace(text, start + 'module'.length)
+  const name = text.slice(nameStart, wordEnd(text, nameStart))
+  const last = skipSpace(text, nameStart + name.length)
+  return text[last] === ';' ? { name, start, end: last + 1 } : undefined
+}
+
 /** Skips any whitespace and comments at `start`, and returns the offset that follows them. */
 export function skipSpace(text: string, start: number): number {
   let end = start

@@ -94,7 +94,7 @@ function parseRule(shape: string, rule: StartRule): Tree | null {
 
 type StartRule = 'Program' | 'Module'
 
-function startRule([first, second = '']: readonly string[]): StartRule {
+export function startRule([first, second = '']: readonly string[]): StartRule {
   return first === 'module' && isWordStart(second.charCodeAt(0)) ? 'Module' : 'Program'
 }
 

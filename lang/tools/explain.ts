@@ -10,7 +10,8 @@ import { calledName } from '../module/names.ts'
 import { ResolvedModule } from '../module/resolve.ts'
 import { formatSignature } from '../module/signature.ts'
 import { ModuleSource } from '../module/source.ts'
-import { parseShape, treeOf } from '../parse/parse.ts'
+import { parseIncrementally } from '../parse/incremental.ts'
+import { treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
 import { comparePositions } from '../source.ts'
 import { type CostEstimate, costOfAny, estimateCost, ModuleCosts } from './explain-cost.ts'
@@ -80,7 +81,7 @@ export function explain(text: string): Explanation {
     const call = calledName(text)
     if (call !== undefined)
       return { shape: `call ${call};\n`, call, ...UNKNOWN, notes: [], ...measure(text, scanned, 'program') }
-    const tree = treeOf(parseShape({ type: 'parse', shape: scanned.shape }))
+    const tree = treeOf(parseIncrementally(scanned.shape))
     if (tree.type === 'module') return explainModule(tree, text, scanned, source)
     const facts = check(tree)
     bind(facts, literals)

@@ -14,7 +14,8 @@ import { Suppressions } from '../diagnostics/suppressions.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { calledName } from '../module/names.ts'
-import { parseShape, treeOf } from '../parse/parse.ts'
+import { parseIncrementally } from '../parse/incremental.ts'
+import { treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
@@ -42,7 +43,7 @@ function formatOnce(text: string): string {
   return withSourcePositions(text, true, () => {
     const lexemes = new Lexemes(text)
     const called = calledName(text)
-    const tree = called === undefined ? treeOf(parseShape({ type: 'parse', shape: scan(text).shape })) : undefined
+    const tree = called === undefined ? treeOf(parseIncrementally(scan(text).shape)) : undefined
     const parts = tree === undefined ? [header(`call ${called}`)] : partsOf(tree)
     const formatted = new Formatter(lexemes, lexemes.literals).format(parts)
     const bytes = Buffer.byteLength(formatted)

@@ -30,7 +30,7 @@ export function keysOfModule(name: string): readonly [summary: string, whole: st
 
 export function summaryOf(module: StoredModule): StoredModule {
   const programs = module.programs.map((program) => ({ ...program, text: '' }))
-  return { ...module, programs, source: '', description: '' }
+  return { ...module, programs, source: '', description: '', packed: undefined }
 }
 
 export function encodeModule(module: StoredModule): Uint8Array {

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { LOST, limits, orLost, type Value } from '../../lang/index.ts'
+import { LOST, limits, orLost, type Value, valueBytes } from '../../lang/index.ts'
 import { opened } from '../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
@@ -110,7 +110,8 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
   const [module, syntax] = [moduleIn(request), syntaxOf(request)]
   if (module === undefined || (leveledModule !== undefined && syntax === undefined))
     return failed('invalid_argument', NO_MODULE)
-  const invalid = checkModule(module)
+  const isLarge = module.packed !== undefined || module.programs.length > MODULE_LIMITS.unpacked.exportsMax
+  const invalid = checkModule(module) ?? (isLarge ? checkLargeModule(layers, module, leveledModule?.level ?? 0) : null)
   if (invalid !== null) return invalid
   const { name, source } = module
   const found = (leveledModule?.indexes ?? []).map((text) => layers.indexes.find(text))
@@ -193,6 +194,15 @@ function checkModule({ name, source, programs }: StoredModule): Failure | null {
     checkLimit('the number of exported programs', programs.length, limits.exportsMax) ??
     (programs.every((program) => isName(program.name)) ? null : INVALID_NAME)
   )
+}
+
+function checkLargeModule(layers: Layers, module: StoredModule, level: number): Failure | null {
+  if (level < FEATURES.calendars.level)
+    return failed('invalid_argument', `a large module needs the feature level ${FEATURES.calendars.level}.`)
+  let bytes = encodeModule(summaryOf(module)).byteLength
+  for (const [key, { value }] of layers.scan(SUMMARY_PREFIX, ''))
+    if (key !== SUMMARY_PREFIX + module.name) bytes += valueBytes(value)
+  return checkLimit("the size of all programs' names in bytes", bytes, MODULE_LIMITS.summariesBytesMax)
 }
 
 function checkName(name: string): Failure | null {

@@ -1,5 +1,6 @@
-import { Lru, moduleProgramBytes, type ParseJob, type Program } from '../../lang/index.ts'
-import type { StoredModule, StoredProgram } from '../../proto/gen/decree/v1/store.ts'
+import { Lru, limits, moduleProgramBytes, type ParseJob, type Program } from '../../lang/index.ts'
+import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
+import { programText } from '../../proto/wire/packed-module.ts'
 import { decodeModule, FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
 import type { Layers } from './layers.ts'
@@ -69,9 +70,10 @@ export class StoredPrograms {
     // The revision alone does not identify a deployment. If a proposed deployment is never chosen, another one can
     // reuse its revision. So compare the hash too.
     if (cached?.revision === revision && cached.hash === hash) return cached.program
-    if (programIn(deployment, call) === undefined) return null
+    const index = deployment.programs.findIndex(({ name }) => `${call.module}.${name}` === call.name)
+    if (index < 0) return null
     const whole = state.layers.get(FULL_MODULE_PREFIX + call.module)?.value ?? null
-    const text = whole === null ? undefined : programIn(decodeModule(whole), call)?.text
+    const text = whole === null ? undefined : programText(decodeModule(whole), index, limits.programBytesMax)
     if (text === undefined)
       return failed('internal', `the module ${call.module} is incomplete; remove it and deploy it again`)
     const program = parsed?.text === text ? parsed : this.#compiler.prepare(text)
@@ -91,8 +93,4 @@ function deploymentOf({ layers, modules }: State, name: string): Deployment | un
   const deployment = { ...decodeModule(entry.value), revision: entry.revision }
   modules.set(name, deployment)
   return deployment
-}
-
-function programIn({ programs }: StoredModule, call: NamedCall): StoredProgram | undefined {
-  return programs.find(({ name }) => `${call.module}.${name}` === call.name)
 }

@@ -44,11 +44,12 @@ export function deploymentOf(
 export const MODULE_LIMITS = {
   /** Maximum number of modules in a cluster. The summaries of all modules must fit into one response. */
   modulesMax: 256,
-  /**
-   * Maximum size of an encoded `StoredModule`. The limit ensures that a module fits in one decree. Each exported
-   * program is stored with a copy of the programs that it calls, and every copy counts toward the limit.
-   */
-  storedBytesMax: 1024 * 1024,
+  /** Maximum size of an encoded `StoredModule`. The limit ensures that a module fits in one value and one decree. */
+  storedBytesMax: 2 * 1024 * 1024,
+  /** The limits of 0.6.0. A module beyond them is packed, which needs the feature `calendars`. */
+  unpacked: { storedBytesMax: 1024 * 1024, sourceBytesMax: 256 * 1024, exportsMax: 128 },
+  /** Maximum total size of the summaries after a packed module is deployed. Unpacked ones can add up to 2.4 MiB. */
+  summariesBytesMax: 1024 * 1024,
 } as const
 
 /**

@@ -72,6 +72,7 @@ const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   keyBytesMax: true,
   moduleBytesMax: true,
   moduleTokensMax: true,
+  moduleFilesMax: true,
   exportsMax: true,
   declaredKeysMax: true,
   indexesMax: true,

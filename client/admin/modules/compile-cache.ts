@@ -5,7 +5,7 @@ import { compileModule, type Module } from '../../../lang/module/module.ts'
 /** Bounded by the length of the sources. */
 const compiled = new Lru<Module>(limits.moduleBytesMax)
 
-/** Like `compileModule`. `dev` needs each version three times: to check it, to deploy it, and to replace it. */
+/** Like `compileModule`. `dev` needs each version twice: to check it and to deploy it. */
 export function compileCached(source: string): Module {
   const known = compiled.get(source)
   if (known !== undefined) return known

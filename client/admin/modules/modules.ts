@@ -4,9 +4,9 @@ import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import type { DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
-import { deploymentOf, MODULE_LIMITS, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
+import { MODULE_LIMITS, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
@@ -18,7 +18,7 @@ import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection, newRequestId } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
-import { describedPrograms, descriptionOf } from './description.ts'
+import { describedPrograms } from './description.ts'
 import {
   describeUnused,
   type Indexes,
@@ -28,6 +28,8 @@ import {
   type StoredIndex,
   withIndexes,
 } from './indexes.ts'
+import { describeMissingFiles } from './missing-files.ts'
+import { storedFormOf } from './stored-form.ts'
 import { TrialBuild } from './trial-build.ts'
 import {
   describeUnreadable,
@@ -195,6 +197,10 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const { current, revision } = await read(name, options)
       const previousHash = current?.hash ?? null
       const isUnchanged = current?.source === source
+      const missing = describeMissingFiles(current?.source ?? '', module, source)
+      if (missing !== undefined && options.force !== true)
+        throw invalid(`${missing}\nDeploy the directory. To remove them, use deploy --force, or the option force.`)
+      if (missing !== undefined) warn(missing)
       // An earlier version or an interrupted deployment may have left indexes behind.
       const findUnused = async () =>
         (await listIndexesIfSupported(send, options))
@@ -216,7 +222,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const built = module.indexes.length === 0 ? [] : await onIndexes(options, (indexes) => indexes.build(module))
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
-      const contents = deploymentOf(encode(module, source), module.syntax, module.indexes.map(definitionOf))
+      const contents = storedFormOf(module, source).request
       const request = { type: 'deploy', ...contents, ...conditions, requestId: newRequestId() } as const
       const explain = async (error: unknown) => {
         if (!(error instanceof AdminRejection) || built.length === 0) return explainOldLeader(error, request)
@@ -310,7 +316,8 @@ export async function compile(source: string): Promise<Module> {
 export async function deployedKeys(source: string): Promise<readonly DeclaredKey[]> {
   if (!source.includes('key')) return []
   try {
-    return (await compile(source)).keys
+    const { dataModelOf } = await import('../../../lang/module/data-model.ts')
+    return [...(convertLanguageErrors(() => dataModelOf(source))?.keys.values() ?? [])]
   } catch (error) {
     if (error instanceof DecreeError) return []
     throw error
@@ -346,9 +353,7 @@ export function deploymentProblem(module: Module, source: string): string | unde
   const { name, programs, indexes } = module
   if (programs.length + indexes.length === 0)
     return `${name} exports no programs; write "export program" for those that clients call`
-  // The limit includes the two fields that the leader sets.
-  const stored = { ...encode(module, source), hash: '0'.repeat(64), deployedMs: Date.now() }
-  const bytes = StoredModule.encode(stored).finish().byteLength
+  const { bytes } = storedFormOf(module, source)
   if (bytes <= MODULE_LIMITS.storedBytesMax) return undefined
   return `${name} compiles to ${bytes} bytes, but the limit for a deployed module is ${MODULE_LIMITS.storedBytesMax}; split the module`
 }
@@ -362,19 +367,6 @@ function checkHash(name: string, actual: string | null, expected: string | null 
   if (actual === null) throw invalid(`${name} is not deployed, so it does not have the expected hash`)
   if (expected === null) throw invalid(`${name} is already deployed, with the hash ${actual}`)
   throw invalid(`${name} has the hash ${actual}, not ${abbreviate(String(expected), actual.length)}`)
-}
-
-function encode(module: Module, source: string): StoredModule {
-  const { name, programs } = module
-  return {
-    name,
-    source,
-    description: descriptionOf(module),
-    programs: programs.map(({ name, canWrite, text }) => ({ name, canWrite, text })),
-    indexes: [],
-    hash: '',
-    deployedMs: 0,
-  }
 }
 
 function decode(stored: StoredModule): DeployedModule {

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs'
-import { format, parse } from 'node:path'
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredIndex } from '../../admin/modules/indexes.ts'
@@ -8,8 +7,15 @@ import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { progressFor } from '../command-result.ts'
-import { compileFile, isError, readSource, reportProblems } from '../modules/check-file.ts'
-import { generate, generatedPaths, type OutputOptions, originOf, outputPath } from '../modules/generated-files.ts'
+import { compileFile, isError, partialModuleWarnings, readSource, reportProblems } from '../modules/check-file.ts'
+import {
+  generate,
+  generatedPaths,
+  type OutputOptions,
+  originOf,
+  outputPath,
+  recommendedPath,
+} from '../modules/generated-files.ts'
 import { showIndexProgress } from '../modules/indexes.ts'
 import { checkReplaceable, writeFile } from '../modules/types.ts'
 import { showChecked } from '../modules/verify.ts'
@@ -77,6 +83,7 @@ export class Project {
       this.#blocked.add(file)
       throw invalid(`${rival} also declares the module ${name}`)
     }
+    reportProblems(partialModuleWarnings(file, source), false, this.#streams)
     const { hash, previousHash, unusedIndexes = [] } = await this.#deploy(source)
     this.#versions.set(file, { name, source })
     try {
@@ -99,9 +106,8 @@ export class Project {
     return this.#versions.get(file)?.name
   }
 
-  /** The default of `types`, such as `app.decree.ts`, makes bundlers resolve an import to the module itself. */
   #clientPath(file: string): string {
-    return this.#options.out ?? format({ ...parse(file), base: '', ext: '.gen.ts' })
+    return this.#options.out ?? recommendedPath(file)
   }
 
   #rivalOf(file: string, name: string | undefined): string | undefined {

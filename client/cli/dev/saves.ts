@@ -1,10 +1,12 @@
 import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { sourceNames } from '../../program/module-files.ts'
 
 const POLL_MS = 75
 
 /**
- * Yields each file once, and again after each change, including one made while the caller was busy. A file must look
+ * Yields each path once, and again after each change, including one made while the caller was busy. The files must look
  * the same in two polls, so that the steps of one save count as one change.
  *
  * Unlike `fs.watch`, polling follows a path through renames, links, directories that appear later, and network mounts.
@@ -14,10 +16,7 @@ export async function* savedFiles(files: readonly string[], signal: AbortSignal)
   for (; !signal.aborted; await pause(POLL_MS)) {
     for (const file of files) {
       // An error is a state like any other. The caller reports it when it reads the file.
-      const state = await stat(file).then(
-        ({ ino, size, mtimeMs, ctimeMs }) => [ino, size, mtimeMs, ctimeMs].join(),
-        String,
-      )
+      const state = await stateOf(file).catch(String)
       const isSettled = polled.get(file) === state
       polled.set(file, state)
       if (!isSettled || yielded.get(file) === state || signal.aborted) continue
@@ -25,4 +24,11 @@ export async function* savedFiles(files: readonly string[], signal: AbortSignal)
       yield file
     }
   }
+}
+
+/** A directory's own times are ignored, because temporary and generated files change them too. */
+async function stateOf(path: string): Promise<string> {
+  const found = await stat(path)
+  if (!found.isDirectory()) return [path, found.ino, found.size, found.mtimeMs, found.ctimeMs].join()
+  return (await Promise.all(sourceNames(path).map((name) => stateOf(join(path, name))))).join()
 }

@@ -3,7 +3,6 @@ import { compileModule, LanguageError } from '../../../lang/index.ts'
 import { statementStarts } from '../../../lang/parse/statements.ts'
 import { reservedWords } from '../../../lang/parse/words.ts'
 import { lineEnd, offsetAt } from '../../../lang/source.ts'
-import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
 import type { Inferred } from '../../../lang/types/inferred.ts'
 import { blank, isDot, isName, openBrackets, type Place, type Section, type Source, type Token } from './source.ts'
 
@@ -88,7 +87,7 @@ function inferIn(
     const text = HEADER + pieces.map((piece) => piece.text).join('\n')
     try {
       const types = new Map<number, Inferred>()
-      compileModule(text, (at, type, role = false) => role === isExpected && types.set(at, type), parseIncrementally)
+      compileModule(text, (at, type, role = false) => role === isExpected && types.set(at, type))
       const offsets = tokenOffsets(text)
       const type = types.get(offsets.indexOf(HEADER.length + offset))
       return type?.length ? { type, offsetOf: (at) => originOf(offsets[at])?.offset ?? 0 } : undefined

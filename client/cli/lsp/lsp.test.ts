@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { parseShape } from '../../../lang/index.ts'
+import { parseIncrementally } from '../../../lang/parse/incremental.ts'
 import { scan } from '../../../lang/parse/scan.ts'
-import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
 import { diagnose } from './diagnose.ts'
 import { findReferences, rename } from './references.ts'
 import { describeCall } from './signature.ts'
@@ -222,7 +222,7 @@ it.each(['test/language/hotel.decree', 'docs/examples/shop/shop.decree'])(
     const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')
     const job = { type: 'parse', shape: scan(text).shape } as const
     expect(diagnose(new Source(text))).toEqual([])
-    expect(parseIncrementally(job)).toEqual(parseShape(job))
+    expect(parseIncrementally(job.shape)).toEqual(parseShape(job))
   },
 )
 

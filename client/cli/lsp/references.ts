@@ -3,10 +3,10 @@ import { compile, compileModule, LanguageError } from '../../../lang/index.ts'
 import { columnsType, groupType } from '../../../lang/indexes/columns.ts'
 import { isWord } from '../../../lang/module/signature.ts'
 import { isModule } from '../../../lang/parse/header.ts'
-import { parseShape, treeOf } from '../../../lang/parse/parse.ts'
+import { parseIncrementally } from '../../../lang/parse/incremental.ts'
+import { treeOf } from '../../../lang/parse/parse.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 import { depthChange } from '../../../lang/tools/highlight.ts'
-import { parseIncrementally } from '../../../lang/tools/incremental-parser.ts'
 import { caseOf } from '../../../lang/types/inferred.ts'
 import { assignedNames, flatten } from '../../../lang/walk.ts'
 import { Source, type Token } from './source.ts'
@@ -40,7 +40,7 @@ export function rename(source: Source, token: Token, name: string): readonly (To
   return edits
 }
 
-function occurrencesOf(source: Source, at: number, failure = 'the file must compile first') {
+function occurrencesOf(source: Source, at: number, failure = 'the module must compile first') {
   try {
     const short = new Set<Token | undefined>()
     const meanings = meaningsOf(source, short)
@@ -60,17 +60,13 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
   if (!isModule(text)) compile(text)
   const compiled =
     isModule(text) &&
-    compileModule(
-      text,
-      (at, type, isExpected) => {
-        const map = caseOf(type, 'map')
-        const record = map?.declared ?? map?.origin
-        const found = isExpected ? literals : records
-        found.set(at, record?.kind === 'record' ? record.fields : [])
-      },
-      parseIncrementally,
-    )
-  const tree = treeOf((isModule(text) ? parseIncrementally : parseShape)({ type: 'parse', shape: scan(text).shape }))
+    compileModule(text, (at, type, isExpected) => {
+      const map = caseOf(type, 'map')
+      const record = map?.declared ?? map?.origin
+      const found = isExpected ? literals : records
+      found.set(at, record?.kind === 'record' ? record.fields : [])
+    })
+  const tree = treeOf(parseIncrementally(scan(text).shape))
   const module: Pick<ModuleNode, 'types' | 'keys' | 'programs'> =
     tree.type === 'module' ? tree : { types: [], keys: [], programs: [] }
 

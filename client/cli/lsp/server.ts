@@ -1,7 +1,6 @@
 import {
   CompletionItemKind,
   createConnection,
-  DiagnosticSeverity,
   type InitializeParams,
   LSPErrorCodes,
   Message,
@@ -10,25 +9,17 @@ import {
   type TextDocumentPositionParams,
   TextDocumentSyncKind,
   TextDocuments,
+  type TextEdit,
 } from 'vscode-languageserver/node'
 import { TextDocument } from 'vscode-languageserver-textdocument'
 import { LanguageError } from '../../../lang/errors.ts'
 import { format } from '../../../lang/tools/format.ts'
 import type { Lexeme } from '../../../lang/tools/lexemes.ts'
-import { diagnose } from './diagnose.ts'
+import { ModuleView } from './module-view.ts'
+import { publishDiagnostics } from './publish.ts'
 import { findReferences, Rejection, rename } from './references.ts'
 import { describeCall } from './signature.ts'
-import { Source } from './source.ts'
 import { complete, describeName, findDefinition } from './symbols.ts'
-
-/** A file is checked once it has not changed for this long. */
-const PAUSE_MS = 100
-
-const SEVERITIES = {
-  error: DiagnosticSeverity.Error,
-  warning: DiagnosticSeverity.Warning,
-  note: DiagnosticSeverity.Information,
-}
 
 const KINDS = {
   word: CompletionItemKind.Keyword,
@@ -56,31 +47,21 @@ export function serveEditor(): Promise<never> {
     },
   })
   const documents = new TextDocuments(TextDocument)
-  const timers = new Map<string, NodeJS.Timeout>()
 
-  // Like `check`, we work on LF. The conversion changes offsets, but not lines and columns.
-  const read = (uri: string) => {
-    const original = documents.get(uri)?.getText() ?? ''
-    const text = original.replaceAll('\r\n', '\n').replace(/^\uFEFF/, ' ')
-    const lines = TextDocument.create(uri, 'decree', 0, text)
-    const rangeOf = ({ start, end }: Lexeme) => ({ start: lines.positionAt(start), end: lines.positionAt(end) })
-    return { original, source: new Source(text), lines, rangeOf }
+  const read = (uri: string, open?: readonly TextDocument[]) => {
+    const document = documents.get(uri) ?? TextDocument.create(uri, 'decree', 0, '')
+    const view = new ModuleView(document, open)
+    return {
+      original: document.getText(),
+      view,
+      source: view.source,
+      rangeOf: (span: Lexeme) => view.locationOf(span).range,
+    }
   }
   const readAt = ({ textDocument, position }: TextDocumentPositionParams) => {
-    const file = read(textDocument.uri)
-    const cursor = file.lines.offsetAt(position)
+    const file = read(textDocument.uri, documents.all())
+    const cursor = file.view.offsetOf(position)
     return { ...file, cursor, place: file.source.placeAt(cursor) }
-  }
-  const publish = async ({ uri, version }: TextDocument) => {
-    const { source, rangeOf } = read(uri)
-    const diagnostics = diagnose(source).map(({ severity, message, rule, ...span }) => ({
-      range: rangeOf(span),
-      severity: SEVERITIES[severity],
-      message,
-      source: 'decree',
-      ...(rule && { code: rule }),
-    }))
-    await connection.sendDiagnostics({ uri, version, diagnostics })
   }
 
   connection.onInitialize(() => ({
@@ -97,17 +78,7 @@ export function serveEditor(): Promise<never> {
       documentFormattingProvider: true,
     },
   }))
-  documents.onDidChangeContent(({ document }) => {
-    const check = () =>
-      publish(document).catch((error) => connection.console.error(`cannot check ${document.uri}: ${error}`))
-    clearTimeout(timers.get(document.uri))
-    timers.set(document.uri, setTimeout(check, PAUSE_MS))
-  })
-  documents.onDidClose(({ document: { uri } }) => {
-    clearTimeout(timers.get(uri))
-    timers.delete(uri)
-    return connection.sendDiagnostics({ uri, diagnostics: [] })
-  })
+  publishDiagnostics(connection, documents)
   connection.onCompletion((request) => {
     const { source, cursor, rangeOf } = readAt(request)
     const { from, suggestions } = complete(source, cursor)
@@ -128,25 +99,31 @@ export function serveEditor(): Promise<never> {
     return { contents: { kind: 'markdown', value }, range: rangeOf(place.token) }
   })
   connection.onDefinition((request) => {
-    const { source, place, rangeOf } = readAt(request)
+    const { source, place, view } = readAt(request)
     const name = place && findDefinition(source, place)
-    return name && { uri: request.textDocument.uri, range: rangeOf(name) }
+    return name && view.locationOf(name)
   })
   connection.onReferences((request) => {
-    const { source, place, rangeOf } = readAt(request)
+    const { source, place, view } = readAt(request)
     const declaration = place && !request.context.includeDeclaration ? findDefinition(source, place) : undefined
     return orRejection(() =>
       (place ? findReferences(source, place.token) : [])
         .filter((token) => token !== declaration)
-        .map((token) => ({ uri: request.textDocument.uri, range: rangeOf(token) })),
+        .map((token) => view.locationOf(token)),
     )
   })
   connection.onRenameRequest(({ newName, ...request }) => {
-    const { source, place, rangeOf } = readAt(request)
+    const { source, place, view } = readAt(request)
     if (place === undefined) return null
-    const edits = () =>
-      rename(source, place.token, newName).map((name) => ({ range: rangeOf(name), newText: name.newText }))
-    return orRejection(() => ({ changes: { [request.textDocument.uri]: edits() } }))
+    return orRejection(() => {
+      const changes: Record<string, TextEdit[]> = {}
+      for (const name of rename(source, place.token, newName)) {
+        const { uri, range } = view.locationOf(name)
+        changes[uri] ??= []
+        changes[uri].push({ range, newText: name.newText })
+      }
+      return { changes }
+    })
   })
   connection.onDocumentSymbol(({ textDocument }) => {
     const { source, rangeOf } = read(textDocument.uri)

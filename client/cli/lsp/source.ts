@@ -1,6 +1,7 @@
 import { SourceTextError } from '../../../lang/errors.ts'
 import { DECLARATIONS, type DeclarationRange, splitDeclarations } from '../../../lang/parse/declarations.ts'
 import { scan } from '../../../lang/parse/scan.ts'
+import { FILE_MARKER } from '../../../lang/source.ts'
 import { depthChange, highlight } from '../../../lang/tools/highlight.ts'
 import type { Lexeme } from '../../../lang/tools/lexemes.ts'
 
@@ -148,7 +149,12 @@ export function itemsOf(tokens: readonly Token[], open: number): readonly (reado
   return items
 }
 
-/** Replaces a range with spaces, so that the rest of the text keeps its offsets and lines. */
-export function blank(text: string, { start, end }: Lexeme): string {
-  return text.slice(0, start) + text.slice(start, end).replace(/[^\n]/g, ' ') + text.slice(end)
+/** Replaces ranges with spaces, so that the rest of the text keeps its offsets, files and lines. */
+export function blank(text: string, ...ranges: readonly Lexeme[]): string {
+  const sorted = ranges.toSorted((a, b) => a.start - b.start)
+  const spaces = (line: string) => (line.startsWith(FILE_MARKER) ? line : ' '.repeat(line.length))
+  const pieces = sorted.map(
+    ({ start, end }, at) => text.slice(sorted[at - 1]?.end, start) + text.slice(start, end).replace(/[^\n]+/g, spaces),
+  )
+  return pieces.join('') + text.slice(sorted.at(-1)?.end)
 }

@@ -1,4 +1,5 @@
 import { builtins } from '../../../lang/builtins/index.ts'
+import { REPEATED_HEADER } from '../../../lang/module/files.ts'
 import { formatDefinition, isWord } from '../../../lang/module/signature.ts'
 import { completionOf } from '../../../lang/tools/completion.ts'
 import { caseOf, describe } from '../../../lang/types/inferred.ts'
@@ -140,7 +141,11 @@ export function describeCallable(source: Source, name: string): Description | un
 }
 
 function describeDeclaration(source: Source, section: Section): Description {
-  const comments = source.text.slice(source.sectionAt(section.start - 1)?.end, section.start)
+  const comments =
+    source.text
+      .slice(source.sectionAt(section.start - 1)?.end, section.start)
+      .split(REPEATED_HEADER)
+      .at(-1) ?? ''
   const lines = Array.from(comments.matchAll(/^[ \t]*\/\/\/(?!\/) ?(.*)/gm), ([, line]) => line)
   return { detail: source.signatureOf(section), documentation: lines.join('\n') }
 }

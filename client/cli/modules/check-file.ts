@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { dirname, join, sep } from 'node:path'
 import type { Release, Rule } from '../../../lang/diagnostics/rules.ts'
 import { LanguageError } from '../../../lang/errors.ts'
 import type { ModuleFinding } from '../../../lang/module/findings.ts'
@@ -14,8 +14,11 @@ import {
   withoutPosition,
 } from '../../../lang/source.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
+import { DecreeError } from '../../errors.ts'
+import { isDirectory, readSourceWith } from '../../program/module-files.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
+import { siblingsOf } from './siblings.ts'
 
 /** An error, a warning or a note about a file. */
 export interface Problem extends Position {
@@ -36,33 +39,41 @@ export interface CompiledFile {
   readonly problems: readonly Problem[]
 }
 
-/**
- * Reads a file and converts CRLF to LF, so that the result does not depend on Git's line ending settings. Throws
- * `UsageError` if the file cannot be read.
- */
-export function readSource(file: string, encoding?: string): string {
-  return readText(file, encoding).text.replaceAll('\r\n', '\n')
+/** Like `readModule`, but throws `UsageError` if a file cannot be read. */
+export function readSource(path: string, encoding?: string): string {
+  return readSourceWith(path, (file) => readText(file, encoding).text)
+}
+
+/** Warns if a command was given one file of a module that has several. */
+export function partialModuleWarnings(file: string, text: string): readonly Problem[] {
+  return siblingsOf(file, text)
+    .slice(0, 1)
+    .map(({ name }) => ({
+      ...fileError(file, `${name} declares the same module; to include it, pass the directory ${dirname(file)}${sep}`),
+      severity: 'warning',
+    }))
 }
 
 /**
- * Compiles a file that contains either a module or a plain program. For a module, compiler notes are treated as errors.
+ * Compiles a module's file or directory, or a plain program. For a module, compiler notes are treated as errors.
  * See `moduleProblems` for `isStrict`. Throws `UsageError` if the file cannot be read.
  */
 export async function compileFile(file: string, encoding?: string, isStrict = false): Promise<CompiledFile> {
-  const text = readSource(file, encoding)
   // Import the parser lazily, because it is slow to load and most commands do not need it.
   const { compile } = await import('../../../lang/index.ts')
   const { compileCached } = await import('../../admin/modules/compile-cache.ts')
+  let text = ''
   try {
-    if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
+    text = readSource(file, encoding)
+    if (!isModule(text) && !isDirectory(file)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileCached(text)
     const problems = moduleProblems(file, text, module, isStrict)
     return module.notes.length + module.errors.size > 0
       ? { problems }
       : { module: { ...module, source: text }, problems }
   } catch (error) {
-    if (!(error instanceof LanguageError)) throw error
-    return { problems: locate(file, text, 'error', [error]) }
+    if (!(error instanceof LanguageError || error instanceof DecreeError)) throw error
+    return { problems: [...locate(file, text, 'error', [error]), ...partialModuleWarnings(file, text)] }
   }
 }
 
@@ -120,17 +131,19 @@ export function locate(
   file: string,
   text: string,
   severity: Problem['severity'],
-  found: readonly (Pick<LanguageError, 'message' | 'position'> & Pick<Problem, 'rule' | 'since'>)[],
+  found: readonly (Partial<Pick<DecreeError, 'position'>> & Pick<Problem, 'message' | 'rule' | 'since'>)[],
 ): readonly Problem[] {
   const lines = new Map(filesIn(text).map(({ name, start, end }) => [name, text.slice(start, end).split(/\r\n|\r|\n/)]))
   return found.map(({ message, position, rule, since }) => {
     if (position === undefined) return fileError(file, message)
     // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
     const [sentence = message] = withoutPosition(message).split('\n')
-    const line = lines.get(position.file)?.[position.line - 1] ?? ''
-    const excerpt = excerptAt(line, offsetAt(line, { line: 1, column: position.column }) ?? 0)
+    const line = lines.get(position.file)?.[position.line - 1]
+    const excerpt = line !== undefined && {
+      excerpt: excerptAt(line, offsetAt(line, { line: 1, column: position.column }) ?? 0),
+    }
     const place = { file: pathOf(file, position), line: position.line, column: position.column }
-    return { ...place, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), excerpt }
+    return { ...place, severity, message: sentence, ...(rule && { rule }), ...(since && { since }), ...excerpt }
   })
 }
 

@@ -9,8 +9,8 @@ import { confirm, progressFor, runAndReport } from '../command-result.ts'
 import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
-import { readInput, readText } from '../text-input.ts'
-import { locate, reportProblems } from './check-file.ts'
+import { readInput } from '../text-input.ts'
+import { locate, partialModuleWarnings, readSource, reportProblems } from './check-file.ts'
 import { showIndexProgress } from './indexes.ts'
 import { showChecked } from './verify.ts'
 
@@ -26,7 +26,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
   const description = 'builds the indexes of a module, stores the module, and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
     const { encoding, force, allowBreaking, allowUnreadable, ifHash, json } = given
-    const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
+    const source = file === '-' ? await readInput(streams.stdin, encoding) : readSource(file, encoding)
+    if (!json) reportProblems(partialModuleWarnings(file, source), false, streams)
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
     const progress = progressFor(given, streams.stderr)

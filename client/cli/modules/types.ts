@@ -2,16 +2,17 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { Option } from 'commander'
 import { systemReason } from '../../admin/words.ts'
+import { isDirectory } from '../../program/module-files.ts'
 import { replaceFiles } from '../replace-files.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import { compileFile, fileError, isError, type Problem, reportProblems } from './check-file.ts'
-import { generate, type OutputOptions, originOf, outputPath } from './generated-files.ts'
+import { generate, type OutputOptions, originOf, outputPath, recommendedPath } from './generated-files.ts'
 
 type TypesOptions = SharedOptions & OutputOptions
 
 export function addTypesCommand(define: Define, streams: Streams): void {
-  const description = 'writes FILE.ts, with a typed function for each exported program of the module in FILE'
+  const description = 'writes a typed function for each exported program of the module in each file or directory'
   define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams))
     .option('--openapi', 'write FILE.openapi.json instead, which describes calls of the deployed module over HTTP')
     .option('--out <file>', "write this file instead; {name} stands for the module's name")
@@ -26,6 +27,11 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
   const { encoding, json, out } = options
   const found: Problem[] = []
   const written: string[] = []
+  const write = (path: string, content: string) => {
+    writeFile(path, content)
+    written.push(path)
+    if (!json) streams.stdout.write(`wrote ${path}\n`)
+  }
   for (const file of files) {
     const { module, problems } = await compileFile(file, encoding)
     found.push(...problems.filter(({ severity }) => severity !== 'note'))
@@ -34,10 +40,14 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
     else if (module.programs.length === 0) found.push(fileError(file, 'this module exports no programs'))
     else {
       const path = outputPath(file, module, options)
-      if (out !== undefined) checkReplaceable(path, written)
-      writeFile(path, generate(module, options))
-      written.push(path)
-      if (!json) streams.stdout.write(`wrote ${path}\n`)
+      const [original, recommended] = [`${file}.ts`, recommendedPath(file)]
+      if (out !== undefined || isDirectory(file)) checkReplaceable(path, written)
+      // `dev` may have written the recommended file, with options that the application depends on.
+      const isAdopted = out === undefined && path === recommended
+      write(path, generate(module, { ...(isAdopted && originOf(path)), ...options }))
+      if (isAdopted && originOf(original)?.name === module.name) write(original, generate(module, options))
+      if (out === undefined && path === original && !json)
+        streams.stderr.write(`note: many bundlers cannot import ${path}; prefer --out ${recommended}\n`)
     }
   }
   return reportProblems(found, json, streams, { written })

@@ -43,8 +43,3 @@ function $live<T>(program: string, results: $LiveResults): globalThis.AsyncItera
   }
 }`
 }
-
-/** Lets a file that 0.5.0 generated count as up to date, although it has no live queries. */
-export function withoutLiveCode(generated: string): string {
-  return generated.replace(/^type \$LiveOptions = .*?^function \$live<.*?^\}\n\n/ms, '')
-}

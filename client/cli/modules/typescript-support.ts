@@ -18,11 +18,6 @@ function $brand(type: { readonly prototype: object }, name: string): void {
   })
 }`
 
-/** Removes the brands, which 0.5.0 did not generate. A file without them still counts as up to date. */
-export function withoutBrands(generated: string): string {
-  return generated.replace(`${BRAND_CODE}\n\n`, '').replace(/^\$brand\(.*\n/gm, '')
-}
-
 /** The error classes, and the function that unwraps a result. `prefix` is the module's name, capitalized. */
 export function errorsCode(module: string, prefix: string): string {
   return `/** The program aborted, and wrote nothing. */
@@ -101,18 +96,10 @@ export function safeIntsCode(prefix: string): string {
 }`
 }
 
-const KEY_TYPE = `type $Key<T, Prefixed = T> = string & { readonly '~value': T; readonly '~prefixed': Prefixed }`
-const KEY_TYPE_OF_0_4 = `type $Key<T> = string & { readonly '~value': T }`
-
-/** Lets a file that 0.4.0 generated count as up to date, unless one of its prefixes has the wrong type. */
-export function withCurrentKeyType(generated: string): string {
-  return generated.replace(KEY_TYPE_OF_0_4, () => KEY_TYPE)
-}
-
 /** Supports the functions for declared keys. `$Key` is the library's `TypedKey` and `TypedPrefix`. */
 export const KEYS_CODE = `import { key as $key, keyPrefix as $keyPrefix } from 'decree'
 
-${KEY_TYPE}
+type $Key<T, Prefixed = T> = string & { readonly '~value': T; readonly '~prefixed': Prefixed }
 
 const $keys = { key: $key, prefix: $keyPrefix }`
 
@@ -132,13 +119,16 @@ function $program(entry: string): decree.ModuleProgram {
   needed.forEach((id) => $parts[id]?.uses.forEach((used) => needed.add(used)))${carriesUniqueIndexes ? ADD_UNIQUE_INDEXES : ''}
   let text = ''
   let gap = ''
+  let file = ''
   for (const [id, part] of Object.entries($parts)) {
+    if (part.file !== undefined) [file, gap] = [part.file, '']
     const kept = needed.has(id) ? part.text.replace(id === entry ? /^\s*/ : /^\s*(export\s+)?/, '') : ''
     gap += part.text.slice(0, part.text.length - kept.length)
     if (kept === '') continue
     const lines = gap.split(/\r\n|\r|\n/)
-    text += '\n'.repeat(lines.length - 1) + ' '.repeat(globalThis.Array.from(lines.pop() ?? '').length) + kept
+    text += file + '\n'.repeat(lines.length - 1) + ' '.repeat(globalThis.Array.from(lines.pop() ?? '').length) + kept
     gap = ''
+    file = ''
   }
   $programs[entry] = { text }
   return { text }

@@ -1,4 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
+import { REPEATED_HEADER } from '../../../lang/module/files.ts'
+import { filesIn } from '../../../lang/source.ts'
 import type { DeployedModule, ModuleSummary } from '../../admin/modules/modules.ts'
 import { fetchApi } from '../api/ask.ts'
 import { token } from '../api/token.ts'
@@ -71,14 +73,21 @@ function ModuleDetails({ name, hash, deployed, programs, source }: Json<Deployed
         ))}
       </Table>
       {/* Errors refer to these line numbers. */}
-      <ol class="code" aria-label={`Source of ${name}`}>
-        {source
-          .trimEnd()
-          .split(/\r\n?|\n/)
-          .map((line, index) => (
-            <li key={index}>{line}</li>
-          ))}
-      </ol>
+      {filesIn(source).map(({ name: file, start, end }) => (
+        <div key={file}>
+          {file !== undefined && <h3 class="note">{file}</h3>}
+          <ol class="code" aria-label={`Source of ${file ?? name}`}>
+            {source
+              .slice(start, end)
+              .replace(`${REPEATED_HEADER}${' '.repeat(name.length + 2)}`, `module ${name};`)
+              .trimEnd()
+              .split(/\r\n?|\n/)
+              .map((line, index) => (
+                <li key={index}>{line}</li>
+              ))}
+          </ol>
+        </div>
+      ))}
       <p class="note muted">
         Deployed {deployed.slice(0, 16).replace('T', ' ')} UTC, with the hash <code>{hash}</code>
       </p>

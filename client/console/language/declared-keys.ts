@@ -1,8 +1,6 @@
 import type { DeclaredIndex, IndexColumn, Type } from '../../../lang/ast.ts'
-import { ResolvedModule } from '../../../lang/module/resolve.ts'
+import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { formatDefinition, formatIndex, formatKey } from '../../../lang/module/signature.ts'
-import { parseShape, treeOf } from '../../../lang/parse/parse.ts'
-import { scan } from '../../../lang/parse/scan.ts'
 
 /** What the Data page needs to know about a declared key. */
 export interface KeyLayout {
@@ -26,13 +24,12 @@ export interface IndexLayout {
 
 /** Returns the keys that a deployed module declares. Does not check the module's programs. */
 export function declaredKeys(source: string): readonly KeyLayout[] {
-  const { shape, literals } = scan(source)
-  const tree = treeOf(parseShape({ type: 'parse', shape }))
-  if (tree.type !== 'module') return []
-  const { keys, indexes } = new ResolvedModule(tree, literals)
+  const model = dataModelOf(source)
+  if (model === undefined) return []
+  const { keys, indexes } = model
   return Array.from(keys.values(), (key) => ({
-    name: `${tree.name}.${key.name}`,
-    signature: `${tree.name}.${formatKey(key)}`,
+    name: `${model.name}.${key.name}`,
+    signature: `${model.name}.${formatKey(key)}`,
     parts: key.parts,
     fields: (key.value.kind === 'record' ? key.value.fields : []).map(({ name, type }) => ({
       name,
@@ -41,7 +38,7 @@ export function declaredKeys(source: string): readonly KeyLayout[] {
     indexes: [...indexes.values()]
       .filter((index) => index.key === key)
       .map((index) => ({
-        name: `${tree.name}.${formatIndex(index)}`,
+        name: `${model.name}.${formatIndex(index)}`,
         columns: index.columns,
         declarations: declarationsOf(index),
       })),

@@ -1,0 +1,22 @@
+import { definitionOf } from '../../../lang/indexes/definition.ts'
+import type { Module } from '../../../lang/module/module.ts'
+import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { deploymentOf, MODULE_LIMITS } from '../../../proto/wire/modules.ts'
+import { packModule } from '../../../proto/wire/packed-module.ts'
+import { descriptionOf } from './description.ts'
+
+/** Returns the request that deploys a module, and the module's stored size. */
+export function storedFormOf(module: Module, source: string): { request: DeployModuleRequest; bytes: number } {
+  const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))
+  const description = descriptionOf(module)
+  const plain = { name: module.name, source, description, programs, indexes: [], hash: '', deployedMs: 0 }
+  // The limits include the fields that the leader sets.
+  const added = { hash: '0'.repeat(64), deployedMs: Date.now(), indexes: module.indexes.map(() => 128) }
+  const sizeOf = (stored: StoredModule) => StoredModule.encode({ ...stored, ...added }).finish().byteLength
+  const { exportsMax, sourceBytesMax, storedBytesMax } = MODULE_LIMITS.unpacked
+  const isLarge =
+    programs.length > exportsMax || Buffer.byteLength(source) > sourceBytesMax || sizeOf(plain) > storedBytesMax
+  const stored = isLarge ? packModule(plain) : plain
+  const request = deploymentOf(stored, isLarge ? 'calendars' : module.syntax, module.indexes.map(definitionOf))
+  return { request, bytes: sizeOf(stored) }
+}

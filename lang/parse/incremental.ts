@@ -1,0 +1,73 @@
+import type { ModuleNode } from '../ast.ts'
+import { Lru } from '../lru.ts'
+import { splitDeclarations } from './declarations.ts'
+import { type ParseOutcome, parseShape, startRule } from './parse.ts'
+import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
+import { tokensOf } from './tokens.ts'
+
+/** The number of tokens in `module name;`. */
+const HEADER_TOKENS = 3
+/** The estimated size of a syntax tree per token. */
+const TOKEN_BYTES = 100
+const parsed = new Lru<ParseOutcome>(64 * 1024 * 1024)
+
+export interface IncrementalOptions {
+  /** The token indexes at which a declaration must end. */
+  readonly fileEnds?: readonly number[]
+  readonly skipsPrograms?: boolean
+}
+
+/**
+ * Like `parseShape`, but parses a module one declaration at a time, which bounds the parser's memory. Recently seen
+ * declarations are not parsed again.
+ */
+export function parseIncrementally(
+  shape: string,
+  { fileEnds = [], skipsPrograms }: IncrementalOptions = {},
+): ParseOutcome {
+  const tokens = tokensOf(shape)
+  if (startRule(tokens) !== 'Module') return parseShape({ type: 'parse', shape })
+  const header = tokens.slice(0, HEADER_TOKENS)
+  const kinds = new Map(splitDeclarations(tokens).map(({ start, kind }) => [start, kind]))
+  const starts = [...new Set([...kinds.keys(), ...fileEnds])].sort((a, b) => a - b)
+  const parts: ModuleNode[] = []
+  let slots = 0
+  for (const [index, first] of starts.entries()) {
+    const end = starts[index + 1] ?? tokens.length
+    const start = Math.max(first, HEADER_TOKENS)
+    const own = tokens.slice(start, end)
+    if (!skipsPrograms || kinds.get(first) !== 'program') {
+      const outcome = parseCached([...header, ...own])
+      const skipped = start - HEADER_TOKENS
+      // An unfinished declaration is blamed on its own last token, not on the next declaration.
+      const last = end < tokens.length || fileEnds.includes(end) ? end - 1 : end
+      if (outcome.type === 'fault') return { ...outcome, at: Math.min((outcome.at ?? 0) + skipped, last) }
+      parts.push(shift(outcome.tree, skipped, slots) as ModuleNode)
+    }
+    slots += own.filter((token) => LITERAL_MARKS.has(token)).length
+  }
+  const types = parts.flatMap((part) => part.types)
+  const keys = parts.flatMap((part) => part.keys)
+  const indexes = parts.flatMap((part) => part.indexes)
+  return {
+    type: 'tree',
+    tree: { ...(parts[0] as ModuleNode), types, keys, indexes, programs: parts.flatMap((part) => part.programs) },
+  }
+}
+
+function parseCached(tokens: readonly string[]): ParseOutcome {
+  const shape = tokens.join(SEPARATOR)
+  const outcome = parsed.get(shape) ?? parseShape({ type: 'parse', shape })
+  parsed.add(shape, outcome, shape.length + tokens.length * TOKEN_BYTES)
+  return outcome
+}
+
+/** Copies a tree to a later place in a module. Every number in a tree is a token index or a literal's slot. */
+function shift(value: unknown, tokens: number, slots: number): unknown {
+  if (typeof value === 'number') return value + tokens
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map((item) => shift(item, tokens, slots))
+  const node: Record<string, unknown> = { ...value }
+  for (const name in node) node[name] = shift(node[name], name === 'slot' ? slots : tokens, slots)
+  return node
+}
