@@ -29,10 +29,11 @@ export interface Findings {
 
 /**
  * Runs the type checker. A module that an earlier release could deploy must remain deployable, so an error prevents a
- * deployment only if every release that accepts the module's syntax reports it.
+ * deployment only if every release since `first`, which introduced the module's syntax, reports it.
  */
 export function findingsOf(
   module: ResolvedModule,
+  first: Release,
   programs: readonly CheckedProgram[],
   source: ModuleSource,
   literals: readonly Value[],
@@ -41,7 +42,6 @@ export function findingsOf(
   const suppressions = source.suppressions()
   const all = [...checkTypes(programs, literals, observe), ...checkIndexes([...module.indexes.values()], programs)]
   const found = [...suppressions.filter(all), ...suppressions.mistakes]
-  const first = firstRelease(module)
   const dated = found
     .map((finding) => ({ ...finding, ...RULES[finding.rule], ...suppressions.dateOf(finding) }))
     .sort((a, b) => a.at - b.at)
@@ -62,10 +62,4 @@ export function findingsOf(
   )
   const growthWarnings = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
   return { findings, errors: new Set(errors), growthWarnings }
-}
-
-/** The first release that accepts the module's syntax. */
-function firstRelease({ usesCountSyntax, usesIndexSyntax, keys, usesTypeSyntax }: ResolvedModule): Release {
-  if (usesCountSyntax) return '0.6.0'
-  return usesIndexSyntax ? '0.5.0' : keys.size > 0 ? '0.4.0' : usesTypeSyntax ? '0.3.0' : '0.2.0'
 }

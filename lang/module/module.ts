@@ -18,6 +18,7 @@ import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
 import { HEADER, ModuleSource, type TokenRange } from './source.ts'
+import { type SyntaxLevel, syntaxLevelOf } from './syntax-level.ts'
 
 /** A checked module, as plain data. */
 export interface Module extends Findings {
@@ -26,8 +27,7 @@ export interface Module extends Findings {
   readonly doc: string
   /** The lint notes, in source order. They prevent a deployment. */
   readonly notes: readonly Note[]
-  /** The newest feature that a node needs in order to run the module (see `FEATURES`). Undefined if 0.2.0 can run it. */
-  readonly syntax: 'types' | 'declaredKeys' | 'indexes' | 'counts' | undefined
+  readonly syntax: SyntaxLevel['feature']
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
@@ -68,7 +68,8 @@ export function compileModule(text: string, observe?: TypeObserver): Module {
     const exported = checkExports(module, programs)
     const lints = programs.flatMap(({ facts }) => facts.lints)
     const notes = notesOf(text, lints, literals)
-    const { findings, errors, growthWarnings } = findingsOf(module, programs, source, literals, observe)
+    const level = syntaxLevelOf(module)
+    const { findings, errors, growthWarnings } = findingsOf(module, level.release, programs, source, literals, observe)
     const newer = notes.flatMap(({ rule, since, ...note }) =>
       rule && since ? { ...note, ...RULES[rule], rule, since } : [],
     )
@@ -79,7 +80,7 @@ export function compileModule(text: string, observe?: TypeObserver): Module {
       findings: [...findings, ...newer].sort((a, b) => comparePositions(a.position, b.position)),
       errors,
       growthWarnings,
-      syntax: syntaxOf(module),
+      syntax: level.feature,
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,
         doc: source.docBefore(at),
@@ -91,22 +92,6 @@ export function compileModule(text: string, observe?: TypeObserver): Module {
       parts: outline(module, programs, source, literals),
     }
   })
-}
-
-function syntaxOf({
-  usesCountSyntax,
-  usesIndexSyntax,
-  keys,
-  usesTypeSyntax,
-  programs,
-}: ResolvedModule): Module['syntax'] {
-  if (usesCountSyntax) return 'counts'
-  if (usesIndexSyntax) return 'indexes'
-  if (keys.size > 0) return 'declaredKeys'
-  const usesCaller =
-    programs.every(({ name }) => name !== 'caller') &&
-    programs.some(({ body }) => flatten(body).some((node) => node.type === 'call' && node.name === 'caller'))
-  return usesTypeSyntax || usesCaller ? 'types' : undefined
 }
 
 function extractAll(exported: readonly CheckedProgram[], module: ResolvedModule, source: ModuleSource) {

@@ -19,7 +19,7 @@ import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { flatten, type TreeNode } from '../walk.ts'
+import { flatten } from '../walk.ts'
 import { resolveIndex } from './resolve-index.ts'
 import { formatType } from './signature.ts'
 
@@ -73,36 +73,6 @@ export class ResolvedModule {
     if (extra) throw exceeded('indexesMax', `declaring ${indexes.length} indexes`, indexes.length, extra.at)
     this.indexes = new Map(indexes.map((index) => [index.name, this.#index(index)]))
     this.programs = programs.map((program) => this.#program(program))
-  }
-
-  /** Whether the module uses syntax that 0.2.0 rejects: named types, unions, quoted fields, typed variables or keys. */
-  get usesTypeSyntax(): boolean {
-    return (
-      this.hasLiterals ||
-      this.types.size + this.keys.size > 0 ||
-      this.programs.some(({ variables }) => variables.size > 0)
-    )
-  }
-
-  /** Whether the module uses syntax that 0.4.0 rejects: an index or `page`. */
-  get usesIndexSyntax(): boolean {
-    const isPage = (node: TreeNode) => node.type === 'scan' && node.isPage === true
-    return this.indexes.size > 0 || this.programs.some(({ body }) => flatten(body).some(isPage))
-  }
-
-  /** Whether the module uses syntax that 0.5.0 rejects. */
-  get usesCountSyntax(): boolean {
-    const declared = new Set([...this.keys.keys(), ...this.indexes.keys(), ...this.programs.map(({ name }) => name)])
-    const isNew = (node: TreeNode) =>
-      (node.type === 'scan' && (node.yields ?? node.offset) !== undefined) ||
-      (node.type === 'logic' && node.operands.at(-1)?.type === 'abort') ||
-      (node.type === 'map' && node.entries.some(({ isShort }) => isShort)) ||
-      (node.type === 'call' && (node.name === 'first' || node.name === 'log') && !declared.has(node.name))
-    return (
-      [...this.types.keys()].some(({ definition }) => 'base' in definition) ||
-      [...this.indexes.values()].some(({ count }) => count) ||
-      this.programs.some(({ body }) => flatten(body).some(isNew))
-    )
   }
 
   /** Returns the named types that appear in the declaration that starts at the token `at`. */

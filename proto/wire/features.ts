@@ -44,12 +44,21 @@ export const FEATURES = {
     marker: '\0module counts',
     name: 'counts and the other syntax of 0.6.0',
   },
+  /** Fail every call of a stored program that uses these functions, or reject the module because of its size. */
+  calendars: {
+    level: 9,
+    entries: 10,
+    disk: 14,
+    postgres: 7,
+    marker: '\0module calendars',
+    name: 'calendar functions and large modules',
+  },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.counts
+export const LATEST = FEATURES.calendars
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
 

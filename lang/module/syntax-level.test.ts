@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { definitionOf, featureOf } from '../indexes/definition.ts'
+import { compileModule } from './module.ts'
+
+test('a type error does not prevent a deployment if caller() is the only syntax of 0.3.0', () => {
+  const source = 'module m; export program f(): int { return [caller()]; }'
+  const { syntax, findings, errors } = compileModule(source)
+  expect([syntax, findings.length, errors.size]).toEqual(['types', 1, 0])
+  expect(compileModule(`${source} type T = int;`).errors.size).toBe(1)
+})
+
+test("an index's feature follows from the fields of its definition", () => {
+  const { indexes } = compileModule(
+    'module m; key k("k", id: int): {count: int}; index i of k(count); export program f() {}',
+  )
+  const plain = definitionOf(indexes[0]!)
+  expect(featureOf(plain)).toBe('indexes')
+  expect(featureOf(plain.replace(/}$/, ',"count":0}'))).toBe('counts')
+  expect(featureOf('{')).toBe('indexes')
+})
