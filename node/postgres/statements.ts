@@ -15,6 +15,15 @@ export const STRIPED_REVISIONS = 256
 
 /** Added to the format of a store with stripes, so that versions up to 0.3.0 do not open the store. */
 export const STRIPED_FORMAT = 100
+/** Precedes the id of a store with stripes. Unlike `FORMAT_SUFFIX`, it also locks out a connected 0.3.0. */
+export const STRIPED_PREFIX = 'striped '
+
+/**
+ * Appended to the store's id, with the number, whenever the format is raised. Servers check the format only when they
+ * connect, but they check the id in every transaction. The suffix locks out only a connected 0.1.0, because later
+ * versions ignore it.
+ */
+const FORMAT_SUFFIX = ', format '
 /**
  * Precedes the id of a store that has used the feature. It locks out connected servers that would not maintain indexes or
  * counters. Each later feature needs a prefix too, because a store that skips a format never gets that format's prefix.
