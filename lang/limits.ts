@@ -30,7 +30,7 @@ export const limits = {
   /** The number of key declarations in a module. The checker compares every pair. */
   declaredKeysMax: 512,
   /** The number of indexes in a store, and so in a module. */
-  indexesMax: 256,
+  indexesMax: 1_024,
   /** Maximum size of an index's definition, which contains its key's fixed parts and unions, and its fields' names. */
   indexDefinitionBytesMax: 4 * KiB,
   /** Maximum size of the encoded values in one index entry. With the record's key, they must fit into a stored key. */

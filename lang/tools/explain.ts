@@ -10,6 +10,7 @@ import { calledName } from '../module/names.ts'
 import { ResolvedModule } from '../module/resolve.ts'
 import { formatSignature } from '../module/signature.ts'
 import { ModuleSource } from '../module/source.ts'
+import { syntaxLevelOf } from '../module/syntax-level.ts'
 import { parseIncrementally } from '../parse/incremental.ts'
 import { treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
@@ -105,7 +106,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
   const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
-  const { findings, errors } = findingsOf(module, checked, source, literals)
+  const { findings, errors } = findingsOf(module, syntaxLevelOf(module).release, checked, source, literals)
   const costs = new ModuleCosts(checked, literals)
   const indexesOf = (entries: readonly CheckedProgram[]) => {
     const read = entries.flatMap((entry) => withCallees(entry)).flatMap(({ facts }) => [...facts.readIndexes])

@@ -237,7 +237,12 @@ describe('limits', () => {
 
   it('bound the number of indexes', async () => {
     const definition = (n: number) => JSON.stringify({ layout: [[`k${n}`], 'string'], columns: [1], isUnique: false })
-    for (let n = 0; n < limits.indexesMax; n += 1) await step('add', definition(n))
+    leader.outdatedBelow = FEATURES.calendars.level
+    for (let n = 0; n < 256; n += 1) await step('add', definition(n))
+    expect(await manage(indexRequest('add', definition(256)))).toMatchObject({ code: 'version_mismatch' })
+    leader.outdatedBelow += 1
+    for (let n = 256; n < limits.indexesMax; n += 1) await step('add', definition(n))
+    expect(leader.view.features).toContain('calendars')
     expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'limit_exceeded' })
   })
 

@@ -3,6 +3,7 @@ import { CATALOG_KEY, Catalog, prefixesOf, type StoredIndex } from '../../lang/i
 import { encodeChecksums } from '../../lang/indexes/checksums.ts'
 import { featureOf, parseDefinition } from '../../lang/indexes/definition.ts'
 import { ENTRY_KEY_BYTES_MAX, type Index } from '../../lang/indexes/entries.ts'
+import { valueBytes } from '../../lang/size.ts'
 import { IndexReport, type IndexRequest } from '../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { isName } from '../access/index.ts'
@@ -88,12 +89,18 @@ function add(
   }
   if (all.length >= limits.indexesMax)
     return failed('limit_exceeded', `the store has ${all.length} indexes, which is the limit; remove an unused one.`)
+  if (valueBytes(Catalog.encode(all)) > CATALOG_BYTES_MAX)
+    return failed(
+      'limit_exceeded',
+      `the definitions of the indexes exceed ${CATALOG_BYTES_MAX} bytes; remove an unused index.`,
+    )
   let id = 1
   while (all.some((each) => each.id === id)) id += 1
-  const feature = featureOf(text)
+  const feature = layers.indexes.featureToAdd(text)
   // The rows of a lost catalog's index would be counted. The client removes them, and adds the index again.
   const hasLeftovers =
-    feature === 'counts' && Object.values(prefixesOf(id)).some((prefix) => !scanEntries(layers, prefix, '', 1).isLast)
+    featureOf(text) === 'counts' &&
+    Object.values(prefixesOf(id)).some((prefix) => !scanEntries(layers, prefix, '', 1).isLast)
   const writes: Writes = [
     [FEATURES[feature].marker, true],
     catalogWith(layers, { id, name, text, state: hasLeftovers ? 'removing' : 'building' }),
@@ -167,6 +174,9 @@ function listIndexes(layers: Layers): IndexReport['indexes'] {
     return { id, name, state, definition: text, modules: users.map((module) => module.name) }
   })
 }
+
+/** The catalog is one value. This leaves space for one more definition, and for longer names. */
+const CATALOG_BYTES_MAX = limits.valueBytesMax - 256 * 1024
 
 function catalogWith({ indexes: { all } }: Layers, changed: StoredIndex): Writes[number] {
   const indexes = [...all.filter(({ id }) => id !== changed.id), changed]

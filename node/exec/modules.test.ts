@@ -3,7 +3,8 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { limits, type Value } from '../../lang/index.ts'
 import { SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
-import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
+import { deploymentOf, MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
+import { packModule } from '../../proto/wire/packed-module.ts'
 import { type Caller, callerWith, type Token } from '../access/index.ts'
 import { modulesResponse } from '../api/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
@@ -126,6 +127,18 @@ describe('deployment', () => {
   ])('rejects an invalid %s', async (_, change, code) => {
     expect(await deploy({ ...BANK, ...change })).toMatchObject({ code })
     expect(leader.view.features.has('modules')).toBe(false)
+  })
+
+  it('accepts a packed module only with its level, and keeps the list of all programs small', async () => {
+    const send = (module: typeof BANK) => manage({ type: 'deploy', ...deploymentOf(module, 'calendars', []) })
+    const programs = Array(limits.exportsMax).fill({ name: 'p'.repeat(64), canWrite: false, text: '' })
+    expect(await deploy(packModule(BANK))).toMatchObject({ code: 'invalid_argument' })
+    leader.outdatedBelow = FEATURES.calendars.level
+    expect(await send(packModule(BANK))).toMatchObject({ code: 'version_mismatch' })
+    leader.outdatedBelow += 1
+    for (let n = 0; n < 15; n += 1) expect(await send({ ...BANK, name: `m${n}`, programs })).toMatchObject(COMMITTED)
+    expect(await send({ ...BANK, programs })).toMatchObject({ code: 'limit_exceeded' })
+    expect(await send({ ...BANK, name: 'm0', programs, source: 'changed' })).toMatchObject(COMMITTED)
   })
 
   it('limits the number of modules, but allows replacing one at the limit', async () => {

@@ -1,4 +1,3 @@
-import { featureOf } from '../../lang/indexes/definition.ts'
 import { markedSyntax } from '../../proto/wire/entries-format.ts'
 import { type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
@@ -49,7 +48,12 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
     keys: [],
     // A scan looks one row ahead.
     pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
-    syntax: request.type === 'deploy' ? syntaxOf(request) : addsIndex ? featureOf(request.definition) : undefined,
+    syntax: ({ layers }) =>
+      request.type === 'deploy'
+        ? syntaxOf(request)
+        : addsIndex
+          ? layers.indexes.featureToAdd(request.definition)
+          : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
@@ -68,7 +72,7 @@ export function restoreTask(chunk: RestoreChunk & { readonly undo: boolean }, re
     // has not been fetched restarts the task, and a restart is unsafe at that point.
     keys: [...keys, RESTORED_ACCESS_KEY],
     restores: true,
-    syntax: markedSyntax(new Set(keys)),
+    syntax: () => markedSyntax(new Set(keys)),
     change: (leaderState, outdated) => {
       if (chunk.undo) undoRestore(leaderState, chunk, respond, contextOf(leaderState))
       else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))

@@ -56,7 +56,7 @@ export interface Task {
   /** The number of rows that the task scans at most, if that is known. */
   readonly pageRows?: number | undefined
   /** The feature that the task needs. `change` receives the name of a process that lacks it, if any. */
-  readonly syntax?: SyntaxFeature | undefined
+  readonly syntax?: (leaderState: LeaderState) => SyntaxFeature | undefined
   /**
    * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
    * must therefore finish all reads before it changes anything.
@@ -283,7 +283,8 @@ class Batch {
   }
 
   async #runTask(leaderState: LeaderState, task: Task, deleted: Set<string>): Promise<void> {
-    const outdated = task.syntax && this.#connection.statements.findOutdated(task.syntax)
+    const syntax = await this.#fetching(() => task.syntax?.(leaderState))
+    const outdated = syntax && this.#connection.statements.findOutdated(syntax)
     const [row] = outdated ? await this.#connection.run(outdated) : []
     const outdatedName = row && `The client of PostgreSQL's process ${row.pid}`
     // A restore must find the entries that it has written, including those that have expired. And the build

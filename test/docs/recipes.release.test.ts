@@ -1,9 +1,8 @@
-import { readFileSync } from 'node:fs'
 import { setImmediate as turn } from 'node:timers/promises'
 import ts from 'typescript'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { type Database, type Input, key, type Result, type Value } from '../../client/index.ts'
+import { type Database, type Input, key, type Result, readModule, type Value } from '../../client/index.ts'
 import { startCluster } from '../../client/local.ts'
 import { LEAD, LOCK, RENEW, RESIGN, UNLOCK } from '../../client/lock/programs.ts'
 import { compileModule } from '../../lang/module/module.ts'
@@ -14,7 +13,7 @@ import { fileIn, ROOT, readPage, recipes } from './blocks.ts'
 
 const MODULES = recipes().map((source) => compileModule(source))
 const JOBS = fileIn('docs/recipes.md', 'jobs.decree')
-const SHOP = readFileSync(`${ROOT}docs/examples/shop/shop.decree`, 'utf8')
+const SHOP = await readModule(`${ROOT}docs/examples/shop/shop`)
 /** The programs of locks and elections, which are sent as text. */
 const SENT: Readonly<Record<string, string>> = { lock: LOCK, renew: RENEW, unlock: UNLOCK, lead: LEAD, resign: RESIGN }
 const testedRecipes = new Set<string>()

@@ -5,6 +5,8 @@ import { callerWith, Tokens } from '../../node/access/index.ts'
 import { type Request, type Response, sessionOfClaim, withScopedSession } from '../../node/exec/index.ts'
 import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
+import { deploymentOf } from '../../proto/wire/modules.ts'
+import { packModule } from '../../proto/wire/packed-module.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import { CALL_PREFIX, isTyped, LATE_VERSION, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
@@ -20,7 +22,7 @@ const SECRET = 'secret'
 const VERSIONS = [
   moduleOf('writes-1', true),
   moduleOf('writes-typed', true),
-  moduleOf('reads-1', false),
+  packModule(moduleOf('reads-packed', false)),
   moduleOf('reads-typed', false),
   // These two versions are nested so deeply that they cannot be parsed on the main thread.
   moduleOf('writes-nested', true, 13),
@@ -109,7 +111,7 @@ export class ModuleCallers {
   #deploy(done: () => void): void {
     const { machines, schedule, truth, witness } = this.#world
     const requestId = this.#mayResend ? ++this.#deployments : undefined
-    const request = { ...deploymentOf(this.#random.pick(VERSIONS)), requestId }
+    const request = { ...requestOf(this.#random.pick(VERSIONS)), requestId }
     const repeat = (): void => {
       for (const machine of machines) {
         machine.manageModules(request, ADMIN, (response) => {
@@ -258,6 +260,7 @@ export class ModuleCallers {
     if (isReadOnly) witness.record('read-only call by name')
     if (ran.endsWith('nested')) witness.record("stored program from the parser's thread")
     if (isTyped(ran)) witness.record('stored program with a named type')
+    if (ran.endsWith('packed')) witness.record('stored program from a packed module')
     if (!hadWritten) return
     if (current.version === null) witness.record('call retried after its module was removed')
     if (current.version?.startsWith('reads')) witness.record('call retried after its program became read-only')
@@ -273,11 +276,9 @@ function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, ru
   return kind.type === 'call' && kind.parameters.get('fails') === true
 }
 
-function deploymentOf(module: StoredModule) {
-  return {
-    type: 'deploy',
-    ...(isTyped(module.source) ? { module: undefined, typedModule: module } : { module }),
-  } as const
+function requestOf(module: StoredModule) {
+  const syntax = module.packed ? 'calendars' : isTyped(module.source) ? 'types' : undefined
+  return { type: 'deploy', ...deploymentOf(module, syntax, []) } as const
 }
 
 function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule {

@@ -1028,6 +1028,12 @@ export const MUTANTS: readonly Mutant[] = [
     '[wholeKey, whole]]',
   ),
   mutant(
+    'a packed module is stored without its texts',
+    'node/exec/manage-modules.ts',
+    'encodeModule(stored)',
+    'encodeModule({ ...stored, packed: undefined })',
+  ),
+  mutant(
     'a redeployed module keeps running',
     'node/exec/manage-modules.ts',
     'if (key.startsWith(SUMMARY_PREFIX)) leaderState.modules.delete(key.slice(SUMMARY_PREFIX.length))',

@@ -126,6 +126,7 @@ export const WITNESSES = [
   "stored program from the parser's thread",
   'failure of a stored program redacted',
   'stored program with a named type',
+  'stored program from a packed module',
   'late deployment rejected after a rollback',
   'late revocation ignored',
   'late copy of a deployment got its recorded result',

@@ -17,16 +17,12 @@ export async function startDev(cwd: string, args: readonly string[], env: NodeJS
     rest: () => output,
     /** Waits for a match, removes it from the output, and returns it or its first group. */
     take: (pattern: RegExp) =>
-      waitFor(
-        String(pattern),
-        () => {
-          const match = pattern.exec(output)
-          if (match === null) throw new Error(`the output is:\n${output}`)
-          output = output.replace(pattern, '')
-          return match[1] ?? match[0]
-        },
-        15_000,
-      ),
+      waitFor(String(pattern), () => {
+        const match = pattern.exec(output)
+        if (match === null) throw new Error(`the output is:\n${output}`)
+        output = output.replace(pattern, '')
+        return match[1] ?? match[0]
+      }),
     [Symbol.asyncDispose]: () => killAndWait(child),
   }
 }

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { runClient } from '../../testing/run-client.ts'
-import { withoutBrands } from './typescript-support.ts'
 
 const BANK = 'module bank;\n\n/// Grüße\nexport program greet(): string {\n  return "two\nlines";\n}\n'
 const PASSED = { status: 0, stdout: '', stderr: '' }
@@ -48,7 +47,7 @@ test.each([
   ['.openapi.json', ['--openapi']],
 ])('check fails if the generated %s file is out of date, ignoring line endings', async (suffix, flags) => {
   const file = save('bank.decree', BANK)
-  expect(await runClient(['types', ...flags, file])).toEqual({ ...PASSED, stdout: `wrote ${file}${suffix}\n` })
+  expect(await runClient(['types', ...flags, file])).toMatchObject({ status: 0, stdout: `wrote ${file}${suffix}\n` })
   save('bank.decree', Buffer.from(asOnWindows(BANK), 'utf16le'))
   save(`bank.decree${suffix}`, asOnWindows(readFileSync(file + suffix, 'utf8')))
   expect(await runClient(['check', file])).toEqual(PASSED)
@@ -57,14 +56,27 @@ test.each([
   expect(await runClient(['check', file])).toEqual({ status: 1, stdout: '', stderr })
 })
 
-test('check accepts a file from 0.5.0, whose error classes have no brands', async () => {
+test("check accepts another release's file until the module changes, but not an edited file of this release", async () => {
   const file = save('bank.decree', BANK)
   await runClient(['types', file])
-  const older = withoutBrands(readFileSync(`${file}.ts`, 'utf8'))
-  expect(older).not.toContain('$brand')
-  expect(older).toContain("'BankResultError'\n}\n\nfunction $value")
-  save('bank.decree.ts', older)
+  const edited = readFileSync(`${file}.ts`, 'utf8').replace(/^\$brand.*\n/gm, '')
+  save('bank.decree.ts', edited)
+  expect((await runClient(['check', file])).status).toBe(1)
+  save('bank.decree.ts', edited.replace(/^\/\/ Generator.*\n/m, ''))
   expect(await runClient(['check', file])).toEqual(PASSED)
+  save('bank.decree', BANK.replace('two', 'six'))
+  expect((await runClient(['check', file])).status).toBe(1)
+})
+
+test('types recommends a .gen.ts file, and updates an existing one with its options', async () => {
+  const [file, out] = [save('bank.decree', BANK), join(directory, 'bank.gen.ts')]
+  expect((await runClient(['types', file])).stderr).toContain(`prefer --out ${out}`)
+  await runClient(['types', '--int', 'number', '--out', out, file])
+  save('bank.decree', BANK.replace('greet', 'welcome'))
+  expect(await runClient(['types', file])).toEqual({ ...PASSED, stdout: `wrote ${out}\nwrote ${file}.ts\n` })
+  expect(readFileSync(out, 'utf8')).toMatch(/--int number.*welcome/s)
+  rmSync(`${file}.ts`)
+  expect(await runClient(['types', file])).toEqual({ ...PASSED, stdout: `wrote ${out}\n` })
 })
 
 test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export program f() { put "k" 1 ttl 30; }'])(
@@ -132,10 +144,11 @@ test('check rejects two files that declare one module, but accepts one file unde
 
 test.each([
   [0, 'exports no programs'],
-  [20, 'the limit for a deployed module is 1048576'],
+  [40, 'the limit for a deployed module is 2097152'],
 ])('check rejects a module with %i large programs, as deploy would', async (length, message) => {
-  const programs = Array.from({ length }, (_, index) => `export program f${index}() { return large(); }\n`)
-  const file = save('a.decree', `module a;\nprogram large() { return "${'x'.repeat(60_000)}"; }\n${programs.join('')}`)
+  const programs = Array.from({ length }, (_, index) => `export program f${index}() { return large(); }`)
+  // Programs cannot share their copies of a helper if all are on one line.
+  const file = save('a.decree', `module a;\nprogram large() { return "${'x'.repeat(60_000)}"; }${programs.join('')}`)
   expect(await runClient(['check', file])).toMatchObject({ status: 1, stderr: expect.stringContaining(message) })
 })
 
@@ -147,22 +160,8 @@ test('format keeps CRLF line endings, including those in strings', async () => {
   expect((await runClient(['format'], 'return "a\nb";\r\n')).stdout).toBe('return "a\nb";\n')
 })
 
-test.each([
-  ['', 0],
-  ['key line("order", id: int, "line"): bool;', 1],
-])('a file that 0.4.0 generated is outdated only if a prefix has the wrong type: %j', async (line, status) => {
-  const file = save('old.decree', `module old; key order("order", id: int): int; ${line} export program p() {}`)
-  await runClient(['types', file])
-  const old = readFileSync(`${file}.ts`, 'utf8')
-    .replace(/^type \$LiveOptions.*(?=^export type OldAbortCode)/ms, '')
-    .replace(/^type \$Key<.*/m, () => "type $Key<T> = string & { readonly '~value': T }")
-    .replace(/(number \| bigint)(, number \| bigint)? \| boolean>/g, '$1>')
-  save('old.decree.ts', old)
-  expect(await runClient(['check', file])).toMatchObject({ status })
-})
-
 test('the shop example is formatted, and its generated code is up to date', async () => {
-  const shop = fileURLToPath(new URL('../../../docs/examples/shop/shop.decree', import.meta.url))
+  const shop = fileURLToPath(new URL('../../../docs/examples/shop/shop', import.meta.url))
   expect(await runClient(['check', shop])).toEqual(PASSED)
   expect(await runClient(['format', '--check', shop])).toEqual(PASSED)
 })
@@ -192,10 +191,10 @@ test('only check warns about growing reads, and it still succeeds', async () => 
     growing.map((_, at) => ({ line: at + 3, severity: 'warning', rule: 'growing-read' })),
   )
   expect(status).toBe(0)
-  expect(await runClient(['types', file])).toMatchObject({ status: 0, stderr: '' })
+  expect(await runClient(['types', '--out', `${file}.ts`, file])).toMatchObject({ status: 0, stderr: '' })
 })
 
-test.each(['bench/applications/desk.decree', 'bench/applications/tpcc.decree', 'docs/examples/shop/shop.decree'])(
+test.each(['bench/applications/desk.decree', 'bench/applications/tpcc.decree', 'docs/examples/shop/shop'])(
   'check is silent on %s',
   async (path) => {
     expect(await runClient(['check', fileURLToPath(new URL(`../../../${path}`, import.meta.url))])).toEqual(PASSED)

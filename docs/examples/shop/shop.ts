@@ -1,18 +1,17 @@
 /// <reference types="node" />
 
 import { randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import type { Database, LiveOptions } from 'decree'
+import { type Database, type LiveOptions, readModule } from 'decree'
 import type { Admin } from 'decree/admin'
 import { type Cart, type History, type Job, type Storefront, shopClient, shopLive } from './shop.gen.js'
 
 /** Deploys the module to a test's cluster. A release runs `decree-client deploy` instead. */
 export async function deploy({ modules }: Pick<Admin, 'modules'>): Promise<void> {
-  await modules.deploy(await readFile(new URL('shop.decree', import.meta.url), 'utf8'))
+  await modules.deploy(await readModule(new URL('shop', import.meta.url)))
 }
 
-/** The shop's data access layer. Each program in shop.decree is one transaction, and throws `ShopAbort` if it aborts. */
+/** The shop's data access layer. Each program in shop/ is one transaction, and throws `ShopAbort` if it aborts. */
 export class Shop {
   readonly #programs: ReturnType<typeof shopClient>
   readonly #live: ReturnType<typeof shopLive>

@@ -1,4 +1,4 @@
-import type { ModuleFile } from '../module/files.ts'
+import type { ModuleFile } from '../../lang/module/files.ts'
 
 const LEDGER = `module large;
 
@@ -37,15 +37,15 @@ program load${area}(id: int, owner: string): Item${area} {
 
 const program = (area: number, n: number) => `
 /// Charges an item to its owner, and returns the owner's total.
-export program charge${area}_${n}(id: int, owner: string, cents: int, text: string?): int {
+export program charge${area}_${n}(id: int, owner: string, cents: int, remark: string?): int {
   item = load${area}(id, owner);
   if item.owner != owner || item.state == "void" {
     abort {code: "not_available", id};
   }
   // The fee depends on the kind of charge.
   item.cents += cents + ${n};
-  if text != null {
-    put note${area}(id, now()) {text} ttl 90d;
+  if remark != null {
+    put note${area}(id, now()) {text: remark} ttl 90d;
   }
   if item.cents > 100000 {
     item.state = "paid";
