@@ -17,13 +17,15 @@ export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: 
  * with a caret under the error.
  */
 export function languageError(fault: TokenError, text: string, withExcerpt: boolean): LanguageError {
-  const { code, limit, parameter, indexHash, alsoAt } = fault
-  const other = alsoAt === undefined ? undefined : positionAt(text, tokenOffsets(text)[alsoAt] ?? 0)
-  const message = other === undefined ? fault.message : `${fault.message}; the other one is at ${formatLine(other)}`
+  const { code, message, limit, parameter, indexHash, alsoAt } = fault
   const offset = offsetOf(fault, text)
   if (offset === undefined) return new LanguageError(code, message, { limit, parameter, indexHash })
   const position = positionAt(text, offset)
-  const sentence = withPosition(message, position)
+  const other = formatLine(alsoAt === undefined ? position : positionAt(text, tokenOffsets(text)[alsoAt] ?? 0))
+  const sentence = withPosition(
+    other === formatLine(position) ? message : `${message}; the other one is at ${other}`,
+    position,
+  )
   const excerpt = withExcerpt ? `\n${excerptAt(text, offset)}` : ''
   return new LanguageError(code, sentence + excerpt, { position, limit, parameter, indexHash })
 }

@@ -7,7 +7,7 @@ const join = (...texts: string[]) => joinFiles(texts.map((text, at) => ({ name: 
 const LAST = 'module m;\nexport program z() { return "z"; } /* end */'
 
 it.each([
-  ['an unknown name', 'module m; program g() { h(); }', /function h.*\(b.decree:1:25\)/],
+  ['an unknown name', 'module m; program g() { h(); }', /named h.*\(b.decree:1:25\)/],
   ['a duplicate program', 'module m;\nprogram f() {}', /other one is at a.decree:3 \(b.decree:2:1\)/],
   ['a key named like a program', 'module m;\nkey f("f"): int;', /other one is at b.decree:2 \(a.decree:3:1\)/],
   ['an unclosed block', 'module m;\nprogram g() { f();', /\(b.decree:2:/],

@@ -216,7 +216,7 @@ it('checks and completes a plain program', () => {
   })
 })
 
-it.each(['test/language/hotel.decree', 'docs/examples/shop/shop/orders.decree'])(
+it.each(['test/language/hotel.decree', 'docs/examples/shop/shop/accounts.decree'])(
   '%s parses the same by declaration',
   (file) => {
     const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')

@@ -73,7 +73,7 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
     const flags = [
       options.openapi && '--openapi',
       options.int && '--int number',
-      path !== outputPath(file, module, options) && `--out ${path}`,
+      path !== `${file}${options.openapi ? '.openapi.json' : '.ts'}` && `--out ${path}`,
     ]
     const command = ['decree-client types', ...flags.filter(Boolean), file].join(' ')
     return fileError(path, `this file is ${exists ? 'out of date' : 'missing'}; run: ${command}`)
