@@ -16,6 +16,7 @@ import type { CallTimeoutOption } from './session/connection.ts'
 export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts'
 export type { EmbeddedDatabase } from './in-process/channel.ts'
 export { type Cluster, ClusterNode } from './in-process/cluster.ts'
+export { readModule } from './program/module-files.ts'
 
 /** Options for `startCluster`. */
 export interface ClusterOptions {

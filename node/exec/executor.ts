@@ -101,7 +101,7 @@ export class Executor {
     })
     this.#context = {
       options: this.#options,
-      stored: new StoredPrograms(compiler, this.#options.programCacheBytes),
+      stored: new StoredPrograms(compiler, this.#options.storedCacheBytes),
       logRedacted: (failure) => host.logRedacted?.(failure),
       respond: (respond, response) => this.#respond({ respond, response }),
       respondToRead: (respond, response) => {

@@ -60,11 +60,16 @@ export interface ExecutorOptions {
    */
   readonly responsesBytesMax: number
   /**
-   * Size of the compiled-program cache. Deployed modules have a separate cache of the same size. Default 40 MiB.
+   * Size of the compiled-program cache. Default 40 MiB.
    *
    * A program is cached only if it fits in 3/8 of the cache. At the default size, every program fits.
    */
   readonly programCacheBytes: number
+  /**
+   * The same for stored programs. Default 512 MiB, which holds all programs of a large application. Ordinary code needs
+   * about a quarter of the estimate, and only programs that have been called are cached.
+   */
+  readonly storedCacheBytes: number
   /**
    * Maximum size of a result that is recorded to answer retries. If a result is larger, the first response is still
    * complete, but the response to a retry omits the values that the program read and returned. Default 64 KiB.
@@ -137,6 +142,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   metadataBytesMax: 8 * MiB,
   responsesBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,
+  storedCacheBytes: 512 * MiB,
   resultBytesMax: 64 * KiB,
   sessionResultsMax: 8_192,
   sessionBytesMax: 2 * MiB,

@@ -41,6 +41,8 @@ export class StoredPrograms {
   readonly redactor = new Redactor()
   readonly #compiler: Compiler
   readonly #cache: Lru<{ readonly revision: number; readonly hash: string; readonly program: Program }>
+  /** A large module takes milliseconds to decode, and the first call of each of its programs needs it. */
+  #lastWhole: Deployment | undefined
 
   /** `bytesMax` limits the cache's estimated memory use. */
   constructor(compiler: Compiler, bytesMax: number) {
@@ -72,8 +74,8 @@ export class StoredPrograms {
     if (cached?.revision === revision && cached.hash === hash) return cached.program
     const index = deployment.programs.findIndex(({ name }) => `${call.module}.${name}` === call.name)
     if (index < 0) return null
-    const whole = state.layers.get(FULL_MODULE_PREFIX + call.module)?.value ?? null
-    const text = whole === null ? undefined : programText(decodeModule(whole), index, limits.programBytesMax)
+    const whole = this.#wholeOf(state.layers, deployment)
+    const text = whole && programText(whole, index, limits.programBytesMax)
     if (text === undefined)
       return failed('internal', `the module ${call.module} is incomplete; remove it and deploy it again`)
     const program = parsed?.text === text ? parsed : this.#compiler.prepare(text)
@@ -82,6 +84,14 @@ export class StoredPrograms {
     this.#cache.delete(call.name)
     this.#cache.add(call.name, { revision, hash, program }, moduleProgramBytes(program))
     return program
+  }
+
+  #wholeOf(layers: Layers, { name, revision, hash }: Deployment): StoredModule | undefined {
+    const last = this.#lastWhole
+    if (last?.name === name && last.revision === revision && last.hash === hash) return last
+    const value = layers.get(FULL_MODULE_PREFIX + name)?.value ?? null
+    this.#lastWhole = value === null ? undefined : { ...decodeModule(value), revision }
+    return this.#lastWhole
   }
 }
 

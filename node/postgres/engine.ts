@@ -128,7 +128,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#options = options
     this.#connector = connector
     this.#tokens = tokens
-    const { queueMax, queueBytesMax, programCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
+    const { queueMax, queueBytesMax, programCacheBytes, storedCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
     this.#room = new WaitingRoom(queueMax, queueBytesMax)
     this.#parser = new Parser(onError)
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
@@ -139,7 +139,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     })
     const host: LaneHost = {
       connector,
-      stored: new StoredPrograms(compiler, programCacheBytes),
+      stored: new StoredPrograms(compiler, storedCacheBytes),
       audit: options.audit,
       foundGap: (gap) => this.#indexGaps.add(gap, this.nowMs()),
       ran: (program, _cost, near) => near && this.#heavyPrograms.add(program, near, this.nowMs()),

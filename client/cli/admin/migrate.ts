@@ -58,7 +58,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     },
   )
     .option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')
-    .option('--module <file>', 'let the migration use the types, keys and indexes of the module in this file')
+    .option('--module <file>', 'let the migration use the types, keys and indexes of this module (a file or directory)')
     .option('--yes', 'do not ask for confirmation if records become unreadable for a deployed module')
 }
 

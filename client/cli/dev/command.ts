@@ -13,7 +13,8 @@ interface DevOptions extends SharedOptions, Pick<ProjectOptions, 'out' | 'int'> 
 }
 
 export function addDevCommand(define: Define, streams: Streams): void {
-  const description = 'deploys modules and writes their clients on each save; starts a node unless --server-ip is given'
+  const description =
+    'deploys modules (files or directories) and writes their clients on each save; starts a node unless --server-ip is given'
   define<DevOptions>('dev <files...>', description, async (given, args) => {
     const files = [...new Map(args.map((file) => [resolve(file), file])).values()]
     if (given.serverIp !== undefined && (given.port ?? given.http) !== undefined)

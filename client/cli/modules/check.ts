@@ -10,7 +10,7 @@ interface CheckOptions extends SharedOptions {
 
 export function addCheckCommand(define: Define, streams: Streams): void {
   const description =
-    'checks modules and programs without a cluster, and verifies that their generated files are up to date'
+    'checks modules (files or directories) and programs without a cluster, and verifies that their generated files are up to date'
   define<CheckOptions>('check <files...>', description, async (options, files) => {
     const problems: Problem[] = []
     const declared = new Map<string, string>()
@@ -35,7 +35,10 @@ async function checkFile(
   if (first !== file && realpathSync(first) !== realpathSync(file)) {
     return [
       ...problems,
-      fileError(file, `${first} also declares the module ${module.name}; deploying one would replace the other`),
+      fileError(
+        file,
+        `${first} also declares the module ${module.name}; deploying one would replace the other. If they belong together, pass their directory`,
+      ),
     ]
   }
   const problem = deploymentProblem(module, module.source)

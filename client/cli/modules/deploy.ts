@@ -23,7 +23,8 @@ interface ModuleCommandOptions extends SharedOptions {
 }
 
 export function addDeployCommand(define: Define, streams: Streams): void {
-  const description = 'builds the indexes of a module, stores the module, and prints its hash (-: standard input)'
+  const description =
+    'builds the indexes of the module in a file or directory, stores it, and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
     const { encoding, force, allowBreaking, allowUnreadable, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readSource(file, encoding)
