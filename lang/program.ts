@@ -1,7 +1,7 @@
 import { bind } from './compile/bind.ts'
 import { ABORTED } from './compile/calls.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
-import { languageError, tokenLines, withSourcePositions } from './diagnostics/blame.ts'
+import { languageError, tokenLines, tokenPosition, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
 import { exceeded, type LanguageError, TokenError } from './errors.ts'
 import { describeGap } from './indexes/gaps.ts'
@@ -185,6 +185,7 @@ export class BoundProgram implements Program {
   #execute(frame: Frame, options: RunOptions): RunResult {
     try {
       this.#perform(frame)
+      if (frame.hasAborted) options.onAbort?.(tokenPosition(this.text, frame.at))
       const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
       const gaps = frame.hasAborted ? undefined : frame.transaction.gaps
       if (frame.notes.found === undefined && gaps === undefined) return result

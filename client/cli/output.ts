@@ -1,6 +1,6 @@
 import { limits } from '../../lang/limits.ts'
 import { calledName } from '../../lang/module/names.ts'
-import { excerptAt, formatLine, offsetAt } from '../../lang/source.ts'
+import { excerptAt, formatLine, offsetAt, withPosition } from '../../lang/source.ts'
 import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { countText } from '../admin/words.ts'
@@ -79,12 +79,18 @@ export function reportCommandFailure(
   return 1
 }
 
-/** Formats what accompanies a result: its logs and notes, the cost of a dry run, and the warning about a limit. */
+/** Formats what accompanies a result: its logs and notes, a dry run's `abort` and cost, and a limit's warning. */
 export function describeRemarks({ value }: ProgramResult, text?: string): readonly string[] {
-  const { cost, warning } = value.usage ?? {}
+  const { cost, warning, abortedAt } = value.usage ?? {}
   return [
     ...describeLogs(value.logs?.lines),
     ...describeNotes(notesIn(value), text),
+    ...describeNotes(
+      abortedAt
+        ? [{ message: escapeInvisible(withPosition('the program aborted', abortedAt)), position: abortedAt }]
+        : [],
+      text,
+    ),
     ...(cost === undefined ? [] : [`cost: ${cost} of ${limits.costMax}`]),
     ...(warning === undefined ? [] : [`warning: ${warning}`]),
   ]

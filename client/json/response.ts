@@ -37,9 +37,10 @@ export function responseJson(response: ProgramResult): string {
   const { value } = response.value
   const reads = formatEntries(response.value.reads, 'compact')
   const found = notesIn(response.value)
-  const { cost, warning } = response.value.usage ?? {}
+  const { cost, warning, abortedAt } = response.value.usage ?? {}
   const remarks =
     member('notes', found.length === 0 ? undefined : found) +
+    member('abortedAt', abortedAt) +
     member('cost', cost) +
     member('warning', warning) +
     member('logs', response.value.logs?.lines)

@@ -1,6 +1,7 @@
+import { withOptionalFile } from '../../lang/source.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
-import type { LogLine, Note } from '../errors.ts'
+import type { LogLine, Note, Position } from '../errors.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
 import { decodeResponse, withJson } from './result.ts'
@@ -35,6 +36,8 @@ export interface DryRunResult {
   readonly writes: readonly DryRunWrite[]
   /** The cost units that the program used. Not enumerable, so comparisons ignore it. Servers up to 0.3.0 omit it. */
   readonly cost?: number
+  /** The `abort` that stopped the program. Not enumerable either. Servers up to 0.6.0 omit it. */
+  readonly abortedAt?: Position
   readonly notes?: readonly Note[]
   readonly logs?: readonly LogLine[]
 }
@@ -53,7 +56,9 @@ export function decodeDryRun(response: ProgramResult): DryRunResult {
   const result = decodeResponse(response)
   const writes = (writesIn(response) ?? []).map(decodeWrite)
   const tried: DryRunResult = { ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes }
-  return withJson(Object.defineProperty(tried, 'cost', { value: response.value.usage?.cost }))
+  const { cost, abortedAt } = response.value.usage ?? {}
+  if (abortedAt) Object.defineProperty(tried, 'abortedAt', { value: withOptionalFile(abortedAt) })
+  return withJson(Object.defineProperty(tried, 'cost', { value: cost }))
 }
 
 export function decodeWrite(change: KeyChange): DryRunWrite {

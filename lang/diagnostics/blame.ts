@@ -1,6 +1,15 @@
 import { LanguageError, SourceTextError, TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
-import { excerptAt, formatLine, type Line, locator, positionAt, withOptionalFile, withPosition } from '../source.ts'
+import {
+  excerptAt,
+  formatLine,
+  type Line,
+  locator,
+  type Position,
+  positionAt,
+  withOptionalFile,
+  withPosition,
+} from '../source.ts'
 
 /** Runs `act`, and converts any TokenError into a LanguageError that points to a line and column of `text`. */
 export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: () => T): T {
@@ -55,4 +64,9 @@ export function tokenLines(text: string): readonly Line[] {
     if (last?.line !== line || last.file !== file) last = withOptionalFile({ file, line })
     return last
   })
+}
+
+/** Returns the position of the token with the index `at`. */
+export function tokenPosition(text: string, at = 0): Position {
+  return positionAt(text, tokenOffsets(text)[at] ?? 0)
 }

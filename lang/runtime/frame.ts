@@ -111,6 +111,7 @@ export class Frame implements CallContext, Meter {
     if (this.resultBytes === Number.POSITIVE_INFINITY) throw tooDeep('the returned value', at)
     this.value = value
     this.hasAborted = hasAborted
+    if (hasAborted) this.at = at
   }
 
   /** Adds `units` to the cost. `at` is the index of the current source token, which is used to locate errors. */

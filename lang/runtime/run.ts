@@ -1,7 +1,7 @@
 import type { Note } from '../diagnostics/notes.ts'
 import type { Catalog } from '../indexes/catalog.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
-import type { LogLine } from '../source.ts'
+import type { LogLine, Position } from '../source.ts'
 import type { Value } from '../value.ts'
 
 /** The state of a key. */
@@ -165,6 +165,8 @@ export interface RunOptions {
   readonly onProgress?: () => void
   /** Called with the output of `log` after each execution, however it finished. The last call is the one that counts. */
   readonly onLogs?: (logs: readonly LogLine[] | undefined) => void
+  /** Called with the position of the `abort` that stopped the program. Finding the position scans the source. */
+  readonly onAbort?: (position: Position) => void
   /** Called with the total cost after each execution, even if the execution aborted or failed. */
   readonly onCost?: (cost: number, usage: RunUsage) => void
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { Request, Response } from '../exec/requests.ts'
+import { failed, type Request, type Response } from '../exec/requests.ts'
 import { CallTimes } from './load.ts'
 import { COMMITTED } from './testing/fixture.ts'
 
@@ -31,6 +31,19 @@ it('counts programs by outcome, excluding redirected ones', () => {
     upMs: 20,
   })
   expect(durations).toEqual([{ ms: 5.12, count: 3 }])
+})
+
+it('counts the failures that a client handles by itself as redirects', () => {
+  const outcomes: string[] = []
+  const times = new CallTimes(({ type }) => outcomes.push(type))
+  const kind = { type: 'call', name: 'm.p', module: 'm', mode: 'readonly', parameters: new Map() } as const
+  for (const request of [{ ...REQUEST, kind }, { ...REQUEST, kind, recordsReads: true }, PROGRAM])
+    times.submitted(request, ({ type }) => expect(type).toBe('failed'))(failed('protocol_error', ''))
+  run(times, failed('settled', '', 'unknown'), 1)
+  run(times, failed('session_expired', ''), 1)
+  run(times, failed('session_expired', '', 'unknown'), 1)
+  expect(outcomes).toEqual(['redirect', 'failed', 'failed', 'redirect', 'redirect', 'failed'])
+  expect(times.summary.failed).toBe(3)
 })
 
 it('forwards responses, and ignores requests that run no program', () => {

@@ -1,5 +1,12 @@
 import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
-import type { Request, Respond, Response } from '../exec/requests.ts'
+import {
+  isProtocolStep,
+  isTrialRead,
+  RETRY_RESPONSE,
+  type Request,
+  type Respond,
+  type Response,
+} from '../exec/requests.ts'
 
 /**
  * The latency histogram splits each power-of-two range, such as 64 to 128 µs, into eight buckets. It therefore
@@ -33,15 +40,18 @@ export class CallTimes {
   }
 
   /** Starts timing a request. Returns a wrapper to call instead of `respond`. */
-  submitted({ kind }: Request, respond: Respond): Respond {
+  submitted(request: Request, respond: Respond): Respond {
+    const { kind } = request
     if (kind.type === 'open' || kind.type === 'outcome') return respond
+    const isTrial = isTrialRead(request)
     const sinceMs = this.#nowMs()
     this.#waiting += 1
     return (response, encoded) => {
       this.#waiting -= 1
       const ms = this.#nowMs() - sinceMs
-      this.#responded(response, ms)
-      if (response.type !== 'redirect') {
+      const counted = isProtocolStep(response, isTrial) ? RETRY_RESPONSE : response
+      this.#responded(counted, ms)
+      if (counted.type !== 'redirect') {
         if (response.type === 'committed') this.#committed += 1
         else if (response.type === 'aborted') this.#aborted += 1
         else this.#failed += 1
@@ -52,7 +62,7 @@ export class CallTimes {
     }
   }
 
-  get summary(): Omit<LoadStatus, 'programs' | 'heavy' | 'indexGaps'> {
+  get summary(): Omit<LoadStatus, 'programs' | 'heavy' | 'indexGaps' | 'failures'> {
     const durations: LoadStatus['durations'] = []
     for (const [range, count] of this.#counts.entries()) {
       if (count > 0) durations.push({ ms: upperBoundOf(range) / 1_000, count })

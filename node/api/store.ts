@@ -45,7 +45,8 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
       // Only admins see program texts, because the texts reveal key names.
-      const loaded = all === undefined || isUnlimited ? all : { ...all, programs: [], heavy: [], indexGaps: [] }
+      const loaded =
+        all === undefined || isUnlimited ? all : { ...all, programs: [], heavy: [], indexGaps: [], failures: [] }
       const recent = load ? handler.recentEvents?.() : undefined
       // Only admins get the state hash, because it could be used to confirm guesses about the data.
       handler.status(hash && isUnlimited).then(

@@ -162,6 +162,7 @@ export class Engine {
         servedMs: () => this.time.servedMs,
         workClock: host.workClock,
         keepAlive: () => this.#keepAlive.check(),
+        logFailures: (fields, message) => options.log.warn(fields, message),
         logRedacted: (failure) => options.log.warn(failure, 'a stored program failed'),
         uuid: () => host.uuid(),
         parse: (job) => host.parse(job, (outcome) => this.#onParsed(outcome)),
@@ -244,7 +245,7 @@ export class Engine {
   /** The executor's status. */
   get executor(): Pick<
     Executor,
-    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'unsentResponses'
+    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'failures' | 'unsentResponses'
   > {
     return this.#executor
   }

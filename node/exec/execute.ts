@@ -1,5 +1,6 @@
 import type { Guard, LogLine, Program, RunOptions, Value, Written } from '../../lang/index.ts'
 import { isCounter } from '../../lang/indexes/catalog.ts'
+import type { Position } from '../../lang/source.ts'
 import type { Usage } from '../../proto/gen/decree/v1/store.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
@@ -19,6 +20,7 @@ import type { ExecutorOptions } from './options.ts'
 import { BatchFull, MoreOverdue, withoutOverdue } from './overdue-keys.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { awaitingDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
+import { withFailureCount } from './program-failures.ts'
 import { isRead, type Work } from './queue.ts'
 import { runRecorded } from './read-recorder.ts'
 import { tryRespondFromRecord } from './recorded.ts'
@@ -206,15 +208,16 @@ function write(
     const rejection = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
     if (respondIfRejected(rejection, leaderState, respond)) return true
   }
+  const counted = withFailureCount(respond, work, ran, context)
   const keyGuard = call.type === 'program' ? guard : undefined
   if (
     context.shortage !== null &&
     increasesStoredSize(ran.writes, recordedResultBytes(ran, context), leaderState.layers, keyGuard)
   ) {
-    return rejectStorageFull(leaderState, request, context.shortage, respond, context)
+    return rejectStorageFull(leaderState, request, context.shortage, counted, context)
   }
   if (claim && claimed === 'new' && !recordClaim(leaderState, request, claim, context)) return false
-  const audited = withAudit(respond, leaderState, work, ran, context)
+  const audited = withAudit(counted, leaderState, work, ran, context)
   return record(
     leaderState,
     request,
@@ -273,10 +276,12 @@ function read(
   const { layers, established } = leaderState
   const { backing } = work.request
   layers.beginRead()
-  const result =
+  const ran =
     call.type === 'rows'
-      ? readRows(layers, call.query, guard, context)
+      ? runWithoutWrites(readRows(layers, call.query, guard, context))
       : runReadOnly(leaderState, work, call, guard, context)
+  const { result } = ran
+  const counted = withFailureCount(respond, work, ran, context)
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
@@ -285,8 +290,8 @@ function read(
   const awaited = established && context.isStorageSlow() ? layers.layerReadAwaits : layers.newestUnchosen
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
-  if (isCertain) context.respondToRead(respond, response)
-  else leaderState.reads.add(respond, response, awaited, responseBytes(response))
+  if (isCertain) context.respondToRead(counted, response)
+  else leaderState.reads.add(counted, response, awaited, responseBytes(response))
   return true
 }
 
@@ -296,11 +301,12 @@ function runReadOnly(
   call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
-): Result {
-  if (!call.isDryRun) return runWork(leaderState, work, call, guard, context).result
+): Execution {
+  if (!call.isDryRun) return runWork(leaderState, work, call, guard, context)
   const { layers } = leaderState
   const ran = runWork(leaderState, work, call, guard && dryRunGuard(guard), context)
-  return checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow) ?? dryRunResult(ran, layers, guard)
+  const rejection = checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow)
+  return runWithoutWrites(rejection ?? dryRunResult(ran, layers, guard))
 }
 
 /**
@@ -384,7 +390,8 @@ function runStored(
     return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
   const program = context.stored.current(leaderState, call, work.program)
   if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
-  if ('code' in program) return runWithoutWrites(guard === undefined ? program : redact(program))
+  if ('code' in program)
+    return { ...runWithoutWrites(guard === undefined ? program : redact(program)), redactedPosition: program.position }
   if (call.mode === 'readonly' && program.canWrite) {
     return runWithoutWrites(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
   }
@@ -396,13 +403,14 @@ function runStored(
   const visible = 'usage' in ran.result && !guard.mayScan('') ? withoutUsage(ran.result) : ran.result
   const result =
     invalid === null ? redact(visible) : withSubject(failed(invalid.code, invalid.message), invalid.subject)
+  if (ran.result.type === 'failed') return { ...ran, result, redactedPosition: ran.result.position }
   return result === ran.result ? ran : { ...ran, result }
 }
 
 /** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
   { layers, tokens }: LeaderState,
-  { caller, recordsReads }: Request,
+  { caller, recordsReads, onAbort }: Request,
   call: ProgramCall | NamedCall,
   program: Program,
   guard: Guard | undefined,
@@ -412,6 +420,7 @@ function runCall(
   const { costMax } = options
   const { warnsOfLimits = call.type === 'call', isDryRun } = call
   let usage: Usage | undefined
+  let abortedAt: Position | undefined
   let logs: readonly LogLine[] | undefined
   const nowMs = timeMs(layers.building.timeMs)
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
@@ -426,8 +435,14 @@ function runCall(
     onCost: (cost, used) => {
       const near = warnsOfLimits ? nearLimit(used) : undefined
       context.ran(program, cost, isDryRun ? undefined : near)
-      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near, program) }
+      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near, program), abortedAt }
     },
+  }
+  if (isDryRun || onAbort !== undefined) {
+    given.onAbort = (position) => {
+      if (isDryRun) abortedAt = position
+      onAbort?.(position)
+    }
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
@@ -447,6 +462,7 @@ function runCall(
   }
   const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
     usage = undefined
+    abortedAt = undefined
     if (layers.markedOwners.size > 0) given.awaitDeletions = awaitingDeletions(layers.markedOwners, layers)
     // An SQL store notices that a record has expired only by fetching it.
     if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true

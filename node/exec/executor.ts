@@ -18,6 +18,7 @@ import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { ruleOutOverdue } from './overdue-keys.ts'
 import { withScopedSession } from './own-session.ts'
 import { Preparation } from './preparation.ts'
+import { ProgramFailures } from './program-failures.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import type { Work } from './queue.ts'
 import { ReadStreak } from './read-streak.ts'
@@ -83,6 +84,7 @@ export class Executor {
   readonly #loads = new ProgramLoads()
   readonly heavyPrograms = new HeavyPrograms()
   readonly indexGaps = new RecentIndexGaps()
+  readonly failures: ProgramFailures
 
   /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
@@ -99,7 +101,9 @@ export class Executor {
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
     })
+    this.failures = new ProgramFailures(host.logFailures, () => this.#nowMs)
     this.#context = {
+      failures: this.failures,
       options: this.#options,
       stored: new StoredPrograms(compiler, this.#options.storedCacheBytes),
       logRedacted: (failure) => host.logRedacted?.(failure),
@@ -415,6 +419,7 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#backlog.room.isEmpty) this.#expireWaiting()
     this.#retryAfterDamage()
+    this.failures.flush()
     const leaderState = this.#leaderState
     if (leaderState === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
     this.#budget.resume()

@@ -6,6 +6,7 @@ import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './access.ts'
 import type { NearLimit } from './heavy-programs.ts'
 import type { ExecutorOptions } from './options.ts'
+import type { LogFailure, ProgramFailures } from './program-failures.ts'
 import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
 import type { StoredPrograms } from './stored-programs.ts'
@@ -72,6 +73,8 @@ export interface ExecutorHost {
   keepAlive?(): void
   /** Logs the full details of a failure for which the client received only a redacted error. */
   logRedacted?(failure: RedactedFailure): void
+  /** Logs how often a program has failed. */
+  readonly logFailures?: LogFailure
   /** Generates a new UUID. */
   uuid(): string
   /**
@@ -86,6 +89,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   /** See `RunOptions.onDiscarded`. */
   readonly onDiscarded?: (key: string) => void
   readonly stored: StoredPrograms
+  readonly failures: Pick<ProgramFailures, 'add'>
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean

@@ -280,6 +280,41 @@ describe('a call by name', () => {
     expect(await run('call bank.parse', {}, ADMIN)).toMatchObject({ message: details })
   })
 
+  it('counts a failure once with its line, for any token, despite a second run and a retry', async () => {
+    const request = requestOf('call bank.parse')
+    leader.executor.submit(request, () => undefined, 0)
+    leader.reelect()
+    await send(request)
+    await send(request)
+    for (const prefix of ['', 'dry run ', 'readonly ']) await run(`${prefix}call bank.parse`, {}, ADMIN)
+    await run('call bank.absent')
+    const { failures } = leader.executor
+    expect(failures.list()).toMatchObject([
+      { program: 'bank.parse', line: 4, count: 2 },
+      { program: 'bank.absent', code: 'unknown_program', count: 1 },
+    ])
+    expect(Object.fromEntries(failures.totals)).toEqual({ 'bank.parse': 2, other: 1 })
+  })
+
+  it("counts the failure of a user's sent module, but not of Decree's own", async () => {
+    for (const [name, warnsOfLimits] of [
+      ['user', false],
+      ['own', undefined],
+    ] as const) {
+      const text = `module m; export program ${name}() { return int(get "secret"); }`
+      await send({ ...requestOf('', {}, ADMIN), kind: kindOfText(text, new Map(), false, warnsOfLimits) })
+    }
+    expect(leader.executor.failures.list()).toMatchObject([{ program: 'm.user', line: 1 }])
+  })
+
+  it('reports the position of an abort in a helper, but only to a dry run', async () => {
+    await deploy(
+      storedModule('module m;\nprogram f() { return get "x" ?? abort\n str(1); }\nexport program p() { f(); }'),
+    )
+    expect(await run('dry run call m.p', {}, ADMIN)).toHaveProperty('usage.abortedAt', { line: 2, column: 33 })
+    expect(await run('call m.p', {}, ADMIN)).toEqual({ type: 'aborted', value: '1', reads: new Map() })
+  })
+
   it('rejects a plain call in a session, which an older library would retry as a new request', async () => {
     const request = { ...requestOf('call bank.add', { cents: 5n }), session: sessionName('client', 1) }
     expect(await send(request)).toMatchObject({ code: 'version_mismatch', outcome: 'none' })

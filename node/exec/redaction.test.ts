@@ -16,3 +16,16 @@ test('a flood of identical failures shares one log id, but different or later fa
   fail('bank.pay', 1_000)
   expect(logged.slice(20).map(({ program }) => program)).toEqual(['bank.open', 'bank.pay'])
 })
+
+test('at most 100 distinct failures are logged in a second, and the others get no id', () => {
+  const redactor = new Redactor()
+  const logged: RedactedFailure[] = []
+  const context = { uuid: () => 'id', logRedacted: (failure: RedactedFailure) => void logged.push(failure) }
+  const results = Array.from({ length: 1_000 }, (_, n) =>
+    redactor.redact(failed('overflow', 'secret'), `m.p${n}`, 0, context),
+  )
+  expect(logged).toHaveLength(100)
+  expect(results[100]).toEqual(
+    failed('overflow', 'm.p100 failed; too many calls are failing for the server to log the details'),
+  )
+})

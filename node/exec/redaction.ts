@@ -1,13 +1,13 @@
 import { formatLine } from '../../lang/source.ts'
 import { withSubject } from '../codec/result.ts'
-import { type Failure, failed, type Result } from './requests.ts'
+import type { FailureSite } from './program-failures.ts'
+import { failed, type Result } from './requests.ts'
 import { withoutNotes } from './results.ts'
 
 /** A log entry for a failed program. It contains the details that were hidden from the caller. */
-export interface RedactedFailure extends Pick<Failure, 'code'> {
+export interface RedactedFailure extends FailureSite {
   /** The id included in the caller's error message, so that an operator can find this log entry. */
   readonly id: string
-  readonly program: string
   readonly details: string
 }
 
@@ -48,10 +48,12 @@ export class Redactor {
     const earlier = this.#logged < LOGGED_PER_SECOND ? undefined : this.#ids.get(summary + code)
     if (earlier !== undefined)
       return failed(code, `${summary}; the server has logged a similar failure under the id ${earlier}`)
+    if (this.#logged >= LOGGED_PER_SECOND_MAX)
+      return failed(code, `${summary}; too many calls are failing for the server to log the details`)
     const id = context.uuid()
     this.#logged += 1
     this.#ids.set(summary + code, id)
-    context.logRedacted({ id, program, code, details: message })
+    context.logRedacted({ id, program, code, file: position?.file, line: position?.line, details: message })
     return failed(code, `${summary}; the server has logged the details under the id ${id}`)
   }
 }
@@ -61,3 +63,5 @@ export class Redactor {
  * Without this limit, a caller could flood the log by repeating a failing call.
  */
 const LOGGED_PER_SECOND = 20
+/** The limit including distinct failures, of which a large module can have thousands. */
+const LOGGED_PER_SECOND_MAX = 100

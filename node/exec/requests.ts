@@ -1,4 +1,5 @@
 import type { Value } from '../../lang/index.ts'
+import type { Position } from '../../lang/source.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { REQUEST_ID_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { upkeepOf } from '../../proto/wire/upkeep.ts'
@@ -35,6 +36,8 @@ export interface Request {
   readonly claim?: Claim | undefined
   /** Receives the result of each run of a stored program, before it is redacted for the caller. */
   readonly onUnredacted?: (result: Result) => void
+  /** Receives the position of the `abort` that stopped a run. */
+  readonly onAbort?: (position: Position) => void
   /** Set for a run of a live query, whose result must include its read set. */
   readonly recordsReads?: boolean | undefined
   readonly kind:
@@ -83,6 +86,24 @@ export interface NamedCall {
   readonly warnsOfLimits?: boolean | undefined
   /** If set, the result lists the writes, and nothing is committed. */
   readonly isDryRun?: true
+}
+
+/** Whether a client is trying a stored program as a read, which it does until it learns that the program writes. */
+export function isTrialRead({ kind, recordsReads }: Request): boolean {
+  return kind.type === 'call' && kind.mode === 'readonly' && !recordsReads
+}
+
+/**
+ * Whether a failure is a step of the protocol that the application never sees:
+ * - A trial read is rejected, and the client repeats the call as a write.
+ * - A late copy of a request arrives after the client has received the result.
+ * - A gateway retires a session, and the client repeats the request in a new one.
+ */
+export function isProtocolStep(response: Response, isTrial: boolean): boolean {
+  if (response.type !== 'failed') return false
+  const { code, outcome } = response
+  if (code === 'protocol_error') return isTrial
+  return code === 'settled' || (code === 'session_expired' && outcome === 'none')
 }
 
 /** See `Idempotent` in store.proto. */

@@ -8,6 +8,7 @@ import {
   valueBytes,
   type Written,
 } from '../../lang/index.ts'
+import type { Position } from '../../lang/source.ts'
 import { toEncoded } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
 import { queryBytes } from '../history/index.ts'
@@ -26,6 +27,8 @@ export interface Execution {
   /** Deleted keys that owned more keys than one transaction can delete. Later transactions finish the cleanup. */
   readonly deferred?: ReadonlySet<string> | undefined
   readonly gaps?: RunResult['gaps']
+  /** Where the program failed, if that was removed from `result`. */
+  readonly redactedPosition?: Position | undefined
 }
 
 /** Wraps a result as an execution that wrote nothing. */

@@ -7,7 +7,7 @@ export type Value = number | null | ReadonlyMap<string, number>
 export interface ReadMetric {
   readonly type: 'gauge' | 'counter'
   readonly help: string
-  /** The name of the metric's label, if any. Labels have low cardinality and never contain stored data or source text. */
+  /** The name of the metric's label, if any. Labels are limited in number and never contain stored data or source text. */
   readonly label?: string
   readonly read: (reading: Reading) => Value
 }
@@ -95,6 +95,12 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     help: 'Peak fraction of the cost budget or scan limit, for programs that exceeded half within the last hour.',
     label: 'program',
     read: ({ heavyPrograms }) => new Map(heavyPrograms.map(({ label, ratio }) => [label, ratio])),
+  },
+  program_failures_total: {
+    type: 'counter',
+    help: 'Failed calls of each stored program. The label "other" covers the programs that have no label.',
+    label: 'program',
+    read: ({ failureTotals }) => failureTotals,
   },
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),

@@ -13,6 +13,7 @@ const READING: Reading = {
   lagSlots: 12,
   underWay: 3,
   live: { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
+  failureTotals: new Map([['m.f', 3]]),
   heavyPrograms: [{ label: 'm.f', text: 'm.f', ratio: 0.6, use: '', agoMs: 0 }],
   streams: 2,
   maxBytes: Number.POSITIVE_INFINITY,

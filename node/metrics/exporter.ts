@@ -37,7 +37,7 @@ export async function createExporter() {
     new Histogram({ name: `${PREFIX}${name}`, help, labelNames, buckets: BUCKETS, registers })
   const transactions = new Counter({
     name: `${PREFIX}transactions_total`,
-    help: 'Programs by outcome: committed, aborted, redirected (this node did not lead), or the code of an error.',
+    help: 'Programs by outcome: committed, aborted, redirected (another attempt answers the call), or the code of an error.',
     labelNames: ['outcome'],
     registers,
   })

@@ -6,6 +6,8 @@ import type { ApiHandler, LoadStatus, NodeStatus } from '../api/index.ts'
 export interface ReadableNode extends Pick<ApiHandler, 'watches'> {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
+  /** See `ProgramFailures.totals`. */
+  readonly failureTotals?: ReadonlyMap<string, number>
   /** The number of slots that are known to be chosen but have not yet been durably applied on this node. */
   readonly lagSlots: number
   /** Whether the node has yet to catch up with the leader. See `LagMonitor`. */
@@ -40,6 +42,7 @@ export async function readNode({ node, countStreams }: RunningNode, dataDirector
     /** The number of programs that this node has received but not yet answered. */
     underWay: load?.waiting ?? 0,
     heavyPrograms: load?.heavy ?? [],
+    failureTotals: node.failureTotals ?? null,
     streams: countStreams(),
     live: node.watches?.liveStats ?? { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
     maxBytes,

@@ -37,6 +37,7 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
 
   const calls = {
     stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0),
+    failures: { add: succeed },
     logRedacted: succeed,
     ran: succeed,
     foundGap: succeed,

@@ -71,7 +71,7 @@ export interface Task {
 
 export interface BatchOptions
   extends Plan,
-    Pick<ExecutionContext, 'stored' | 'logRedacted' | 'ran' | 'foundGap'>,
+    Pick<ExecutionContext, 'stored' | 'failures' | 'logRedacted' | 'ran' | 'foundGap'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly nowMs: number
   /** The indexes that the previous batch found. They serve only to predict reads. */
@@ -334,6 +334,7 @@ class Batch {
     return {
       options: { ...EXECUTOR_OPTIONS, audit: this.#options.audit },
       stored: this.#options.stored,
+      failures: this.#options.failures,
       logRedacted: this.#options.logRedacted,
       respond: deliver,
       respondToRead: deliver,

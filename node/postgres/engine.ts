@@ -35,9 +35,11 @@ import {
   HeavyPrograms,
   type HeldResponse,
   isRead,
+  type LogFailure,
   overloadedFailure,
   PARSER_EXITED,
   Preparation,
+  ProgramFailures,
   RecentIndexGaps,
   type RedactedFailure,
   type Request,
@@ -68,6 +70,8 @@ export interface EngineOptions extends ConnectorOptions {
   readonly onError?: (error: unknown) => void
   /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
+  /** Logs how often a program has failed. */
+  readonly logFailures?: LogFailure
   readonly audit?: ((write: AuditedWrite) => void) | undefined
   /** Returns `auditLostMs` for the status. */
   readonly auditLostMs?: () => number | undefined
@@ -99,6 +103,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #calls = new CallTimes()
   readonly #heavyPrograms = new HeavyPrograms()
   readonly #indexGaps = new RecentIndexGaps()
+  readonly #failures: ProgramFailures
   readonly #timer: NodeJS.Timeout
   /** The access tokens as last read from the database. */
   #tokens: Tokens | null
@@ -137,7 +142,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
     })
+    this.#failures = new ProgramFailures(options.logFailures, () => this.nowMs())
     const host: LaneHost = {
+      failures: this.#failures,
       connector,
       stored: new StoredPrograms(compiler, storedCacheBytes),
       audit: options.audit,
@@ -191,7 +198,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       programs: [],
       heavy: this.#heavyPrograms.list(this.nowMs()),
       indexGaps: this.#indexGaps.list(this.nowMs()),
+      failures: this.#failures.list(),
     }
+  }
+
+  get failureTotals(): ReadonlyMap<string, number> {
+    return this.#failures.totals
   }
 
   async transfer(): Promise<HandOffResponse> {
@@ -347,6 +359,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     for (const { respond } of this.#preparation.takeExpired(this.nowMs()))
       this.#respond({ respond, response: PARSER_EXITED })
     this.#sweeper.tick()
+    this.#failures.flush()
     this.watches.tick(this.nowMs(), TICK_MS)
   }
 

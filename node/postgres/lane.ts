@@ -17,7 +17,8 @@ import { describeDatabaseError, failureKindOf, PostgresRejection } from './failu
 import { lazyConnection } from './lazy-connection.ts'
 import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionCounterBehind } from './ordering.ts'
 
-export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'ran' | 'foundGap' | 'audit'> {
+export interface LaneHost
+  extends Pick<BatchOptions, 'stored' | 'failures' | 'logRedacted' | 'ran' | 'foundGap' | 'audit'> {
   readonly connector: Connector
   readonly room: WaitingRoom
   respond(response: HeldResponse): void
@@ -113,6 +114,7 @@ export function openLane(
         connection = await lazy.get()
         const done = await transact(connection, works, tasks, {
           stored: host.stored,
+          failures: host.failures,
           logRedacted: host.logRedacted,
           ran: host.ran,
           foundGap: host.foundGap,

@@ -206,13 +206,18 @@ export class Node implements ApiHandler {
   }
 
   load(): LoadStatus {
-    const { loads, heavyPrograms, indexGaps } = this.engine.executor
+    const { loads, heavyPrograms, indexGaps, failures } = this.engine.executor
     return {
       ...this.#calls.summary,
       programs: [...loads],
       heavy: heavyPrograms.list(this.nowMs()),
       indexGaps: indexGaps.list(this.nowMs()),
+      failures: failures.list(),
     }
+  }
+
+  get failureTotals(): ReadonlyMap<string, number> {
+    return this.engine.executor.failures.totals
   }
 
   recentEvents(): Pick<RecentEvents, 'events'> {

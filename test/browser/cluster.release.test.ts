@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { waitFor } from '../support/wait.ts'
 import { accessibilityViolations } from './accessibility.ts'
 import { ConsoleFixture } from './stage.ts'
@@ -22,6 +23,17 @@ describe('the web console', () => {
       await page.getByRole('heading', { name: 'Loading' }).waitFor({ state: 'detached' })
       expect(await accessibilityViolations(page), name).toEqual([])
     }
+    await stage.leave(page)
+  })
+
+  it('lists a failing program', async () => {
+    await administer({ servers: stage.cluster.addresses }).modules.deploy(
+      'module m; export program p(n: int) { return 1 / n; }',
+    )
+    await expect(stage.db.call('m.p', { n: 0 })).rejects.toThrow()
+    const page = await stage.visit('#/cluster/')
+    await page.getByRole('row', { name: 'm.p division_by_zero line 1 1 just now' }).waitFor()
+    expect(await accessibilityViolations(page)).toEqual([])
     await stage.leave(page)
   })
 

@@ -62,6 +62,12 @@ it('shows the writes of a dry run as a diff, without committing', async () => {
   expect(await stage.db.get('tried')).toBe('old')
 })
 
+it('shows the line at which a dry run aborted', async () => {
+  const page = await openWithProgram('abort 1;')
+  await page.getByRole('button', { name: 'Dry run' }).press('Enter')
+  await page.getByText('Aborted at line 1: nothing was written').waitFor()
+})
+
 it.each(['return 1;', 'return 1 / len([]);'])('shows the log of a program that ends with %s', async (ending) => {
   const page = await openWithProgram(`log("sum", 1 + 2); ${ending}`)
   await page.getByRole('button', { name: 'Dry run' }).press('Enter')

@@ -136,6 +136,7 @@ it('prints the log of each call once, including those that the caller may not se
   save('app.decree', moduleOf('app', '// changed'))
   await dev.take(/app is deployed/)
   expect(dev.rest().match(/(?<=app.decree:4: log: adding )./g)).toEqual([...'abcdefgh'])
+  expect(dev.rest().match(/app.decree:\d+: app.add aborted/g)).toEqual(Array(2).fill('app.decree:5: app.add aborted'))
   expect(dev.rest().match(/app.decree:7:12: error: division_by_zero.*\n {2}return 6 \/ n;/g)).toHaveLength(3)
 })
 

@@ -40,6 +40,7 @@ const HEALTHY: Reading = {
   underWay: 0,
   live: { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
   heavyPrograms: [],
+  failureTotals: null,
   streams: 1,
   maxBytes: 100_000,
   disk: { journalBytes: 100, freeBytes: 50_000, sizeBytes: 100_000 },

@@ -24,7 +24,6 @@ const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Infor
 const UNLISTED_MESSAGES = [
   'a database transaction failed',
   'a lost peer is back',
-  'a stored program failed',
   'administrative HTTP request',
   'administrative request',
   'all damaged records have been replaced',

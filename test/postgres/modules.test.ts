@@ -122,6 +122,8 @@ test('modules and grants survive a backup, and errors are redacted', async () =>
   const kind = kindOfText('call counter.fail', new Map())
   const request = { session: 'x1', number: 1, acked: 0, deadlineMs: Number.POSITIVE_INFINITY, caller: service, kind }
   const response = await new Promise((resolve) => target.submit(request, resolve))
+  expect(target.load().failures).toMatchObject([{ program: 'counter.fail', line: 6, count: 1 }])
+  expect(target.failureTotals.get('counter.fail')).toBe(1)
   expect(logged).toMatchObject([{ details: expect.stringContaining('secret') }])
   expect(response).toMatchObject({
     message: expect.stringMatching(`^counter.fail failed at line 6; .* ${logged[0]?.id}$`),

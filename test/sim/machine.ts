@@ -390,6 +390,7 @@ export class Machine {
     rejected: () => void,
     mayForward = this.#options.isForwarding,
   ): void {
+    const checkCount = this.#world.truth.decrees.modules.failureCounts.expect(this.#world, request)
     // After a disk takeover, send half of the requests to the old process. This simulates clients that are still
     // connected to that process.
     const shadow = this.#shadow
@@ -427,6 +428,7 @@ export class Machine {
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
         if (generation !== this.#generation) return
         noteOrder(response)
+        checkCount(engine, response)
         this.#waiting -= 1
         if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifAlive(generation, run)

@@ -3,6 +3,7 @@ import { decodeModule, FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { Failure } from './failure.ts'
+import { FailureCounts } from './failure-counts.ts'
 
 /**
  * The key prefix for call records. In the simulation, every stored program that modifies data also records its call
@@ -40,6 +41,7 @@ export function mayCall({ tokens }: Rules, hash: string): boolean {
  * module version and permissions that were in effect at the time.
  */
 export class ModuleTruth {
+  readonly failureCounts = new FailureCounts()
   readonly #history = [INITIAL_RULES]
   readonly #written = new Set<string>()
 

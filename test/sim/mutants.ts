@@ -498,7 +498,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a write rejected for lack of space is still applied',
     'node/exec/execute.ts',
-    '    return rejectStorageFull(leaderState, request, context.shortage, respond, context)\n',
+    '    return rejectStorageFull(leaderState, request, context.shortage, counted, context)\n',
     "    return record(leaderState, request, number, { ...ran, result: failed('limit_exceeded', 'x') }, respond, context)\n",
   ),
   mutant(
@@ -1082,6 +1082,24 @@ export const MUTANTS: readonly Mutant[] = [
     'node/exec/execute.ts',
     '  if (guard === undefined) return ran\n',
     '  return ran\n',
+  ),
+  mutant(
+    'failure counts include retries',
+    'node/exec/execute.ts',
+    'const { session, number } = request',
+    'const { session, number } = request\n  if (tryRespondFromRecord(leaderState, session, number, withFailureCount(respond, work, {}, context), context)) return true',
+  ),
+  mutant(
+    'failure counts include trial reads',
+    'node/exec/program-failures.ts',
+    '!ORDINARY_CODES.has(response.code)',
+    'true',
+  ),
+  mutant(
+    'failure counts omit redacted lines',
+    'node/exec/program-failures.ts',
+    'position = redactedPosition',
+    'position',
   ),
   mutant(
     'a read-only call runs a module that writes',

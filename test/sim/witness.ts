@@ -125,6 +125,7 @@ export const WITNESSES = [
   'request id reused',
   "stored program from the parser's thread",
   'failure of a stored program redacted',
+  'retry of a failed call not counted again',
   'stored program with a named type',
   'stored program from a packed module',
   'late deployment rejected after a rollback',

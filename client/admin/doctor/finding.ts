@@ -32,6 +32,7 @@ export const FINDINGS = {
   'change-stuck': 'attention',
   'no-spare': 'attention',
   'backup-old': 'attention',
+  'program-failing': 'attention',
   'index-bypassed': 'attention',
   'index-incomplete': 'attention',
   'program-near-limit': 'attention',

@@ -1,5 +1,8 @@
 import { GROWTH_GUIDE, PAGING_RECIPE } from '../../../lang/limits.ts'
-import { durationText } from '../words.ts'
+import { formatLine } from '../../../lang/source.ts'
+import { escapeInvisible } from '../../../lang/tools/visible.ts'
+import { recentFailures } from '../failures.ts'
+import { countText, durationText } from '../words.ts'
 import { type Rule, runningMembers } from './view.ts'
 
 /** Reports each program that came near a limit. Every recent leader knows only the runs that it executed. */
@@ -22,4 +25,26 @@ export const heavyPrograms: Rule = (view) => {
       remedy: `Do less work per call; see ${isInModule ? GROWTH_GUIDE : PAGING_RECIPE}. If the work cannot grow, call it with noteWarnings: false.`,
     }
   })
+}
+
+const FAILURES_SHOWN = 10
+
+/** Reports the failing programs in one finding, because a single mistake can break hundreds of them. */
+export const failingPrograms: Rule = ({ servers }) => {
+  const failures = recentFailures(servers)
+  if (failures.length === 0) return []
+  const lines = failures.slice(0, FAILURES_SHOWN).map(({ program, code, file, line, count, agoMs }) => {
+    const place = line === undefined ? '' : ` at ${formatLine({ file, line })}`
+    return `The program ${program} failed ${countText(count, 'time')} with ${code}${place}, last ${durationText(agoMs)} ago.`
+  })
+  if (failures.length > lines.length) lines.push(`\`top --once --json\` lists ${failures.length - lines.length} more.`)
+  return {
+    code: 'program-failing',
+    nodes: [],
+    observed: escapeInvisible(lines.join('\n')),
+    effect: 'These calls wrote nothing, and their callers received an error.',
+    remedy:
+      'Repeat a call with `call --dry-run` to see its message. Correct the program, the data or the caller. ' +
+      'A failure is listed for an hour.',
+  }
 }

@@ -14,6 +14,7 @@ const BEFORE: LoadStatus = {
   ],
   heavy: [],
   indexGaps: [],
+  failures: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 50, cost: 100 },
     { id: 2, text: 'put ? ?;', runs: 5, cost: 500 },
@@ -35,6 +36,7 @@ const NOW: LoadStatus = {
   ],
   heavy: [],
   indexGaps: [],
+  failures: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 90, cost: 180 },
     { id: 3, text: 'return ?;', runs: 7, cost: 7 },

@@ -1,7 +1,7 @@
 import type { LoadStatus, ProgramLoad } from '../../../proto/gen/decree/v1/store.ts'
 
 /** The activity of one or more nodes between two status responses. Each counter is converted to a rate per second. */
-export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' | 'programs' | 'heavy' | 'indexGaps'>> {
+export interface Interval extends Readonly<Pick<LoadStatus, 'committed' | 'aborted' | 'failed' | 'durations'>> {
   /**
    * The activity per program, most expensive first. Programs that differ only in their literals are counted together.
    */

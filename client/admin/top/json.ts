@@ -1,3 +1,4 @@
+import { recentFailures } from '../failures.ts'
 import { toAbsentNode } from '../fetch-status.ts'
 import { assessHealth, highestApplied } from '../health.ts'
 import { type Interval, percentile } from './interval.ts'
@@ -33,6 +34,7 @@ export function topJson(nodes: readonly NodeSample[]): string {
       }
     }),
     programs: all?.programs.map(({ text, runs, cost }) => ({ text, runs: rounded(runs), cost: rounded(cost) })) ?? null,
+    failures: recentFailures(servers),
   })
 }
 

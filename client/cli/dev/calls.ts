@@ -5,16 +5,17 @@ import { locate, pathOf, reportProblems } from '../modules/check-file.ts'
 import type { Streams } from '../shared-options.ts'
 import type { Versions } from './project.ts'
 
-/** Prints the logs and failures of the calls to the local node. */
+/** Prints the logs, aborts and failures of the calls to the local node. */
 export function printCalls(versions: Versions, streams: Streams): OnCall {
   const print = (line: string, to = streams.stdout) => to.write(`${escapeInvisible(line)}\n`)
-  return (call, result) => {
-    if (result.type !== 'failed' && result.logs === undefined) return
-    // Clients try a stored program as a read first, and repeat the call as a write after this error.
-    if (call.type === 'call' && result.type === 'failed' && result.code === 'protocol_error') return
+  return (call, result, abortedAt) => {
+    if (result.type === 'committed' && result.logs === undefined) return
     const name = (call.type === 'call' ? call.name : programName(call.text)) ?? 'program'
     const [file = name, version] = [...versions].find(([, each]) => name.startsWith(`${each.name}.`)) ?? []
     for (const log of result.logs ?? []) print(`${pathOf(file, log)}:${log.line}: log: ${log.text}`)
+    // Programs outside the project, such as the library's own, abort routinely.
+    if (result.type === 'aborted' && abortedAt && version)
+      print(`${pathOf(file, abortedAt)}:${abortedAt.line}: ${name} aborted`)
     if (result.type !== 'failed') return
     // A sent program has the lines of its module, but may be older than the file.
     const source = call.type === 'call' ? version?.source : call.text

@@ -34,6 +34,7 @@ function simulateLoad(servers: readonly FakeServer[], addresses: readonly string
           programs,
           heavy: [],
           indexGaps: [],
+          failures: [],
         }
         return { ...found.status, load, peers: silent(...addresses.slice(servers.length)) }
       },

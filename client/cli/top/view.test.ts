@@ -31,6 +31,7 @@ const LOAD = {
   programs: [],
   heavy: [],
   indexGaps: [],
+  failures: [],
 }
 
 const NODES: readonly NodeSample[] = healthy({
@@ -104,7 +105,27 @@ it('topJson formats a sample as one JSON object', () => {
     p50Ms: 1.28,
     p99Ms: 7.168,
     programs: BUSY.programs,
+    failures: [],
   })
   expect(nodes[0]).toMatchObject({ address: A, reached: true, role: 'leader', committed: 1_234.6, waiting: 3, lag: 0 })
   expect(nodes[2]).toEqual({ address: C, reached: false, why: 'connection refused' })
+})
+
+it('adds up the failures of all nodes, and lists those that continue first', () => {
+  const old = [1, 2, 3, 4, 5].map((n) => ({ program: `m.p${n}`, code: 'overflow', count: 100 * n, agoMs: 600_000 }))
+  const current = { program: 'm.now', code: 'type_error', file: '\x1b.decree', line: 3, count: 2, agoMs: 3_000 }
+  const servers = healthy({
+    [A]: { load: { ...LOAD, failures: [...old, current] } },
+    [B]: { load: { ...LOAD, failures: [current] } },
+  })
+  const lines = view(
+    servers.map((server) => ({ server, interval: IDLE })),
+    WIDE,
+  )
+  expect([...lines.slice(8, 11), lines.at(-1)]).toEqual([
+    '  failed  program  error       at               last',
+    '  4       m.now    type_error  \\u{1b}.decree:3  3 seconds ago',
+    '  500     m.p5     overflow    -                10 minutes ago',
+    '  --json lists 1 more',
+  ])
 })

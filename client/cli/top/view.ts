@@ -1,9 +1,11 @@
+import { formatLine } from '../../../lang/source.ts'
 import { sizeText } from '../../../proto/util/size.ts'
+import { recentFailures } from '../../admin/failures.ts'
 import { formatAbsentNode } from '../../admin/fetch-status.ts'
 import { assessHealth, highestApplied } from '../../admin/health.ts'
 import { type Interval, type ProgramRate, percentile } from '../../admin/top/interval.ts'
 import { clusterInterval, type NodeSample } from '../../admin/top/poll.ts'
-import { msText } from '../../admin/words.ts'
+import { durationText, msText } from '../../admin/words.ts'
 import { colourProgram } from '../repl/colours.ts'
 import { type Row, table } from '../table.ts'
 
@@ -20,8 +22,8 @@ const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk',
 const UNKNOWN = '-'
 
 /**
- * Returns the lines of the `top` screen, truncated to fit the viewport. The screen shows each node's activity and the
- * most expensive programs.
+ * Returns the lines of the `top` screen, truncated to fit the viewport. The screen shows each node's activity, the
+ * failing programs and the most expensive programs.
  */
 export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Viewport): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
@@ -39,7 +41,8 @@ export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColo
   const nodeLines = lines.map((line, index) =>
     paint(truncate(line, columns), nodes[index]?.server.reached ? null : FAULT),
   )
-  const above = [...head, paint(names, HEADING), ...nodeLines]
+  const failures = failureLines(nodes).map((line, index) => paint(truncate(line, columns), index ? FAULT : HEADING))
+  const above = [...head, paint(names, HEADING), ...nodeLines, ...(failures.length > 0 ? ['', ...failures] : [])]
   const programs = all === null ? [] : all.programs.slice(0, Math.max(0, rows - above.length - 2))
   if (programs.length === 0) return above.slice(0, rows)
   return [...above, '', ...programLines(programs, all?.programs ?? [], columns, paint, hasColours)]
@@ -71,6 +74,18 @@ function rowsOf(nodes: readonly NodeSample[]): readonly Row[] {
     const cells = [address, visible(role), rate, ...latencies, waiting, String(highest - complete), disk, ...sizes]
     return { mark: role === 'leader' ? '*' : '', cells: [...cells, clients] }
   })
+}
+
+const FAILURES_SHOWN = 5
+
+function failureLines(nodes: readonly NodeSample[]): readonly string[] {
+  const failures = recentFailures(nodes.map(({ server }) => server))
+  const rows = failures.slice(0, FAILURES_SHOWN).map(({ program, code, file, line, count, agoMs }) => {
+    const place = line === undefined ? UNKNOWN : formatLine({ file, line })
+    return { cells: [count.toLocaleString('en-US'), program, code, place, `${durationText(agoMs)} ago`].map(visible) }
+  })
+  const more = failures.length > rows.length ? [`  --json lists ${failures.length - rows.length} more`] : []
+  return [...table(['failed', 'program', 'error', 'at', 'last'], rows), ...more]
 }
 
 function programLines(

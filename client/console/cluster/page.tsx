@@ -1,3 +1,4 @@
+import { formatLine } from '../../../lang/source.ts'
 import { bytesText, countText, durationText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
@@ -32,6 +33,7 @@ export function ClusterPage() {
       <div class="panel">
         <Nodes />
       </div>
+      <FailingPrograms />
       <div class="stack details">
         <CostlyPrograms />
         <Events />
@@ -42,6 +44,34 @@ export function ClusterPage() {
 
 function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}`
+}
+
+/** Lists the programs that failed within the last hour, if there are any. */
+function FailingPrograms() {
+  const failures = top.value?.failures ?? []
+  if (failures.length === 0) return null
+  return (
+    <section class="panel failures">
+      <h2>Failing programs</h2>
+      <Table
+        caption="Failing programs"
+        columns={[['Program'], ['Error'], ['At', 'rest'], ['Failed calls', 'number'], ['Last', 'number']]}
+      >
+        {failures.slice(0, PROGRAMS_MAX).map(({ program, code, file, line, count, agoMs }) => (
+          <tr key={`${program} ${code} ${line} ${file}`}>
+            <td class="code">{program}</td>
+            <td class="bad">{code}</td>
+            <td class="rest">{line !== undefined && formatLine({ file, line })}</td>
+            <td class="number">{countText(count)}</td>
+            <td class="number">{agoMs < 60_000 ? 'just now' : `${Math.floor(agoMs / 60_000)} min ago`}</td>
+          </tr>
+        ))}
+      </Table>
+      {failures.length > PROGRAMS_MAX && (
+        <p class="note muted">“decree-client top --once --json” lists {failures.length - PROGRAMS_MAX} more.</p>
+      )}
+    </section>
+  )
 }
 
 const PROGRAMS_MAX = 8

@@ -1,3 +1,4 @@
+import type { ProgramFailure } from '../../../proto/gen/decree/v1/store.ts'
 import type { AbsentNode } from '../../admin/fetch-status.ts'
 import type { ClusterStatus, NodeStatus } from '../../admin/status.ts'
 import type { ProgramRate } from '../../admin/top/interval.ts'
@@ -6,6 +7,8 @@ import type { ProgramRate } from '../../admin/top/interval.ts'
 export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 'leader' | 'up' | 'members'> {
   readonly nodes: readonly TopNode[]
   readonly programs: readonly ProgramRate[] | null
+  /** Absent if the node runs a version up to 0.6.0. */
+  readonly failures?: readonly ProgramFailure[]
 }
 
 /** Program throughput (per second) and latency (in ms). */

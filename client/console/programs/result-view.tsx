@@ -65,7 +65,7 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
 }
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {
-  const { hasCommitted, revision, value, reads, isComplete, writes, cost, warning } = result
+  const { hasCommitted, revision, value, reads, isComplete, writes, cost, warning, abortedAt } = result
   const scanned = /\bscan\b/.test(program) ? parseScanPairs(value) : undefined
   return (
     <>
@@ -80,7 +80,8 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
           </>
         ) : (
           <>
-            <strong class="warn">Aborted</strong>: nothing was written
+            <strong class="warn">Aborted</strong>
+            {abortedAt && ` at ${formatLine(abortedAt)}`}: nothing was written
           </>
         )}
         <span class="muted"> in {Math.ceil(tookMs)} ms</span>

@@ -1,4 +1,4 @@
-import type { LogLine } from '../../../lang/source.ts'
+import type { LogLine, Position } from '../../../lang/source.ts'
 import { itemsOf, membersOf, typeOf } from '../api/json-text.ts'
 
 /** The result of a program. Values are JSON texts. */
@@ -18,6 +18,8 @@ export interface Result {
   readonly writes?: readonly string[]
   /** The cost of a dry run. */
   readonly cost?: number
+  /** The `abort` that stopped a dry run. */
+  readonly abortedAt?: Position
   /** A warning that the program is near a limit. */
   readonly warning?: string
   readonly logs?: readonly LogLine[]
@@ -29,6 +31,7 @@ export function parseResult(json: string): Result {
   const writes = members.get('writes')
   const cost = members.get('cost')
   const warning = members.get('warning')
+  const abortedAt = members.get('abortedAt')
   const logs = members.get('logs')
   return {
     hasCommitted: members.get('status') === '"committed"',
@@ -39,6 +42,7 @@ export function parseResult(json: string): Result {
     ...(writes !== undefined && { writes: itemsOf(writes) }),
     ...(cost !== undefined && { cost: Number(cost) }),
     ...(warning !== undefined && { warning: JSON.parse(warning) }),
+    ...(abortedAt !== undefined && { abortedAt: JSON.parse(abortedAt) }),
     ...(logs !== undefined && { logs: JSON.parse(logs) }),
   }
 }

@@ -115,6 +115,7 @@ export const DRY_RUN_RESULT = object(
     writes: { type: 'array', items: object({ key: TEXT, before: DRY_RUN_ENTRY, after: DRY_RUN_ENTRY }) },
     notes: NOTES,
     logs: LOGS,
+    abortedAt: POSITION,
     cost: { ...INTEGER, description: 'The cost units that the program used.' },
     warning: RESULT.properties.warning,
   },

@@ -137,6 +137,10 @@ export const TOP = {
         type: ['array', 'null'],
         items: object({ text: TEXT, runs: { type: 'number' }, cost: { type: 'number' } }),
       },
+      failures: {
+        type: 'array',
+        items: object({ program: TEXT, code: TEXT, count: INTEGER, agoMs: INTEGER }, { file: TEXT, line: INTEGER }),
+      },
     },
     RATES,
   ),

@@ -74,6 +74,7 @@ export const STATUS: NodeStatus = {
 export const LOAD: LoadStatus = {
   heavy: [],
   indexGaps: [],
+  failures: [],
   upMs: 1_500.5,
   committed: 5,
   aborted: 4,

@@ -233,6 +233,13 @@ export const MACHINE_CASES = {
       commands: [/indexes remove app.byEmail$/],
     },
   ],
+  'program-failing': [
+    {
+      servers: healthy({ [A]: withFailures(150, 5_000), [B]: withFailures(50, 600_000) }),
+      fragments: ['sales.mean failed 200 times with overflow at prices.decree:3, last 5 seconds ago.'],
+      nodes: [],
+    },
+  ],
   'program-near-limit': [
     {
       servers: healthy({ [A]: withHeavyRun(0.6, 5_000), [B]: withHeavyRun(1.5, 600_000) }),
@@ -268,6 +275,11 @@ function uniqueIndex(state: 'ready' | 'building') {
   return { id: 1, name: 'app.byEmail', state, isUnique: true, description: '', modules: [], definition: 'd' }
 }
 
+function withFailures(count: number, agoMs: number) {
+  const failures = [{ program: 'sales.mean', code: 'overflow', file: 'prices.decree', line: 3, count, agoMs }]
+  return { load: { ...withHeavyRun(0, 0).load, heavy: [], failures } }
+}
+
 function withGap(cause: string, agoMs: number) {
   const indexGaps = [{ name: 'app.byEmail', indexHash: hashDefinition('d'), cause, agoMs }]
   return { load: { ...withHeavyRun(0, 0).load, heavy: [], indexGaps } }
@@ -288,6 +300,7 @@ function withHeavyRun(ratio: number, agoMs: number) {
       programs: [],
       heavy,
       indexGaps: [],
+      failures: [],
     },
   }
 }
