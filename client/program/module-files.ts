@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { limits } from '../../lang/limits.ts'
 import { joinFiles } from '../../lang/module/files.ts'
-import { reasonOf } from '../../node/shared/reason.ts'
 import { decodeText } from '../../proto/util/decode-text.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
@@ -54,6 +53,6 @@ function orUnreadable<T>(path: string, read: () => T): T {
   try {
     return read()
   } catch (cause) {
-    throw new DecreeError('invalid_argument', `${path} cannot be read: ${reasonOf(cause)}`, { cause })
+    throw new DecreeError('invalid_argument', `${path} cannot be read: ${(cause as Error).message}`, { cause })
   }
 }
