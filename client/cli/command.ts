@@ -10,6 +10,7 @@ import { misspelledVariable, VARIABLES } from '../environment.ts'
 import { DecreeError } from '../errors.ts'
 import { responseJson } from '../json/response.ts'
 import { requestText } from '../program/dry-run.ts'
+import { isDirectory } from '../program/module-files.ts'
 import { encodeProgram, mayWrite } from '../program/program.ts'
 import { readCredentials } from './access.ts'
 import { addBackupCommands } from './admin/backup.ts'
@@ -29,6 +30,7 @@ import { addEntryCommands } from './entries/commands.ts'
 import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
+import { readSource } from './modules/check-file.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addIndexCommands } from './modules/indexes.ts'
 import { addTypesCommand } from './modules/types.ts'
@@ -261,7 +263,8 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
 async function programText({ execute: program, file, encoding }: SharedOptions, stdin: Readable): Promise<string> {
   if (program !== undefined && file !== undefined) throw new UsageError('-e and --file cannot be used together.')
   if (program !== undefined) return checkArgument(program, '-e')
-  return file === undefined || file === '-' ? readInput(stdin, encoding) : readText(file, encoding).text
+  if (file === undefined || file === '-') return readInput(stdin, encoding)
+  return isDirectory(file) ? readSource(file, encoding) : readText(file, encoding).text
 }
 
 function subcommandOf(parent: Command, word: string): Command {

@@ -22,8 +22,7 @@ export function readSourceWith(path: string, read: (file: string) => string): st
   const textOf = (file: string) => read(file).replaceAll('\r\n', '\n')
   if (!isDirectory(path)) return textOf(path)
   const files = requireSourceNames(path).map((name) => ({ name, text: textOf(join(path, name)) }))
-  // An editor creates a new file empty.
-  return convertLanguageErrors(() => joinFiles(files.filter(({ text }) => text.trim() !== '')))
+  return convertLanguageErrors(() => joinFiles(files))
 }
 
 export function isDirectory(path: string): boolean {

@@ -1,6 +1,6 @@
 import { scan } from '../parse/scan.ts'
 import { statementStarts } from '../parse/statements.ts'
-import { hasLineEnd } from '../source.ts'
+import { FILE_MARKER, hasLineEnd } from '../source.ts'
 import { abbreviate } from './abbreviate.ts'
 import { type Finding, type Release, RULES, type Rule } from './rules.ts'
 import { suggestion } from './suggestion.ts'
@@ -43,6 +43,7 @@ export class Suppressions {
           this.#offsets.push(start)
         },
         comment: (start, end) => {
+          if (text.startsWith(FILE_MARKER, start)) line += 1
           const [marker, list] = COMMENT.exec(text.slice(start, end)) ?? []
           if (marker === undefined) return
           advance(start, end)

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { limits } from '../limits.ts'
 import { offsetAt, positionAt, withoutPosition, withPosition } from '../source.ts'
 import { joinFiles } from './files.ts'
 import { compileModule } from './module.ts'
@@ -17,6 +18,8 @@ it.each([
   ['a stray first word', 'module m;\nnonsense', /\(b.decree:2:1\)/],
   ['another module', '\nmodule n;', /declares n, and a.decree declares m \(b.decree:2:1\)/],
   ['a missing header', 'program g() {}', /must begin with "module m;" \(b.decree:1:1\)/],
+  ['an empty file', '', /must begin with/],
+  ['a missing brace', 'module m; program g() { f();\nexport program h() {}', /closing brace is missing.*\(b.decree:2:/],
   ['a marker', 'module m;\n// decree-file: x.decree\n', /cannot begin with.*\(b.decree:2:1\)/],
 ])('%s is reported in its own file', (_, text, message) => {
   expect(() => compileModule(join('module m;\n\nprogram f() {}', text, LAST))).toThrow(message)
@@ -38,4 +41,17 @@ it('a program keeps its positions, without the lines of unrelated files', () => 
 
 it("a position can be removed from a message, even if the file's name contains parentheses", () => {
   expect(withoutPosition(withPosition('x (y) z', { file: 'a (b).decree', line: 1, column: 2 }))).toBe('x (y) z')
+})
+
+it('a suppression at the end of a file does not reach the next file', () => {
+  const source = join('module m;\n// decree-ignore', 'module m; export program f(): int { return "a"; }')
+  expect(compileModule(source).findings).toMatchObject([{ rule: 'type-mismatch' }])
+})
+
+it('the checker has enough steps for the most keys, even if they share a long prefix', () => {
+  const area = (_: unknown, n: number) => `key k${n}("org", o: string, "project", p: int, "k${n}", id: int): int;
+export program p${n}() { return scan k${n}("o", 1); }\n`
+  expect(compileModule(`module m;${Array.from({ length: limits.declaredKeysMax }, area).join('')}`).findings).toEqual(
+    [],
+  )
 })

@@ -53,12 +53,12 @@ export interface ExportedProgram extends Signature {
 
 /**
  * Checks a module's source and extracts a self-contained source text for each exported program. Throws a LanguageError
- * if the module is invalid.
+ * if the module is invalid. See `IncrementalOptions` for `isEditing`.
  */
-export function compileModule(text: string, observe?: TypeObserver): Module {
+export function compileModule(text: string, observe?: TypeObserver, isEditing = false): Module {
   return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)
-    const options = { fileEnds: fileEnds(text) }
+    const options = { fileEnds: fileEnds(text), isEditing }
     const { shape, literals } = scan(text, source)
     const tree = treeOf(parseIncrementally(shape, options))
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)

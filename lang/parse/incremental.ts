@@ -15,6 +15,8 @@ export interface IncrementalOptions {
   /** The token indexes at which a declaration must end. */
   readonly fileEnds?: readonly number[]
   readonly skipsPrograms?: boolean
+  /** Blames an unfinished declaration on its own last token, not on the next declaration, which an editor still checks. */
+  readonly isEditing?: boolean
 }
 
 /**
@@ -23,7 +25,7 @@ export interface IncrementalOptions {
  */
 export function parseIncrementally(
   shape: string,
-  { fileEnds = [], skipsPrograms }: IncrementalOptions = {},
+  { fileEnds = [], skipsPrograms, isEditing }: IncrementalOptions = {},
 ): ParseOutcome {
   const tokens = tokensOf(shape)
   if (startRule(tokens) !== 'Module') return parseShape({ type: 'parse', shape })
@@ -39,9 +41,14 @@ export function parseIncrementally(
     if (!skipsPrograms || kinds.get(first) !== 'program') {
       const outcome = parseCached([...header, ...own])
       const skipped = start - HEADER_TOKENS
-      // An unfinished declaration is blamed on its own last token, not on the next declaration.
-      const last = end < tokens.length || fileEnds.includes(end) ? end - 1 : end
-      if (outcome.type === 'fault') return { ...outcome, at: Math.min((outcome.at ?? 0) + skipped, last) }
+      if (outcome.type === 'fault') {
+        if (isEditing || fileEnds.includes(end))
+          return { ...outcome, at: Math.min((outcome.at ?? 0) + skipped, end - 1) }
+        // The message for an unfinished declaration depends on what follows it.
+        const longer = parseCached([...header, ...tokens.slice(start, starts[index + 2])])
+        const fault = longer.type === 'fault' ? longer : outcome
+        return { ...fault, at: (fault.at ?? 0) + skipped }
+      }
       parts.push(shift(outcome.tree, skipped, slots) as ModuleNode)
     }
     slots += own.filter((token) => LITERAL_MARKS.has(token)).length

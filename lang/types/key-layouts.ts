@@ -59,9 +59,12 @@ export class Layouts {
 
   /** The declarations that can produce this key, or a key with this prefix. */
   matching(given: Layout, isPrefix: boolean): readonly DeclaredKey[] {
-    this.#relations.spend(this.#declared.length)
+    // Most declarations differ in a fixed string, which takes much less than a step to find out.
+    this.#relations.spend(Math.ceil(this.#declared.length / 8))
+    const texts = given.map(onlyString)
     return this.#declared
       .filter(({ layout }) => (isPrefix ? layout.length > given.length : layout.length === given.length))
+      .filter(({ key }) => key.parts.every((part, at) => typeof part !== 'string' || part === (texts[at] ?? part)))
       .filter(({ layout }) => given.every((part, index) => this.canEqual(part, layout[index] ?? ANY)))
       .map(({ key }) => key)
   }

@@ -66,7 +66,7 @@ export interface ExecutorOptions {
    */
   readonly programCacheBytes: number
   /**
-   * The same for stored programs. Default 512 MiB, which holds all programs of a large application. Ordinary code needs
+   * The same for stored programs. Default 256 MiB, which holds about 800 programs of ordinary size. These need
    * about a quarter of the estimate, and only programs that have been called are cached.
    */
   readonly storedCacheBytes: number
@@ -142,7 +142,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   metadataBytesMax: 8 * MiB,
   responsesBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,
-  storedCacheBytes: 512 * MiB,
+  storedCacheBytes: 256 * MiB,
   resultBytesMax: 64 * KiB,
   sessionResultsMax: 8_192,
   sessionBytesMax: 2 * MiB,

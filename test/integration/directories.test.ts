@@ -39,7 +39,6 @@ beforeEach(() => {
   for (const name of ['stock.decree~', '.stock.decree.swp', '#stock.decree#', '._stock.decree', 'old/stock.decree'])
     save(`shop/${name}`, STOCK)
   symlinkSync('nowhere', join(shop, '.#stock.decree'))
-  save('shop/new.decree', '')
   return () => rmSync(root, { recursive: true })
 })
 

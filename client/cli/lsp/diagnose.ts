@@ -23,13 +23,14 @@ export function diagnose(source: Source, omitted: readonly Section[] = []): read
       const start = offsetAt(text, { ...position, file: file || undefined }) ?? 0
       // A mistake in a field is reported at the dot, which is too small to underline alone.
       const end = source.sectionAt(start)?.tokens.find((token) => token.end > start && !isDot(token))?.end ?? start
-      found.push({ start, end, severity, message, ...(rule && { rule }) })
+      if (!found.some((each) => each.start === start && each.message === message))
+        found.push({ start, end, severity, message, ...(rule && { rule }) })
     }
   }
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     try {
       if (!isModule(text)) report(locate('', text, 'note', compile(text).notes))
-      else report(moduleProblems('', text, compileModule(upToScanError(source, text)), true))
+      else report(moduleProblems('', text, compileModule(upToScanError(source, text), undefined, true), true))
       break
     } catch (error) {
       if (!(error instanceof LanguageError)) throw error

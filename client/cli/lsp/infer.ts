@@ -87,7 +87,7 @@ function inferIn(
     const text = HEADER + pieces.map((piece) => piece.text).join('\n')
     try {
       const types = new Map<number, Inferred>()
-      compileModule(text, (at, type, role = false) => role === isExpected && types.set(at, type))
+      compileModule(text, (at, type, role = false) => role === isExpected && types.set(at, type), true)
       const offsets = tokenOffsets(text)
       const type = types.get(offsets.indexOf(HEADER.length + offset))
       return type?.length ? { type, offsetOf: (at) => originOf(offsets[at])?.offset ?? 0 } : undefined

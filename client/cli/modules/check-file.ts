@@ -149,5 +149,5 @@ export function locate(
 
 /** Returns the path of the file that contains a line. `path` is the module's file or directory. */
 export function pathOf(path: string, { file }: Line): string {
-  return file === undefined ? path : join(path, file)
+  return file !== undefined && isDirectory(path) ? join(path, file) : (file ?? path)
 }

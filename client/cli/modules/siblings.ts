@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { limits } from '../../../lang/limits.ts'
 import type { ModuleFile } from '../../../lang/module/files.ts'
 import { headerOf } from '../../../lang/parse/header.ts'
@@ -9,7 +9,8 @@ import { isSourceName, sourceNames } from '../../program/module-files.ts'
 
 /**
  * Finds the other files of the module to which a file with this text belongs. A file that declares mostly the same
- * names is another version of the module instead. `unsaved` contains an editor's texts, by path.
+ * names is another version of the module instead, unless the directory is named after the module.
+ * `unsaved` contains an editor's texts, by path.
  */
 export function siblingsOf(
   path: string,
@@ -25,9 +26,10 @@ export function siblingsOf(
     .slice(0, limits.moduleFilesMax)
     .map((name) => ({ name, text: unsaved.get(join(directory, name)) ?? readSaved(join(directory, name)) }))
     .filter((file) => moduleOf(file.text) === module)
+  if (basename(resolve(directory)) === module) return siblings
   return siblings.filter((file) => {
     const theirs = declaredNames(file.text)
-    return 2 * [...theirs].filter((name) => own.has(name)).length <= Math.max(1, Math.min(own.size, theirs.size))
+    return 2 * [...theirs].filter((name) => own.has(name)).length < Math.max(1, own.size, theirs.size)
   })
 }
 

@@ -6,7 +6,7 @@ import { isDirectory } from '../../program/module-files.ts'
 import { replaceFiles } from '../replace-files.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-import { compileFile, fileError, isError, type Problem, reportProblems } from './check-file.ts'
+import { compileFile, fileError, isError, type Problem, partialModuleWarnings, reportProblems } from './check-file.ts'
 import { generate, type OutputOptions, originOf, outputPath, recommendedPath } from './generated-files.ts'
 
 type TypesOptions = SharedOptions & OutputOptions
@@ -39,6 +39,7 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
     if (module === undefined) found.push(fileError(file, 'a module must begin with "module NAME;"'))
     else if (module.programs.length === 0) found.push(fileError(file, 'this module exports no programs'))
     else {
+      found.push(...partialModuleWarnings(file, module.source))
       const path = outputPath(file, module, options)
       const [original, recommended] = [`${file}.ts`, recommendedPath(file)]
       if (out !== undefined || isDirectory(file)) checkReplaceable(path, written)
