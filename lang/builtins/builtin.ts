@@ -13,6 +13,8 @@ export interface CallContext {
   readonly notes?: { add(at: number, sentence: string): void }
   /** The name of the request's access token, if any. */
   readonly caller?: string | undefined
+  /** The time zones that the run has paid for. */
+  zones?: Set<string> | undefined
   /** Receives a line of `log`. `format` is called only if the line is kept. */
   log?(at: number, format: () => string): void
   /** Returns a new id with each call. */

@@ -1,5 +1,6 @@
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
+import { DAY_MS, fromLocal, startOfDay, zoneOf } from './time-zones.ts'
 import { weights } from './weights.ts'
 
 /**
@@ -11,45 +12,89 @@ const now = define('now()', '-> int', 'milliseconds since 1970, the same through
 )
 
 /**
- * Formats a time as in `2026-12-31T23:59:59Z`. Fractional seconds are omitted. All results have the same length, so
- * they sort chronologically.
+ * Formats a time as in `2026-12-31T23:59:59Z`, or with the zone's offset in place of `Z`. Fractional seconds are omitted.
+ * Results in UTC therefore sort chronologically.
  */
 const date = define(
-  'date(ms)',
-  'int -> string',
-  'the UTC date and time of a time in milliseconds',
-  ([given = null], call) => {
+  'date(ms, zone?)',
+  'int, string -> string',
+  'the date and time of a time in milliseconds, in UTC or a time zone',
+  ([given = null, zoneName], call) => {
     const ms = call.int(given, 'ms')
     call.weigh(weights.date)
-    if (ms < FIRST_MS || ms > LAST_MS) throw call.invalid(`${ms} is not in the years 0 to 9999`)
-    return `${new Date(Number(ms)).toISOString().slice(0, 'YYYY-MM-DDThh:mm:ss'.length)}Z`
+    const offsetMs = zoneOf(zoneName, call)(checkYear(ms, call))
+    const local = new Date(checkYear(Number(ms) + offsetMs, call, 'the local time'))
+    const suffix = zoneName === undefined ? 'Z' : formatOffset(offsetMs)
+    return local.toISOString().slice(0, 'YYYY-MM-DDThh:mm:ss'.length) + suffix
   },
 )
 
+/** Rounds to minutes as Temporal does, because RFC 3339 has no seconds in an offset. */
+function formatOffset(offsetMs: number): string {
+  const minutes = Math.round(Math.abs(offsetMs) / 60_000)
+  const pad = (part: number) => String(Math.floor(part)).padStart(2, '0')
+  return `${offsetMs < 0 && minutes > 0 ? '-' : '+'}${pad(minutes / 60)}:${pad(minutes % 60)}`
+}
+
 const time = define(
-  'time(text)',
-  'string -> int',
-  'the milliseconds since 1970 of a date, or of a date and time with Z or an offset',
-  ([given = null], call) => {
+  'time(text, zone?)',
+  'string, string -> int',
+  'the milliseconds since 1970 of a date, or of a date and time with Z, an offset or a time zone',
+  ([given = null, zoneName], call) => {
     const text = call.string(given, 'text')
     call.weigh(weights.date)
-    const [, day, clock = '00:00:00', fraction = '', sign = '+', hours = '0', minutes = '0'] = TIME.exec(text) ?? []
-    if (day === undefined) {
-      throw call.invalid(
-        `${JSON.stringify(abbreviate(text))} is not in a format such as "2026-12-31" or "2026-12-31T23:59:59Z"`,
-      )
+    const zone = zoneOf(zoneName, call)
+    const [, day, clock, fraction = '', offset, sign = '+', hours = '0', minutes = '0'] = TIME.exec(text) ?? []
+    if (day === undefined || (clock !== undefined && offset === undefined && zoneName === undefined)) {
+      const example = `2026-12-31T23:59:59${zoneName === undefined ? 'Z' : ''}`
+      throw call.invalid(`${JSON.stringify(abbreviate(text))} is not in a format such as "2026-12-31" or "${example}"`)
     }
-    const exact = `${day}T${clock}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
+    const exact = `${day}T${clock ?? '00:00:00'}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
     const ms = Date.parse(exact)
     // Detect impossible dates by formatting the result again. `Date.parse` silently rolls February 30 over into March.
     const isPossible = !Number.isNaN(ms) && new Date(ms).toISOString() === exact
     if (!isPossible || Number(hours) > 23 || Number(minutes) > 59) {
       throw call.invalid(`${JSON.stringify(text)} is not a valid time`)
     }
+    if (offset === undefined) return BigInt(clock === undefined ? startOfDay(ms, zone) : fromLocal(ms, zone))
     const offsetMs = (Number(hours) * 60 + Number(minutes)) * 60_000
     return BigInt(sign === '-' ? ms + offsetMs : ms - offsetMs)
   },
 )
+
+/** Defines a function that changes the local date and keeps the time of day, like Temporal's `ZonedDateTime.add`. */
+function defineAddition(name: string, unit: string, add: (localMs: number, count: number) => number) {
+  return define(
+    `${name}(ms, ${unit}, zone?)`,
+    'int, int, string -> int',
+    `the same time of day, some calendar ${unit} later, in UTC or a time zone`,
+    ([given = null, amount = null, zoneName], call) => {
+      const ms = checkYear(call.int(given, 'ms'), call)
+      const count = Number(call.int(amount, unit))
+      call.weigh(weights.date)
+      const zone = zoneOf(zoneName, call)
+      // Converting a repeated local time back would move it to its first occurrence.
+      if (count === 0) return given
+      const localMs = checkYear(add(ms + zone(ms), count), call, 'the result')
+      return BigInt(checkYear(fromLocal(localMs, zone), call, 'the result'))
+    },
+  )
+}
+
+const addDays = defineAddition('addDays', 'days', (localMs, days) => localMs + days * DAY_MS)
+
+const addMonths = defineAddition('addMonths', 'months', (localMs, months) => {
+  const local = new Date(localMs)
+  const day = local.getUTCDate()
+  // Day 0 is the last day of the previous month.
+  local.setUTCMonth(local.getUTCMonth() + months + 1, 0)
+  return local.setUTCDate(Math.min(day, local.getUTCDate()))
+})
+
+function checkYear(ms: bigint | number, call: BuiltinCall, subject?: string): number {
+  if (ms >= FIRST_MS && ms <= LAST_MS) return Number(ms)
+  throw call.invalid(`${subject ?? ms} is not in the years 0 to 9999`)
+}
 
 const uuid = define('uuid()', '-> string', 'a new random identifier, as text', (_, { context }) => context.uuid())
 
@@ -60,10 +105,10 @@ const caller = define(
   (_, { context }) => context.caller ?? null,
 )
 
-export const timeAndIds = [now, date, time, uuid, caller]
+export const timeAndIds = [now, date, time, addDays, addMonths, uuid, caller]
 
-/** An RFC 3339 timestamp, or just its date. */
-const TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|([+-])(\d\d):(\d\d)))?$/
+/** An RFC 3339 timestamp with an optional offset, or just its date. */
+const TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|([+-])(\d\d):(\d\d))?)?$/
 
-const FIRST_MS = BigInt(Date.parse('0000-01-01T00:00:00Z'))
-const LAST_MS = BigInt(Date.parse('9999-12-31T23:59:59.999Z'))
+const FIRST_MS = Date.parse('0000-01-01T00:00:00Z')
+const LAST_MS = Date.parse('9999-12-31T23:59:59.999Z')

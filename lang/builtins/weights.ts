@@ -31,6 +31,9 @@ export const weights = {
   call: 64,
   /** The cost of parsing or formatting a date. */
   date: 512,
+  /** The cost of loading a time zone, and of looking up its offset at one time. */
+  zone: 64_000,
+  zoneOffset: 1_024,
   /** The cost of processing a float's exact decimal digits, e.g. to round it to two places. */
   decimal: 1_536,
   /** The fixed cost of a SHA-256 hash, excluding the per-byte cost of its input. */
@@ -50,6 +53,14 @@ export const weights = {
   /** The cost per UTF-16 code unit of a line of `log`, which may consist of many short values. */
   logged: 32,
 } as const
+
+/** Whether a call of a built-in function with `args` arguments names a time zone. */
+export function hasZone(name: string, args: number): boolean {
+  return args === 2 ? name === 'date' || name === 'time' : args === 3 && (name === 'addDays' || name === 'addMonths')
+}
+
+/** The greatest weight of such a call. Finding the start of a day without a midnight takes up to 32 lookups. */
+export const ZONED_WEIGHT_MAX = weights.date + weights.zone + 32 * weights.zoneOffset
 
 /** The weight of building a map with `count` entries. */
 export function entriesWeight(count: number): number {

@@ -1,3 +1,4 @@
+import { hasZone } from '../builtins/weights.ts'
 import type { Release } from '../diagnostics/rules.ts'
 import { flatten, type TreeNode } from '../walk.ts'
 import type { ResolvedModule } from './resolve.ts'
@@ -17,6 +18,8 @@ export function syntaxLevelOf({ types, keys, indexes, programs, hasLiterals }: R
   const builtinCalls = nodes.filter((node) => node.type === 'call').filter(({ name }) => !declared.has(name))
   const calls = (...names: string[]) => builtinCalls.some(({ name }) => names.includes(name))
 
+  if (builtinCalls.some(({ name, args }) => hasZone(name, args.length)) || calls('addDays', 'addMonths'))
+    return { feature: 'calendars', release: '0.7.0' }
   if (
     calls('first', 'log') ||
     nodes.some(isShortForm) ||

@@ -52,6 +52,7 @@ export class Frame implements CallContext, Meter {
   keyParts: Map<Value, readonly Value[]> | undefined = undefined
   /** The output of `log`, with the token index of each statement. */
   logs: { readonly at: number; readonly text: string }[] | undefined = undefined
+  zones: Set<string> | undefined = undefined
   /** The cost so far. */
   cost = 0
   /** See `RunUsage`. */

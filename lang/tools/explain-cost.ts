@@ -11,6 +11,7 @@ import type {
   Step,
   Type,
 } from '../ast.ts'
+import { hasZone, ZONED_WEIGHT_MAX } from '../builtins/weights.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
 import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { costs, limits } from '../limits.ts'
@@ -350,6 +351,8 @@ class Estimator {
       return sumCosts(costs.entry * args.length, cost, this.#keyChecks(args.length), found)
     }
     const callee = this.#module?.callee(name)
+    if (callee === undefined && !this.#module?.keys.has(name) && hasZone(name, args.length))
+      return sumCosts(0, cost, { least: 0, most: ZONED_WEIGHT_MAX / costs.bytesPerUnit })
     if (callee === undefined)
       return sumCosts(0, cost, this.#keyChecks(name === 'entry' || this.#module?.keys.has(name) ? args.length : 0))
     for (const reason of callee.dependsOn) this.#reasons.add(reason)

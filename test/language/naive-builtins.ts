@@ -312,6 +312,18 @@ function one(call: (x: Value, at: number) => Value): NaiveBuiltin {
   return { least: 1, most: 1, call: ([x], at) => call(x as Value, at) }
 }
 
+/** A function with an optional time zone. Random programs contain no valid zone; time-zones.test.ts covers those. */
+function inUtc(type: string, call: (x: Value, at: number) => Value): NaiveBuiltin {
+  return {
+    least: 1,
+    most: 2,
+    call: ([x, zone], at) => {
+      if (zone === undefined) return call(x as Value, at)
+      throw typeof x === type && typeof zone === 'string' ? invalidArgument(at) : typeError(at)
+    },
+  }
+}
+
 function two(call: (x: Value, y: Value, at: number, world: BuiltinContext) => Value): NaiveBuiltin {
   return { least: 2, most: 2, call: ([x, y], at, world) => call(x as Value, y as Value, at, world) }
 }
@@ -427,8 +439,8 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
   ['reverse', one((x, at) => [...list(x, at)].reverse())],
   ['range', { least: 1, most: 2, call: range }],
   ['avg', one((x, at) => avg(list(x, at), at))],
-  ['date', one(date)],
-  ['time', one((x, at) => time(string(x, at), at))],
+  ['date', inUtc('bigint', date)],
+  ['time', inUtc('string', (x, at) => time(string(x, at), at))],
   [
     'sort',
     {

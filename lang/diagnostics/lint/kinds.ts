@@ -63,7 +63,8 @@ function kindOfValue(value: Value): Kind {
 
 /** The result type of each built-in function that always returns the same type. */
 const KINDS: ReadonlyMap<string, Kind> = new Map([
-  ...entriesWithValue('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
+  ...entriesWithValue('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg']),
+  ...entriesWithValue('number', ['now', 'time', 'addDays', 'addMonths']),
   ...entriesWithValue('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),
   ...entriesWithValue('string', ['key', 'keyPrefix', 'type', 'sha256']),
   ...entriesWithValue('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse', 'unique']),

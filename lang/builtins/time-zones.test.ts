@@ -1,0 +1,108 @@
+import fc from 'fast-check'
+import { Temporal } from 'temporal-polyfill'
+import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
+import { compile, compileModule } from '../index.ts'
+import { call, faultOf } from '../testing/builtins.ts'
+import { explain } from '../tools/explain.ts'
+
+const ZONES = Intl.supportedValuesOf('timeZone')
+const zoned = (ms: number, zone: string) => Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(zone)
+const msOf = (time: Temporal.ZonedDateTime) => BigInt(time.epochMilliseconds)
+
+/** Compares every function with Temporal. The additions arrive at `local`, which the zone may skip or repeat. */
+function compare(local: Temporal.PlainDateTime, zone: string, count: number): void {
+  expect(call('time', [`${local}`, zone])).toBe(msOf(local.toZonedDateTime(zone)))
+  expect(call('time', [`${local.toPlainDate()}`, zone])).toBe(msOf(local.toPlainDate().toZonedDateTime(zone)))
+  const later = local.toZonedDateTime(zone, { disambiguation: 'later' })
+  expect(call('date', [msOf(later), zone])).toBe(later.toString({ timeZoneName: 'never', smallestUnit: 'second' }))
+  for (const [name, unit] of Object.entries({ addDays: 'days', addMonths: 'months' })) {
+    for (const start of [later, local.subtract({ [unit]: count }).toZonedDateTime(zone)])
+      expect(call(name, [msOf(start), BigInt(count), zone])).toBe(msOf(start.add({ [unit]: count })))
+  }
+}
+
+test('agrees with Temporal around random clock changes', () => {
+  const anyMs = fc.noBias(fc.integer({ min: Date.UTC(1900, 0), max: Date.UTC(2040, 0) }))
+  const small = fc.integer({ min: -14, max: 14 })
+  fc.assert(
+    fc.property(fc.constantFrom(...ZONES), anyMs, small, small, (zone, ms, quarters, count) => {
+      const change = zoned(ms, zone).getTimeZoneTransition('next') ?? zoned(ms, zone)
+      compare(change.toPlainDateTime().add({ minutes: 15 * quarters }), zone, count)
+    }),
+    { seed: 1, numRuns: rounds(2_000, 150) },
+  )
+})
+
+test.each([
+  ['a repeated hour', '2026-10-25T02:30', 'Europe/Berlin'],
+  ['a skipped day', '2011-12-30T12:00', 'Pacific/Apia'],
+  ['a skipped midnight', '2018-11-04T00:00', 'America/Sao_Paulo'],
+  ['a gap that begins before midnight', '1919-03-31T00:15', 'America/Toronto'],
+  ['a change by half an hour', '2026-10-04T02:15', 'Australia/Lord_Howe'],
+  ['an offset with seconds', '1970-01-31T00:00', 'Africa/Monrovia'],
+  ['a leap year with two digits', '0096-01-31T23:59:59.999', 'UTC'],
+])('agrees with Temporal on %s', (_, local, zone) => {
+  for (const count of [-2, 0, 1, 13]) compare(Temporal.PlainDateTime.from(local), zone, count)
+})
+
+test('an offset in the text takes precedence over the zone', () => {
+  expect(call('time', ['1970-01-01T01:00:00+01:00', 'Asia/Tokyo'])).toBe(0n)
+})
+
+test('rejects anything but an IANA name', () => {
+  for (const zone of ['', 'Berlin', '+01:00', 'bst', 'SystemV/AST4', 'UTC\0', 'Asia/To\u212ayo', 'a'.repeat(1e6)]) {
+    const fault = { code: 'invalid_argument', message: expect.stringMatching(/there is no time zone .{2,200}$/) }
+    expect(faultOf('addDays', [0n, 0n, zone])).toMatchObject(fault)
+  }
+  expect(faultOf('date', [0n, null]).code).toBe('type_error')
+  for (const zone of [...ZONES, 'utc', 'CET', 'Etc/GMT+5']) expect(call('date', [0n, zone])).toMatch(/^19/)
+})
+
+test('rejects results outside the years 0 to 9999', () => {
+  for (const name of ['addDays', 'addMonths']) {
+    for (const count of [3_000_000n, -3_000_000n, 2n ** 63n - 1n])
+      expect(faultOf(name, [0n, count, 'Asia/Tokyo']).message).toContain('the result is not in the years')
+  }
+  expect(faultOf('date', [253402300799999n, 'Asia/Tokyo']).message).toContain('the local time is not in the years')
+})
+
+function run(text: string) {
+  let cost = 0
+  const view = { revision: 0, get: () => undefined, scan: () => [] }
+  const { value } = compile(text).run(view, new Map(), { onCost: (total) => (cost = total) })
+  return { value, cost }
+}
+
+test('each run pays once for each zone, whether or not the zone is cached', () => {
+  const costWith = (second: string) => run(`return [date(0, "Japan"), date(0, "${second}")];`).cost
+  const first = costWith('Japan')
+  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 1_000, 1_000])
+})
+
+test("explain's estimate includes the real cost", () => {
+  const text = 'return time("2011-12-30", "Pacific/Apia");'
+  const { least, most } = explain(text).cost
+  expect(run(text).cost).toBeGreaterThanOrEqual(least)
+  expect(run(text).cost).toBeLessThanOrEqual(most ?? Number.POSITIVE_INFINITY)
+})
+
+test.each([
+  ['time(date(0))', '', undefined, 0n],
+  ['time(date(0, "UTC"))', '', 'calendars', 0n],
+  ['time(date(0), "UTC")', '', 'calendars', 0n],
+  ['addDays(0, 1)', '', 'calendars', 86_400_000n],
+  ['addMonths(0, 0)', '', 'calendars', 0n],
+  ['addMonths(1, 2)', 'program addMonths(a: int, b: int): int { return a + b; }', undefined, 3n],
+  ['date(1, 2)', 'program date(a: int, b: int): int { return a + b; }', undefined, 3n],
+  ['get addDays(1) ?? 4', 'key addDays("a", id: int): int;', 'declaredKeys', 4n],
+  ['g("k")', 'program g(addDays: string): int { put addDays(1) - 1; return 5; }', undefined, 5n],
+])('a module that returns %s and declares "%s" needs the feature %s', (expression, more, syntax, value) => {
+  const text = `module m; ${more} export program f(): int { return ${expression}; }`
+  expect(compileModule(text)).toMatchObject({ syntax, notes: [], findings: [] })
+  expect(run(text).value).toBe(value)
+})
+
+test('the type checker reports swapped arguments', () => {
+  expect(compileModule('module m; export program f(): int { return addDays(0, "UTC", 1); }').errors.size).toBe(2)
+})
