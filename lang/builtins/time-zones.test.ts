@@ -77,7 +77,7 @@ function run(text: string) {
 test('each run pays once for each zone, whether or not the zone is cached', () => {
   const costWith = (second: string) => run(`return [date(0, "Japan"), date(0, "${second}")];`).cost
   const first = costWith('Japan')
-  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 1_000, 1_000])
+  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 2_000, 2_000])
 })
 
 test("explain's estimate includes the real cost", () => {

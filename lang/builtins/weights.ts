@@ -32,7 +32,7 @@ export const weights = {
   /** The cost of parsing or formatting a date. */
   date: 512,
   /** The cost of loading a time zone, and of looking up its offset at one time. */
-  zone: 64_000,
+  zone: 128_000,
   zoneOffset: 1_024,
   /** The cost of processing a float's exact decimal digits, e.g. to round it to two places. */
   decimal: 1_536,
