@@ -1,10 +1,9 @@
 import { hash } from 'node:crypto'
-import { splitDeclarations } from '../../../lang/parse/declarations.ts'
-import { scan } from '../../../lang/parse/scan.ts'
-import { withoutPosition } from '../../../lang/source.ts'
+import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
+import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../../../lang/source.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { convertLanguageErrors } from '../../program/tools.ts'
+import { convertLanguageErrors, format } from '../../program/tools.ts'
 import { compile, compileChecked, normalizeSource } from '../modules/modules.ts'
 
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
@@ -134,8 +133,15 @@ export type BatchProgram = Awaited<ReturnType<typeof compileBatch>>
 /** Appends a program that runs a batch to a migration's module. Throws a `DecreeError` if the module is unsuitable. */
 export async function compileBatch(source: string, isDryRun: boolean, shared?: string) {
   const own = normalizeSource(source)
-  const borrowed = shared === undefined ? '' : await borrowDeclarations(own, normalizeSource(shared))
-  const module = await compileChecked(own + borrowed, 'run')
+  const { whole, locate } = await borrowDeclarations(own, shared === undefined ? undefined : normalizeSource(shared))
+  const module = await compileChecked(whole, 'run').catch(async (thrown: unknown) => {
+    const error = DecreeError.from(thrown)
+    // An unfinished migration fails at an appended declaration. Parsing it alone throws the right error.
+    if (error.code === 'syntax_error' && whole !== own) await format(own)
+    const { message, position } = error.position ? locate(error.message, error.position) : error
+    const notes = error.notes?.map((note) => ({ ...note, ...locate(note.message, note.position) }))
+    throw new DecreeError(error.code, message, { ...error, position, notes, cause: error.cause })
+  })
   const [program, second] = module.programs
   if (second !== undefined || program?.parameters.length !== 2) {
     const example = 'export program upgrade(name: string, value: any) { … }'
@@ -143,7 +149,6 @@ export async function compileBatch(source: string, isDryRun: boolean, shared?: s
   }
   const { name, text, canWrite } = program
   const isStored = canWrite && !isDryRun
-  const lines = text.split('\n').length
   return {
     module: module.name,
     hash: hash('sha256', text),
@@ -153,33 +158,45 @@ export async function compileBatch(source: string, isDryRun: boolean, shared?: s
     text: withoutExport(text) + batchText(name, isStored),
     /** Names the key in a batch's error, and removes the references to the appended program. */
     failureAt(key: string, error: DecreeError): DecreeError {
-      const position = (error.position?.line ?? 0) <= lines ? error.position : undefined
-      const located = position === undefined ? withoutPosition(error.message) : error.message
-      const why = located.replace(new RegExp(`${BATCH}(, in ${name} \\(called at line \\d+\\))?`), name)
+      const { message: located, position } =
+        error.position && offsetAt(text, error.position) !== undefined
+          ? locate(error.message, error.position)
+          : { message: withoutPosition(error.message), position: undefined }
+      const why = located.replace(new RegExp(`${BATCH}(, in ${name} \\(called at .*?[ :]\\d+\\))?`), name)
       const message = `the migration stopped at the key ${JSON.stringify(key)}: ${why}`
       return new DecreeError(error.code, message, { subject: key, position, logs: error.logs, cause: error })
     },
   }
 }
 
-/** Returns the types, keys and indexes of `shared` that `own` mentions, directly or indirectly, and does not declare. */
-async function borrowDeclarations(own: string, shared: string): Promise<string> {
+/**
+ * Appends the declarations of `shared` that `own` mentions and does not declare. `locate` moves a position in an appended
+ * declaration to its place in `shared`.
+ */
+async function borrowDeclarations(own: string, shared: string | undefined) {
+  if (shared === undefined)
+    return { whole: own, locate: (message: string, position: Position) => ({ message, position }) }
   await compile(shared).catch((error: unknown) => {
     throw invalid(`the module with the keys and types does not compile: ${DecreeError.from(error).message}`)
   })
   const declared = convertLanguageErrors(() => declarationsOf(own))
-  const offered = declarationsOf(shared).filter(
-    ({ kind, name }) => kind !== 'program' && declared.every((each) => each.name !== name),
-  )
-  const mentioned = new Set(declared.flatMap(({ words }) => words))
-  let borrowed = ''
-  for (const word of mentioned) {
-    for (const { words, from, to } of offered.filter(({ name }) => name === word)) {
-      borrowed += `\n${shared.slice(from, to)}`
-      for (const each of words) mentioned.add(each)
-    }
+  const offered = declarationsOf(shared).filter(({ name }) => declared.every((each) => each.name !== name))
+  const mentioned = declared.flatMap(({ words }) => words)
+  let whole = own
+  const places = borrow(offered, mentioned).map(({ from, to }) => {
+    const start = whole.length + 1
+    whole += `\n${shared.slice(from, to)}`
+    return { start, from }
+  })
+  const locate = (message: string, position: Position) => {
+    const offset = offsetAt(whole, position) ?? 0
+    const place = places.findLast(({ start }) => start <= offset)
+    if (place === undefined) return { message, position }
+    const original = positionAt(shared, place.from + offset - place.start)
+    const sentence = `${withoutPosition(message.split('\n')[0] ?? '')}, in the module with the keys and types`
+    return { message: withPosition(sentence, original), position: original }
   }
-  return borrowed
+  return { whole, locate }
 }
 
 /** Turns the exported program into a helper. Every token keeps its line and column. */
@@ -191,15 +208,4 @@ function withoutExport(text: string): string {
     if (kind === 'program' && hasModifier) result = text.slice(0, from) + text.slice(from).replace('export', '      ')
   }
   return result
-}
-
-/** Splits a module without parsing it. `from` and `to` are offsets in the text. */
-function declarationsOf(text: string) {
-  const tokens: { readonly from: number; readonly to: number }[] = []
-  scan(text, { token: (from, to) => tokens.push({ from, to }) })
-  const words = tokens.map(({ from, to }) => text.slice(from, to))
-  return splitDeclarations(words).map(({ kind, start, end, nameAt, hasModifier }) => {
-    const [from, to] = [tokens[start]?.from ?? 0, tokens[end - 1]?.to ?? 0]
-    return { kind, hasModifier, name: words[nameAt] ?? '', words: words.slice(start, end), from, to }
-  })
 }

@@ -1,0 +1,35 @@
+import { splitDeclarations } from '../parse/declarations.ts'
+import { scan } from '../parse/scan.ts'
+
+/** A declaration that has not been parsed. `from` and `to` are offsets in its module's source. */
+export type DeclarationText = ReturnType<typeof declarationsOf>[number]
+
+/** Returns the tokens of a text, with their offsets. Throws a SourceTextError. */
+export function wordsOf(text: string) {
+  const tokens: { readonly word: string; readonly from: number; readonly to: number }[] = []
+  scan(text, { token: (from, to) => tokens.push({ word: text.slice(from, to), from, to }) })
+  return tokens
+}
+
+/** Splits a module without parsing it. */
+export function declarationsOf(text: string) {
+  const tokens = wordsOf(text)
+  const words = tokens.map(({ word }) => word)
+  return splitDeclarations(words).map(({ kind, start, end, nameAt, hasModifier }) => {
+    const [from, to] = [tokens[start]?.from ?? 0, tokens[end - 1]?.to ?? 0]
+    return { kind, hasModifier, name: words[nameAt] ?? '', words: words.slice(start, end), from, to }
+  })
+}
+
+/** Returns the types, keys and indexes that the words mention, directly or indirectly. */
+export function borrow<T extends DeclarationText>(offered: readonly T[], words: readonly string[]): readonly T[] {
+  const mentioned = new Set(words)
+  const borrowed: T[] = []
+  for (const word of mentioned) {
+    for (const declaration of offered.filter(({ kind, name }) => name === word && kind !== 'program')) {
+      borrowed.push(declaration)
+      for (const each of declaration.words) mentioned.add(each)
+    }
+  }
+  return borrowed
+}
