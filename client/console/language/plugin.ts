@@ -47,8 +47,8 @@ function builtinsModule(hasHelp: boolean): string {
   return `export const builtins = new Map([${stubs}].map((stub) => [stub.name, stub]))`
 }
 
-/** Ohm's methods for serializing a grammar and printing templates of actions. The bundler cannot tell that they are unused. */
-const UNUSED = /\/ohm-js\/src\/pexprs-(outputRecipe|toArgumentNameList)\.js$/
+/** Ohm's code for serializing a grammar, tracing a match and printing templates of actions. The bundler cannot tell that it is unused. */
+const UNUSED = /\/ohm-js\/src\/(Trace|pexprs-(outputRecipe|toArgumentNameList|toDisplayString))\.js$/
 /** Ohm's own serialized grammars, which do not need source positions either (see `codeOf`). */
 const OHM_GRAMMARS = /\/ohm-js\/dist\/(built-in-rules|operations-and-attributes)\.js$/
 const SOURCE_INTERVAL = /\{"sourceInterval":\[\d+,\d+\]\}/g
@@ -65,7 +65,7 @@ export function languageForBrowsers(target: 'page' | 'worker'): Plugin {
     load: {
       filter: { id: [/\/lang\/(parse\/grammar|builtins\/index)\.ts$/, UNUSED, OHM_GRAMMARS] },
       handler: (id) => {
-        if (UNUSED.test(id)) return ''
+        if (UNUSED.test(id)) return id.endsWith('/Trace.js') ? 'export class Trace {}' : ''
         if (OHM_GRAMMARS.test(id)) return readFileSync(id, 'utf8').replaceAll(SOURCE_INTERVAL, 'null')
         return id.endsWith('grammar.ts') ? GRAMMAR_MODULE : builtinsModule(target === 'page')
       },
