@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
+import { prepareProgram } from '../../lang/tools/selected-module.ts'
 import { VERSION } from '../../node/shared/version.ts'
 import { withConnection } from '../admin/diagnosis.ts'
 import { handOff } from '../admin/hand-off.ts'
@@ -40,6 +41,7 @@ import { parseParameters } from './parameters.ts'
 import { formatResponse } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
+import { loadModule, runPrepared } from './selected-module.ts'
 import {
   addressOf,
   clusterOf,
@@ -109,6 +111,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       collect,
     )
     .option('--text <name=value>', 'a parameter that is always a string; repeatable', collect)
+    .option('--module <name>', 'let the program use the types, keys and indexes of this deployed module, or path')
     .option('--dry-run', 'show the writes that the program would make, and commit nothing')
     .option('--json', 'print the result as one line of JSON')
     .option(
@@ -240,18 +243,21 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
   if (isInteractive && terminal) historyFile()
   try {
+    const module =
+      given.module === undefined ? undefined : await loadModule(given.module, clusterOf(given), { timeoutMs })
     if (text === undefined) {
       const connection = await connect(false)
-      await repl({ ...connection, input: stdin, output: stdout, terminal, timeoutMs, parameters })
+      await repl({ ...connection, input: stdin, output: stdout, terminal, timeoutMs, parameters, module })
       connection.session.close()
       return 0
     }
-    const program = encodeProgram(requestText(text, given.dryRun), parameters, false, true)
-    const willWrite = mayWrite(program.text)
-    const response = await withConnection(await connect(willWrite), (session) =>
-      session.execute(program, willWrite, { timeoutMs }),
-    )
-    stdout.write(`${given.json ? responseJson(response) : formatResponse(response, text, stdout)}\n`)
+    const prepared = prepareProgram(text, module)
+    const response = await runPrepared(prepared, parameters, async (sent, values) => {
+      const program = encodeProgram(requestText(sent, given.dryRun), values, false, true)
+      const willWrite = mayWrite(program.text)
+      return withConnection(await connect(willWrite), (session) => session.execute(program, willWrite, { timeoutMs }))
+    })
+    stdout.write(`${given.json ? responseJson(response) : formatResponse(response, prepared.text, stdout)}\n`)
     // Print any warnings about the program. The JSON output already includes them.
     if (!given.json) for (const note of describeRemarks(response, text)) stderr.write(`${note}\n`)
     return response.$case === 'committed' ? 0 : 1

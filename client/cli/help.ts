@@ -102,6 +102,7 @@ function globalOptionsOf(command: Command): Option[] {
 function appliesTo(command: Command, option: Option): boolean {
   const isOneOf = (...names: readonly string[]) => names.includes(command.name())
   switch (option.name()) {
+    case 'module':
     case 'repl':
     case 'version':
       return false

@@ -20,6 +20,7 @@ export interface SharedOptions {
   readonly timeout?: string
   readonly verbose?: boolean
   readonly repl?: boolean
+  readonly module?: string
   readonly dryRun?: boolean
   readonly ca?: string
   readonly cert?: string
@@ -86,6 +87,7 @@ export function createCommandDefiner(
         if (given.dryRun && !DRY_RUN_COMMANDS.includes(name))
           throw new UsageError(`--dry-run cannot be used with ${name}.`)
         rejectOptions(name, given, rejected)
+        if (command.options.every(({ long }) => long !== '--module')) rejectOptions(name, given, ['module'])
         end(await run(command.optsWithGlobals(), command.args))
       })
 }

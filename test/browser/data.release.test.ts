@@ -316,6 +316,8 @@ describe('the Data page', () => {
     await page.getByText('Rows 1–2').waitFor()
     await page.getByLabel('Filter rows').fill('state')
     await page.getByText('No value matches').waitFor()
+    await page.getByLabel('Filter rows').fill('state: paid n: 1000')
+    await page.getByText('was read as one condition').waitFor()
     await page.getByLabel('Filter rows').fill('state: open')
     await page.reload()
     await page.getByText('Rows 1–1').waitFor()

@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { waitFor } from '../support/wait.ts'
 import { accessibilityViolations } from './accessibility.ts'
 import { ConsoleFixture } from './stage.ts'
@@ -155,4 +156,26 @@ it('runs a recipe using only the keyboard, on a small screen, with no accessibil
 
 it('causes no errors in the browser', () => {
   expect(stage.errors).toEqual([])
+})
+
+it('uses and completes the keys of a selected module', async () => {
+  await administer(stage.cluster.addresses).modules.deploy(
+    'module crm; key customer("customer", id: string): string; export program f() {}',
+  )
+  await stage.db.put('customer/a', 'Ann Lee')
+  const page = await openWithProgram('get customer($id)')
+  await page.getByText('there is no function customer').waitFor()
+  await page.getByLabel('Module').selectOption('crm')
+  await page.getByText('only reads').waitFor()
+  await page.getByLabel('$id').fill('a')
+  await page.getByLabel('$id').press('Enter')
+  const result = page.getByRole('region', { name: 'Result' })
+  await result.getByText('Ann Lee').waitFor()
+  await page.getByLabel('$id').fill('1')
+  await page.getByLabel('$id').press('Enter')
+  await result.getByText(/\(line 1, column (5|14)\)/).waitFor()
+  expect(await accessibilityViolations(page)).toEqual([])
+  await page.getByRole('textbox', { name: 'Program' }).fill('')
+  await page.keyboard.type('get cus')
+  await page.getByRole('option', { name: 'customer' }).waitFor()
 })

@@ -6,6 +6,7 @@ export const COMMANDS = [
   ['.edit', '', 'opens the current or previous program in $EDITOR'],
   ['.explain', '[program]', 'shows the reads, writes and cost of this program or the next one'],
   ['.param', '[name value]', 'sets $name for the programs that follow; a value is JSON, or else text'],
+  ['.use', '[module]', "lets programs use a module's types, keys and indexes; .use alone stops"],
   ['.call', 'name [a=1 …]', 'calls a stored program, such as bank.transfer from=ann to=ben cents=30'],
   ['.keys', '[prefix]', 'lists the first 100 keys and adds them to Tab completion'],
   ['.time', '', 'turns timing of programs on or off'],

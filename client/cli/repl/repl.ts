@@ -3,6 +3,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import { withPreviousLine } from '../../../lang/source.ts'
 import { findLiteralKeys } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
+import { explainedAsTyped, prepareProgram, type SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
@@ -21,6 +22,7 @@ import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeError, describeRemarks } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { formatCallResponse, formatResponse } from '../pretty.ts'
+import { loadModule, locateError, runPrepared } from '../selected-module.ts'
 import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
@@ -45,6 +47,8 @@ interface ReplOptions {
   readonly timeoutMs?: number | undefined
   /** Initial values for program parameters. Default: none. */
   readonly parameters?: Parameters | undefined
+  /** The module that is selected until `.use` changes it. Default: none. */
+  readonly module?: SelectedModule | undefined
   /** Enables `.kill` and `.start`. */
   readonly nodes?: NodeCommands
   /** The REPL exits when this signal is aborted. */
@@ -74,6 +78,7 @@ class Repl {
   /** Whether to explain the next program instead of running it. Set by a bare `.explain`. */
   #explaining = false
   #timing = false
+  #module: SelectedModule | undefined
   /** The database keys seen so far, oldest first. Used for tab completion. */
   readonly #keys = new Set<string>()
   readonly #parameters: Map<string, Input>
@@ -81,6 +86,7 @@ class Repl {
 
   constructor(options: ReplOptions) {
     this.#options = options
+    this.#module = options.module
     this.#connection = { session: options.session, credentials: options.credentials ?? PLAIN_CREDENTIALS }
     this.#parameters = new Map(Object.entries(options.parameters ?? {}))
     const { input, output, terminal = false } = options
@@ -94,7 +100,7 @@ class Repl {
     }
     const canEdit = terminal && process.env.TERM !== 'dumb'
     this.#reader = canEdit
-      ? new Editor({ input, output, keys, interrupt, abandon })
+      ? new Editor({ input, output, keys, module: () => this.#module, interrupt, abandon })
       : new LineReader(input, output, terminal)
   }
 
@@ -152,6 +158,8 @@ class Repl {
         return this.#print('type the program to explain; an empty line ends it')
       case '.param':
         return this.#print(setParameter(this.#parameters, rest))
+      case '.use':
+        return this.#use(rest.replace(/;$/, ''))
       case '.call':
         return this.#call(splitWords(rest))
       case '.keys':
@@ -164,12 +172,20 @@ class Repl {
     }
   }
 
+  async #use(name: string): Promise<void> {
+    await this.#request(async (options) => {
+      this.#module = name === '' ? undefined : await loadModule(name, accessOf(this.#connection), options)
+      return [this.#module ? `using the types, keys and indexes of ${this.#module.name}` : 'using no module']
+    })
+  }
+
   async #explain(text: string): Promise<void> {
     this.#rememberKeys(findLiteralKeys(text))
+    const prepared = prepareProgram(text, this.#module)
     try {
-      this.#print(describeExplanation(await explain(text)))
+      this.#print(describeExplanation(explainedAsTyped(await explain(prepared.text), prepared)))
     } catch (error) {
-      this.#print(describeError(DecreeError.from(error), text))
+      this.#print(describeError(DecreeError.from(locateError(error, prepared)), text))
     }
   }
 
@@ -197,10 +213,13 @@ class Repl {
     const located = (message: string) => (isExpression ? withPreviousLine(message) : message)
     await this.#request(
       async (options) => {
-        const response = await this.#execute(text, parametersOf(this.#parameters, text), options)
+        const prepared = prepareProgram(text, this.#module)
+        const response = await runPrepared(prepared, parametersOf(this.#parameters, text), (sent, values) =>
+          this.#execute(sent, values, options),
+        )
         this.#rememberKeys(response.value.reads.map(({ key }) => key))
         const notes = describeRemarks(response, text).map(located)
-        return [formatResponse(response, text, this.#options.output), ...notes]
+        return [formatResponse(response, prepared.text, this.#options.output), ...notes]
       },
       (error) => {
         const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''

@@ -132,9 +132,7 @@ function Pages({ folder, filter, indexQuery, counts, layouts, onCloseColumns }: 
       {problem !== null && <ProblemMessage error={problem} onRetry={() => query.refresh()} />}
       {rows.length > 0 && body}
       {onCloseColumns !== null && <ColumnsDialog tables={tables} onClose={onCloseColumns} />}
-      {rows.length === 0 && query.isComplete.value && (
-        <Empty title={filter === '' ? 'No keys to show' : `No value matches “${filter}”`} />
-      )}
+      {rows.length === 0 && query.isComplete.value && <NoRows filter={filter} />}
       <footer class="row">
         <span class="hint">
           {query.isComplete.value || problem !== null ? range : progress}
@@ -149,5 +147,17 @@ function Pages({ folder, filter, indexQuery, counts, layouts, onCloseColumns }: 
         </Button>
       </footer>
     </>
+  )
+}
+
+/** Avoids the claim that nothing matches if the filter may have been meant as several conditions, or a comparison. */
+function NoRows({ filter }: { readonly filter: string }) {
+  if (!/[\s:,;&|=<>]/.test(filter.trim().replace(/\s*:\s*/, '')))
+    return <Empty title={filter === '' ? 'No keys to show' : `No value matches “${filter}”`} />
+  return (
+    <Empty title="The filter is a single text search">
+      “{filter}” was read as one condition, and that exact text was not found. To combine or compare fields, use a
+      program, or export with jq.
+    </Empty>
   )
 }

@@ -1,12 +1,13 @@
 import { computed, signal } from '@preact/signals'
 import { limits } from '../../../lang/limits.ts'
 import type { Explanation } from '../../../lang/tools/explain.ts'
+import { explainedAsTyped, prepareProgram } from '../../../lang/tools/selected-module.ts'
 import { Problem } from '../api/ask.ts'
 import { askBeforeClosing } from '../forms.ts'
 import { callLanguageWorker } from '../language/language.ts'
 import type { Outcome, SourceError } from '../language/worker.ts'
 import type { ParameterInputs } from './parameters.ts'
-import { addToHistory, programHistory, type Route, run, start } from './run.ts'
+import { addToHistory, programHistory, type Route, run, selectedModule, start } from './run.ts'
 
 // The draft is the program in the editor, together with its parameter values. It survives navigation within the
 // console. The program text also survives a reload.
@@ -52,7 +53,12 @@ export const examined = computed(() => {
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(STORAGE_KEY, text)
-  const outcome = await callLanguageWorker('explain', text)
+  const prepared = prepareProgram(text, selectedModule.value)
+  const found = await callLanguageWorker('explain', prepared.text)
+  const outcome =
+    found.is === 'done'
+      ? { ...found, value: explainedAsTyped(found.value, prepared) }
+      : { ...found, error: prepared.locate(found.error) }
   if (program.value === text) analysis.value = { text, outcome }
 }
 

@@ -12,12 +12,16 @@ export function kindOf(entered: string): ValueType {
 }
 
 /** Builds the request body that runs the program. Numbers are sent as entered, with no loss of precision. */
-export function runBody(program: string, entered: ParameterInputs): string {
+export function runBody(
+  program: string,
+  entered: ParameterInputs,
+  sent = { text: program, parameterPrefix: '' },
+): string {
   const parameters = parametersIn(program).map((name) => {
     const value = entered[name] ?? ''
-    return `${JSON.stringify(name)}:${isJson(value) ? value : JSON.stringify(value)}`
+    return `${JSON.stringify(sent.parameterPrefix + name)}:${isJson(value) ? value : JSON.stringify(value)}`
   })
-  return `{"program":${JSON.stringify(program)},"parameters":{${parameters.join()}}}`
+  return `{"program":${JSON.stringify(sent.text)},"parameters":{${parameters.join()}}}`
 }
 
 function isJson(text: string): boolean {

@@ -1,5 +1,6 @@
 import { signal } from '@preact/signals'
-import { fetchApi } from '../api/ask.ts'
+import { type PreparedProgram, prepareProgram, type SelectedModule } from '../../../lang/tools/selected-module.ts'
+import { fetchApi, Problem } from '../api/ask.ts'
 import { type ParameterInputs, runBody } from './parameters.ts'
 import { withProgram } from './past.ts'
 import { parseResult, type Result } from './result.ts'
@@ -41,16 +42,25 @@ export type Run =
 
 export const run = signal<Run>({ is: 'none' })
 
+export const selectedModule = signal<SelectedModule | undefined>(undefined)
+
 export type Route = 'v1/run' | 'v1/dry-run'
 
 /** Runs a program, and publishes its outcome in the `run` signal. */
 export function start(program: string, entered: ParameterInputs, route: Route): void {
   if (run.value.is === 'running') return
   addToHistory(program)
-  send(route, program, runBody(program, entered), newIdempotencyKey())
+  const prepared = prepareProgram(program, selectedModule.value)
+  send(route, program, prepared, runBody(program, entered, prepared), newIdempotencyKey())
 }
 
-async function send(route: Route, program: string, body: string, key: string): Promise<void> {
+async function send(
+  route: Route,
+  program: string,
+  prepared: PreparedProgram,
+  body: string,
+  key: string,
+): Promise<void> {
   const stopping = new AbortController()
   run.value = { is: 'running', stop: () => stopping.abort() }
   const startedMs = performance.now()
@@ -60,11 +70,12 @@ async function send(route: Route, program: string, body: string, key: string): P
     const result = parseResult(await response.text())
     run.value = { is: 'done', program, result, startedMs, tookMs: performance.now() - startedMs }
   } catch (error) {
+    if (error instanceof Problem) Object.assign(error, prepared.locate(error))
     const shown = stopping.signal.aborted
       ? new Error('You stopped waiting for the result. The program may have run.')
       : error
     // A retry reuses the idempotency key, so the program takes effect only once even if the first request did arrive.
-    run.value = { is: 'failed', program, error: shown, repeat: () => void send(route, program, body, key) }
+    run.value = { is: 'failed', program, error: shown, repeat: () => void send(route, program, prepared, body, key) }
   }
 }
 

@@ -8,9 +8,10 @@ import { StartingPoints } from './beginnings.tsx'
 import { analyse, dryRunDraft, entered, formatDraft, open, program, runDraft } from './draft.ts'
 import { ProgramEditor } from './editor/editor.tsx'
 import { ExplanationView } from './explanation-view.tsx'
+import { ModuleChoice } from './module-choice.tsx'
 import { kindOf, type ParameterInputs } from './parameters.ts'
 import { ResultView } from './result-view.tsx'
-import { run } from './run.ts'
+import { run, selectedModule } from './run.ts'
 import './programs.css'
 
 /** The program is analysed once the user has stopped typing for this many milliseconds. */
@@ -22,7 +23,7 @@ export function Workbench() {
   useEffect(() => {
     const timer = setTimeout(() => analyse(text), DEBOUNCE_MS)
     return () => clearTimeout(timer)
-  }, [text])
+  }, [text, selectedModule.value])
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
@@ -60,6 +61,7 @@ export function Workbench() {
           <Button onClick={formatDraft} disabled={text.trim() === ''} aria-keyshortcuts="Shift+Alt+F">
             Format
           </Button>
+          <ModuleChoice />
           <span class="muted keys">
             <kbd>{isApple ? '⌘' : 'Ctrl'}</kbd> <kbd>Enter</kbd> runs, <kbd>Tab</kbd> leaves the editor
           </span>

@@ -1,3 +1,4 @@
+import type { SelectedModule } from '../../../../lang/tools/selected-module.ts'
 import type { InputStream, OutputStream } from '../../shared-options.ts'
 import { parseReplCommand } from '../commands.ts'
 import { complete, functionAt } from '../completion.ts'
@@ -16,6 +17,7 @@ interface EditorOptions {
   readonly output: OutputStream
   /** Returns the sorted list of database keys to offer for tab completion. */
   readonly keys: () => readonly string[]
+  readonly module?: () => SelectedModule | undefined
   /** Called on Ctrl-C to interrupt the running request. Returns false if there was nothing to interrupt. */
   readonly interrupt: () => boolean
   /** Called when Ctrl-C discards the text being edited. */
@@ -188,7 +190,11 @@ export class Editor implements Reader {
     const { text, cursor, lineStart } = draft
     const line = text.slice(lineStart, cursor)
     if (lineStart > 0 && line.trim() === '') return draft.insert('  ')
-    const [candidates, replaced] = complete(line, { before: text.slice(0, lineStart), keys: this.#options.keys() })
+    const [candidates, replaced] = complete(line, {
+      before: text.slice(0, lineStart),
+      keys: this.#options.keys(),
+      module: this.#options.module?.(),
+    })
     const common = commonPrefix(candidates)
     if (common.length > replaced.length) draft.insert(common, cursor - replaced.length)
     const signature = signatureOf(functionAt(draft.text.slice(0, draft.cursor)) ?? '')

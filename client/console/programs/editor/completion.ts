@@ -10,8 +10,10 @@ import type { EditorView } from '@codemirror/view'
 import { builtins } from '../../../../lang/builtins/index.ts'
 import { type Candidate, completionOf, unfinishedKey } from '../../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../../lang/tools/parameters.ts'
+import { completionIn } from '../../../../lang/tools/selected-module.ts'
 import { helpOn } from '../../../cli/repl/help.ts'
 import { fetchApi, Problem } from '../../api/ask.ts'
+import { selectedModule } from '../run.ts'
 
 /** The maximum number of keys to suggest. */
 const KEYS_MAX = 50
@@ -34,7 +36,7 @@ export async function completions(context: CompletionContext): Promise<Completio
     const to = state.sliceDoc(pos, pos + 1) === text[from] ? pos + 1 : pos
     return { from, to, options: candidates.map(optionOf), filter: false }
   }
-  const { from, candidates } = completionOf(text, [], state.sliceDoc(pos))
+  const { from, candidates } = completionIn(selectedModule.value, text, [], state.sliceDoc(pos))
   if (from === pos && !explicit) return null
   const later = text.slice(from).startsWith('$') ? parametersIn(state.doc.toString()).map((name) => `$${name}`) : []
   const written = new Set(candidates.map((candidate) => candidate.text))
@@ -63,9 +65,9 @@ async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly s
 function optionOf({ text, kind }: Candidate): Completion {
   if (kind === 'word') return { label: text, info: () => infoOf(helpOn(text)) }
   if (kind === 'key' && text.at(-2) === '/') return { label: text, apply: applyDirectory }
-  if (kind === 'program') return { label: text.slice(0, -1), apply: applyFunction }
   const builtin = kind === 'function' ? builtins.get(text.slice(0, -1)) : undefined
-  if (builtin === undefined) return { label: text }
+  if (builtin === undefined)
+    return text.endsWith('(') ? { label: text.slice(0, -1), apply: applyFunction } : { label: text }
   const { name, signature, summary } = builtin
   return { label: name, detail: signature.slice(name.length), info: () => infoOf(summary), apply: applyFunction }
 }

@@ -1,0 +1,45 @@
+import { useEffect, useState } from 'preact/hooks'
+import { selectModule } from '../../../lang/tools/selected-module.ts'
+import { fetchApi } from '../api/ask.ts'
+import { token } from '../api/token.ts'
+import { useAction } from '../ui/action.ts'
+import { ProblemMessage } from '../ui/message.tsx'
+import { selectedModule } from './run.ts'
+
+const get = async (path: string) => (await fetchApi(path)).json()
+
+/** Selects the deployed module whose declarations the draft can use. Hidden if the token cannot read any module. */
+export function ModuleChoice() {
+  const [names, setNames] = useState<readonly string[]>([])
+  const [chosen, setChosen] = useState(selectedModule.peek()?.name ?? '')
+  const { problem, act } = useAction()
+  useEffect(() => {
+    get('v1/modules').then(
+      ({ modules }: { modules: { name: string }[] }) => setNames(modules.map(({ name }) => name)),
+      () => setNames([]),
+    )
+  }, [token.value])
+  useEffect(() => {
+    let isCurrent = true
+    selectedModule.value = undefined
+    act(async () => {
+      const found = chosen && (await get(`v1/modules/${chosen}`))
+      if (found && isCurrent) selectedModule.value = selectModule(found.source)
+    })
+    return () => {
+      isCurrent = false
+    }
+  }, [chosen, token.value])
+  if (names.length === 0) return null
+  return (
+    <>
+      <select aria-label="Module" value={chosen} onChange={({ currentTarget }) => setChosen(currentTarget.value)}>
+        <option value="">No module</option>
+        {names.map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+      </select>
+      {problem !== null && <ProblemMessage error={problem} />}
+    </>
+  )
+}

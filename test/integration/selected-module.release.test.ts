@@ -1,0 +1,110 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { complete } from '../../client/cli/repl/completion.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { prepareProgram, selectModule } from '../../lang/tools/selected-module.ts'
+import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+
+const SOURCE = `module billing;
+  type Customer = {name: string};
+  key customer("customer", id: int): Customer;
+  key invoice("invoice", id: int): {customer: int, status: "open" | "paid"};
+  index byStatus of invoice(status) count(status);
+  export program one(): int { return 1; }`
+
+let node: NodeWithFrontends
+let admin: string
+
+function client(args: readonly string[], input = '', token = admin) {
+  vi.stubEnv('DECREE_TOKEN', token)
+  return runClient(['--server-ip', node.address, ...args], input)
+}
+
+const ask = (text: string, ...args: string[]) => client(['--module', 'billing', '-e', text, ...args])
+
+beforeAll(async () => {
+  node = await startWithFrontends()
+  await node.admin.modules.deploy(SOURCE)
+  admin = (await node.admin.tokens.add({ name: 'ops', admin: true })).secret
+  await ask('put customer(42) {name: "Ann"}; put invoice(1) {customer: 42, status: "open"};')
+})
+
+afterAll(async () => {
+  vi.unstubAllEnvs()
+  await node?.stop()
+})
+
+test.each([
+  ['get customer(42); // Ann', { name: 'Ann' }],
+  ['byStatus("open").count', 1],
+  ['[i.customer for i in (page byStatus("open") limit 5).items]', [42]],
+  ['c: Customer = get customer(42); return c.name', 'Ann'],
+  ['module other; export program f(): int { return 2; }', 2],
+  ['call billing.one', 1],
+])('%s returns %j', async (text, value) => {
+  expect(JSON.parse((await ask(text, '--json')).stdout)).toMatchObject({ value })
+})
+
+test('parameters do not collide with variables', async () => {
+  const { stdout } = await ask('id = 1; _id = 2; Pid = 3; return$id + id + _id + Pid;', '--param', 'id=10')
+  expect(stdout).toContain('value: 16')
+  expect((await ask('get customer($id)')).stderr).toBe('error: the parameter $id of type any is missing\n')
+})
+
+test.each([
+  'return 1 / 0;',
+  'log(1);\nreturn "😀" + 1 / 0;',
+  'return 1 +',
+  'if true { return 1;',
+  'return "a',
+  'put "t" 1 ttl 3600;',
+])('%j has the same diagnostics as without a module', async (text) => {
+  const { stderr } = await ask(text)
+  expect(stderr).toContain('^')
+  expect(stderr).toBe((await client(['-e', text])).stderr)
+})
+
+test('a dry run commits nothing', async () => {
+  expect((await ask('delete customer(42)', '--dry-run')).stdout).toContain('1 write; nothing was committed')
+})
+
+test('the prompt knows a module only while it is selected', async () => {
+  const get = 'get customer(42);\n'
+  const lines = [get, '.use billing', '.use absent', '.use ./absent', get, `.explain ${get}`, '.use', get]
+  expect((await client(['--repl'], lines.join('\n'))).stdout).toMatch(
+    /no function customer.*no module absent is deployed.*"Ann".*only reads.*using no module.*no function customer/s,
+  )
+})
+
+test('a token gains no rights', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-selected-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'billing.decree'), SOURCE)
+  const { secret } = JSON.parse((await client(['token', 'add', 'support', '--read', 'customer/', '--json'])).stdout)
+  const run = async (module: string, text: string) =>
+    JSON.parse((await client(['--module', module, '--json', '-e', text], '', secret)).stdout)
+  expect(await run('billing', '1')).toMatchObject({ code: 'not_allowed', message: expect.stringContaining('./') })
+  expect(await run(directory, 'get customer(42).name')).toMatchObject({ value: 'Ann' })
+  for (const text of ['get invoice(1)', 'byStatus("open").count', 'delete customer(42)'])
+    expect(await run(directory, text)).toMatchObject({ code: 'not_allowed' })
+})
+
+test('a command that has no use for --module rejects it', async () => {
+  await expect(client(['status', '--module', 'billing'])).rejects.toThrow('--module cannot be used with status')
+})
+
+test('a field does not borrow the key that has its name', () => {
+  expect(prepareProgram('get invoice(1)', selectModule(SOURCE)).text).not.toContain('Customer')
+})
+
+test.each([
+  ['get cu', 'customer('],
+  ['x = page byS', 'byStatus('],
+  ['byS', 'byStatus('],
+  ['c: Cu', 'Customer'],
+  ['.explain get inv', 'invoice('],
+])('%j is completed with %s', (line, name) => {
+  expect(complete(line, { before: '', keys: [], module: selectModule(SOURCE) })[0]).toEqual([name])
+})
