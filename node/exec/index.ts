@@ -1,3 +1,4 @@
+export { loadTimeZones } from '../../lang/index.ts'
 export type { AdminRequest } from './administer.ts'
 export { auditUnknownOutcome } from './audit.ts'
 export { changeTokens } from './change-tokens.ts'

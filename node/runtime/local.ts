@@ -193,6 +193,7 @@ export class LocalNode {
       const node = await Node.start({
         address,
         addresses: addresses(),
+        preloadsTimeZones: addresses().length > 1,
         joins,
         store,
         peers: connected.peers,

@@ -15,6 +15,7 @@ import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
 import type { Request, Respond } from '../exec/index.ts'
+import { loadTimeZones } from '../exec/index.ts'
 import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
@@ -36,6 +37,8 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   readonly peers: PeerTransportFactory
   /** Whether the node may start at a different address than the one recorded in its store. Default false. */
   readonly mayMove?: boolean
+  /** Whether to load `Intl` at startup, so that the first use of a time zone cannot delay a heartbeat. Default: false. */
+  readonly preloadsTimeZones?: boolean
   /**
    * Called when the node cannot continue. The handler is responsible for shutting it down. `isRemoved` is true if the
    * node was removed from the cluster.
@@ -95,6 +98,7 @@ export class Node implements ApiHandler {
       throw new Error(`this data belongs to the node at ${self.address}, not to one at ${options.address}.`)
     }
     if (config !== null && self !== undefined) checkMembership(config, self, options)
+    if (options.preloadsTimeZones) loadTimeZones()
     return new Node(options, id)
   }
 

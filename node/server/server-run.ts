@@ -1,7 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { loadTimeZones } from '../../lang/index.ts'
 import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { type DeletedFiles, serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
@@ -149,12 +148,12 @@ export class ServerRun {
     const { peers, close } = await peersOf(clients)
     releases.push(close)
     let countClients = () => 0
-    loadTimeZones()
     const node = await Node.start({
       address: settings.address,
       addresses: settings.addresses,
       joins: settings.joins,
       receivesFile: true,
+      preloadsTimeZones: true,
       core: settings.core,
       executor: { audit: this.#audit?.add },
       auditLostMs: () => this.#audit?.lostMs || undefined,
