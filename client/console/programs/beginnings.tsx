@@ -18,6 +18,7 @@ interface StartingPointsProps {
 export function StartingPoints({ onOpen }: StartingPointsProps) {
   return (
     <aside class="stack" aria-label="Examples and history">
+      <h2 class="unseen">Starting points</h2>
       <History onOpen={onOpen} />
       <details class="panel" open>
         <summary>Examples</summary>
