@@ -4,6 +4,9 @@ import { splitDeclarations } from '../parse/declarations.ts'
 import { isModule, skipSpace } from '../parse/header.ts'
 import { scan } from '../parse/scan.ts'
 
+/** The name under which the prompt and the console run statements with a module's declarations. */
+export const AD_HOC_PROGRAM = 'adHocProgram'
+
 /**
  * If the text is a stored program call such as `call bank.transfer`, returns the program's name (`bank.transfer`).
  * Otherwise returns undefined.

@@ -1,6 +1,6 @@
 import { SourceTextError } from '../errors.ts'
 import { borrow, type DeclarationText, declarationsOf, wordsOf } from '../module/borrow.ts'
-import { calledName } from '../module/names.ts'
+import { AD_HOC_PROGRAM, calledName } from '../module/names.ts'
 import { isModule } from '../parse/header.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../source.ts'
 import { type Completion, completionOf } from './completion.ts'
@@ -27,7 +27,6 @@ export interface SelectedModule {
   readonly declarations: readonly (DeclarationText & { readonly text: string })[]
 }
 
-const ENTRY = 'adHocProgram'
 const STATEMENT_WORDS = ['put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'log']
 
 /** Finds a module's declarations, without parsing its source. */
@@ -67,13 +66,15 @@ export function prepareProgram(typed: string, module: SelectedModule | undefined
   const isExpression =
     !STATEMENT_WORDS.includes(words[0] ?? '') && !words.slice(0, -1).some((word) => /^(;|[-+]?=)$/.test(word))
   const signature = names.map((name) => `${prefix}${name}: any`).join(', ')
-  const head = `module ${module.name}; export program ${ENTRY}(${signature}) { ${isExpression ? 'return ' : ''}`
+  const head = `module ${module.name}; export program ${AD_HOC_PROGRAM}(${signature}) { ${isExpression ? 'return ' : ''}`
   const text = [head + body, '}', ...borrow(module.declarations, words).map((each) => each.text)].join('\n')
   return {
     text,
     parameterPrefix: prefix,
     locate({ message, position }) {
-      const plain = message.replace(`${module.name}.${ENTRY}: `, '').replace(`argument ${prefix}`, 'parameter $')
+      const plain = message
+        .replace(`${module.name}.${AD_HOC_PROGRAM}: `, '')
+        .replace(`argument ${prefix}`, 'parameter $')
       if (position === undefined) return { message: plain, position }
       const offset = (offsetAt(text, position) ?? 0) - head.length
       const sentence = withoutPosition(plain.split('\n')[0] ?? '')
@@ -120,7 +121,7 @@ export function completionIn(
   const stubs = module.declarations.map(({ kind, name, text }) =>
     kind === 'index' ? text : `${kind} ${name}${kind === 'key' ? '():' : ' ='} any;`,
   )
-  const head = `module m; ${stubs.join(' ')} program ${ENTRY}() { `
+  const head = `module m; ${stubs.join(' ')} program ${AD_HOC_PROGRAM}() { `
   const { from, candidates } = completionOf(head + text, keys, following)
   const begun = text.slice(from - head.length)
   const before = text.slice(0, from - head.length)

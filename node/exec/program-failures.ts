@@ -1,3 +1,4 @@
+import { AD_HOC_PROGRAM } from '../../lang/module/names.ts'
 import type { ProgramFailure } from '../../proto/gen/decree/v1/store.ts'
 import type { Work } from './queue.ts'
 import type { Respond } from './requests.ts'
@@ -22,7 +23,7 @@ export function withFailureCount(
   if (!('parameters' in kind) || kind.isDryRun) return respond
   // Only users' programs have `warnsOfLimits`. Decree's own, such as a migration's batches, exceed limits on purpose.
   const program = kind.type === 'call' ? kind.name : kind.warnsOfLimits === undefined ? undefined : sent?.name
-  if (program === undefined) return respond
+  if (program === undefined || program.endsWith(AD_HOC_PROGRAM)) return respond
   const isByName = kind.type === 'call'
   return (response, encoded) => {
     if (response.type === 'failed' && !ORDINARY_CODES.has(response.code)) {
