@@ -72,7 +72,7 @@ export class Suppressions {
   }
 
   /** Drops the findings that a comment suppresses. */
-  filter(findings: readonly Finding[]): readonly Finding[] {
+  filter<T extends Finding>(findings: readonly T[]): readonly T[] {
     return findings.filter(({ at, rule }) => !this.#rules.get(this.#starts[at] ?? -1)?.has(rule))
   }
 

@@ -25,6 +25,10 @@ export interface Findings {
   readonly errors: ReadonlySet<ModuleFinding>
   /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
   readonly growthWarnings: readonly ModuleFinding[]
+  /** The keys to compare with those of other modules, by name. A key on which `key-collision` is suppressed is absent. */
+  readonly keyUses: ReadonlyMap<string, Pick<Note, 'position'> & { readonly isWritten: boolean }>
+  /** The names of the indexes on which `optional-column` is suppressed. They are meant to leave records out. */
+  readonly sparseIndexes: ReadonlySet<string>
 }
 
 /**
@@ -40,7 +44,11 @@ export function findingsOf(
   observe?: TypeObserver,
 ): Findings {
   const suppressions = source.suppressions()
-  const all = [...checkTypes(programs, literals, observe), ...checkIndexes([...module.indexes.values()], programs)]
+  const written = new Set<string>()
+  const all = [
+    ...checkTypes(programs, literals, observe, LATEST, written),
+    ...checkIndexes([...module.indexes.values()], programs),
+  ]
   const found = [...suppressions.filter(all), ...suppressions.mistakes]
   const dated = found
     .map((finding) => ({ ...finding, ...RULES[finding.rule], ...suppressions.dateOf(finding) }))
@@ -61,5 +69,11 @@ export function findingsOf(
     [...findGrowingReads(module.programs), ...findLargeLimits(programs, literals)].sort((a, b) => a.at - b.at),
   )
   const growthWarnings = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
-  return { findings, errors: new Set(errors), growthWarnings }
+  const subjectTo = (rule: Rule, declarations: Iterable<{ readonly name: string; readonly at: number }>) =>
+    suppressions.filter(Array.from(declarations, ({ name, at }) => ({ name, at, rule, sentence: '' })))
+  const keys = source.locate(subjectTo('key-collision', module.keys.values()))
+  const keyUses = new Map(keys.map(({ name, position }) => [name, { position, isWritten: written.has(name) }]))
+  const sparseIndexes = new Set(module.indexes.keys())
+  for (const { name } of subjectTo('optional-column', module.indexes.values())) sparseIndexes.delete(name)
+  return { findings, errors: new Set(errors), growthWarnings, keyUses, sparseIndexes }
 }

@@ -69,7 +69,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
     const lints = programs.flatMap(({ facts }) => facts.lints)
     const notes = notesOf(text, lints, literals)
     const level = syntaxLevelOf(module)
-    const { findings, errors, growthWarnings } = findingsOf(module, level.release, programs, source, literals, observe)
+    const { findings, ...checked } = findingsOf(module, level.release, programs, source, literals, observe)
     const newer = notes.flatMap(({ rule, since, ...note }) =>
       rule && since ? { ...note, ...RULES[rule], rule, since } : [],
     )
@@ -78,8 +78,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
       doc: source.docBefore(tree.at),
       notes: notes.filter(({ since }) => since === undefined),
       findings: [...findings, ...newer].sort((a, b) => comparePositions(a.position, b.position)),
-      errors,
-      growthWarnings,
+      ...checked,
       syntax: level.feature,
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,

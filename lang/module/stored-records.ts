@@ -81,6 +81,11 @@ export function keysUnder<K extends DeclaredKey>(keys: readonly K[], declared: K
   )
 }
 
+/** Whether two declarations can produce the same key. */
+export function canBeSameKey({ parts }: DeclaredKey, other: DeclaredKey): boolean {
+  return parts.length === other.parts.length && parts.every((part, at) => canMeet(part, other.parts[at] ?? '', false))
+}
+
 function canMeet(part: Part, other: Part, isStart: boolean): boolean {
   const [texts, others] = [textsOf(part), textsOf(other)]
   if (texts === undefined || others === undefined)

@@ -37,13 +37,14 @@ import { checkSimilarFields } from './similar-fields.ts'
 
 /**
  * Finds the type mistakes in a module's programs, in source order, as the given release would. See "The type checker" in
- * docs/internals/language.md.
+ * docs/internals/language.md. Adds the names of the declared keys that a `put` writes to `writtenKeys`.
  */
 export function checkTypes(
   programs: readonly CheckedProgram[],
   literals: readonly Value[],
   observe?: TypeObserver,
   release = LATEST,
+  writtenKeys = new Set<string>(),
 ): readonly Finding[] {
   const relations = new Relations(release)
   const keys = [...(programs[0]?.keys.values() ?? [])]
@@ -64,6 +65,7 @@ export function checkTypes(
     }
     if (!relations.isBefore('0.5.0')) checkSimilarFields(program, expressions, operations)
     findings.push(...operations.findings.values())
+    for (const name of operations.writtenKeys) writtenKeys.add(name)
     return summary
   })
   for (const program of programs) {
@@ -229,8 +231,10 @@ class ProgramCheck {
     const type = expressions.infer(value, scope)
     if (caseOf(type, 'null'))
       this.#operations.report(value.at, 'null cannot be stored, but this value may be null; use delete to remove a key')
-    for (const { name, value: declared } of declarations)
+    for (const { name, value: declared } of declarations) {
       expressions.checkFit(value, declared, `at the key ${name}, the value`, name)
+      this.#operations.writtenKeys.add(name)
+    }
     const [lifetime, other] = this.#ttl(ttl, scope)
     const { facts } = expressions
     expressions.written('put', scope)

@@ -38,6 +38,8 @@ export type TypeObserver = (at: number, type: Inferred, isExpected?: boolean) =>
 export class Operations {
   /** The first finding at each token. An error replaces a warning. */
   readonly findings = new Map<number, Finding>()
+  /** The names of the declared keys that the program writes with `put`. */
+  readonly writtenKeys = new Set<string>()
   readonly relations: Relations
   readonly observe: TypeObserver | undefined
 
