@@ -33,6 +33,7 @@ export type {
   ModuleSummary,
   RemoveModuleOptions,
 } from './admin/modules/modules.ts'
+export type { Omission } from './admin/modules/omissions.ts'
 export type { KeyVerification, Verification, VerifyOptions } from './admin/modules/verify.ts'
 export type { PrefixDifferences, PrefixMode, PrefixRestore, PrefixRestored } from './admin/prefix/restore.ts'
 export type { Readiness } from './admin/ready-to-stop.ts'

@@ -82,6 +82,19 @@ it('follows saves on its own node, whatever the environment names', async () => 
   expect(await administer(production.address).modules.list()).toEqual([])
 })
 
+it('warns about an index that leaves out records, and about modules that disagree', async () => {
+  for (const name of ['app', 'other']) save(`${name}.decree`, moduleOf(name))
+  await using dev = await startDev(directory, ['app.decree', 'other.decree'])
+  await using db = await connect(await dev.take(ADDRESS))
+  await dev.take(/app is deployed/)
+  await dev.take(/other is deployed/)
+  await db.call('app.add', { id: 'a', n: 1 })
+  save('app.decree', withAge(moduleOf('app', 'index byAge of user(age);')))
+  await dev.take(/warning: the index byAge leaves out 1 of 1 record/)
+  await dev.take(/warning: app and other disagree about the key user/)
+  await dev.take(/app is deployed/)
+})
+
 it('keeps its data across Ctrl-C, a rename and a restart on a busy port', async () => {
   save('app.decree', moduleOf('app', `${UNIQUE} index byBoth of user(email, id);`))
   await using first = await startDev(directory, ['app.decree', '--int', 'number'])

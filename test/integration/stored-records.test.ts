@@ -2,7 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { clientCommand } from '../../client/cli/command.ts'
 import { float, key } from '../../client/index.ts'
 import { openLocal, startCluster } from '../../client/local.ts'
 import { connectPostgres } from '../../client/postgres.ts'
@@ -12,6 +14,7 @@ import { PostgresServer } from '../support/postgres-server.ts'
 
 const moduleWith = (declarations: string) => `module m; ${declarations} export program p() {}`
 const TASK = 'type Tag = {name: string}; key task("task", org: string, id: string): {title: string, tags: [Tag]};'
+const BY_DUE = moduleWith(`${TASK.replace('title', 'due: int?, title')} index byDue of task(due);`)
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-records-'))
 function save(name: string, text: string): string {
@@ -62,6 +65,16 @@ describe.each([
     expect(await db.modules.verify(source, { prefix: 'tag/a' })).toMatchObject({ records: 1, misfits: 0 })
     await expect(db.modules.verify(source, { prefix: 'other/' })).rejects.toThrow('declares no keys with the prefix')
     expect(await db.modules.list()).toEqual([])
+  })
+
+  it('a strict deployment reports omitted records and the keys of other modules together', async () => {
+    await using db = await open()
+    await db.modules.deploy(moduleWith(TASK))
+    await db.modules.deploy(`module other; ${TASK.replace('title', 'due: string?, title')} export program p() {}`)
+    await db.put('task/north/a', { title: 'A', tags: [] })
+    await expect(db.modules.deploy(BY_DUE, { strict: true })).rejects.toThrow(
+      /leaves out 1 of 1.*m and other disagree/s,
+    )
   })
 
   it.each([
@@ -130,6 +143,23 @@ describe('the commands', () => {
     const read = async () => (await node.db.run(SHOP)).value
     return { ...node, client, read, shop: save('shop.decree', SHOP) }
   }
+
+  it('deploy warns about an index of a new field, and asks only on a terminal', async () => {
+    const { client, db, address } = await start()
+    const [old, next] = [save('old.decree', moduleWith(TASK)), save('next.decree', BY_DUE)]
+    const omitted = expect.stringContaining('the index byDue leaves out 1 of 1 record, because due is absent')
+    const onTerminal = async (answer: string, ...options: string[]) => {
+      const terminal = () => Object.assign(new PassThrough(), { isTTY: true })
+      const streams = { stdin: terminal().end(answer), stdout: terminal(), stderr: terminal() }
+      await client('deploy', old)
+      return clientCommand(['--server-ip', address, 'deploy', next, ...options], streams)
+    }
+    await db.put('task/north/a', { title: 'A', tags: [] })
+    expect([await onTerminal('y\n'), await onTerminal('', '--yes'), await onTerminal('n\n')]).toEqual([0, 0, 1])
+    expect(await client('deploy', next, '--strict')).toEqual({ status: 1, stdout: '', stderr: omitted })
+    expect(await client('deploy', next)).toEqual({ status: 0, stdout: omitted, stderr: omitted })
+    expect(await client('verify', next)).toEqual({ status: 0, stdout: omitted, stderr: '' })
+  })
 
   it('import builds keys by a declaration, and rejects the lines that do not fit', async () => {
     const { client, read, shop, db } = await start()

@@ -1,13 +1,14 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
-import { definitionOf } from '../../../lang/indexes/definition.ts'
+import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
+import { findDisagreements } from '../../../lang/module/disagreements.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
 import { MODULE_LIMITS, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
-import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
+import { checkFlag, describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
@@ -29,6 +30,7 @@ import {
   withIndexes,
 } from './indexes.ts'
 import { describeMissingFiles } from './missing-files.ts'
+import { type Omission, OmissionCounter } from './omissions.ts'
 import { storedFormOf } from './stored-form.ts'
 import { TrialBuild } from './trial-build.ts'
 import {
@@ -41,6 +43,8 @@ import {
 
 const CHANGE_ADVICE =
   'Deploy a version that accepts both shapes, then migrate or delete these records. See docs/changing-data.md.'
+const DISAGREEMENT_ADVICE =
+  'Calls can fail or miss records until the declarations agree. See docs/changing-data.md#keys-that-modules-share.'
 
 /**
  * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
@@ -58,6 +62,7 @@ export interface AdminModules {
    *   a node is too old to run it.
    * - The module replaces another version, could break its callers or make stored records unreadable, and no option allows that.
    * - The stored records violate a new unique index, or exceed a limit of indexes. The new indexes are then removed.
+   * - The deployment has `risks`, and `strict` is set.
    * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
@@ -96,9 +101,13 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly allowBreaking?: boolean | undefined
   /** Accepts a version that cannot read some stored records, and reports them in `unreadable`. Default false. */
   readonly allowUnreadable?: boolean | undefined
-  /** Skips the comparison of signatures and the check of stored records. Default false. */
+  /** Skips the checks of signatures, stored records and other modules' keys. Default false. */
   readonly force?: boolean | undefined
-  /** Whether to report the deployment's `warnings`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
+  /** Rejects a deployment that has `risks`, and a first one that has `unreadable` records. Excludes `force`. Default false. */
+  readonly strict?: boolean | undefined
+  /** Receives the `risks`, in place of process warnings, before anything changes. Throw to stop the deployment. */
+  readonly onRisks?: ((risks: readonly string[]) => void | Promise<void>) | undefined
+  /** Whether to report the deployment's `warnings`, `risks`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
   readonly noteWarnings?: boolean | undefined
 }
 
@@ -118,6 +127,10 @@ export interface Deployment {
   readonly warnings?: readonly Note[]
   /** The declarations that cannot read some existing records. Absent if there are none. */
   readonly unreadable?: readonly KeyVerification[]
+  /** Warnings about indexes that unexpectedly leave records out, and about keys that other modules declare differently. Absent if there are none. */
+  readonly risks?: readonly string[]
+  /** The records that this version's new indexes and their sums leave out. Absent if there are none. */
+  readonly omissions?: readonly Omission[]
   /** The names of the indexes that this call has built. Absent if there are none. */
   readonly builtIndexes?: readonly string[]
   /** The indexes that an earlier version or an interrupted deployment has left behind. They remain in effect until they are removed. Absent if there are none. */
@@ -157,9 +170,36 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     const { modules, revision } = await send({ type: 'get', name }, options)
     return { current: modules[0], revision }
   }
+  /** The other modules by hash, so that `dev` does not fetch them on every save. */
+  const others = new Map<
+    string,
+    { readonly source: string; readonly keys: readonly DeclaredKey[]; compiled?: Module | undefined }
+  >()
+  const compareWithOthers = async (next: Module, options: CallOptions) => {
+    if (next.keys.length === 0) return []
+    const listed = (await send({ type: 'list' }, options).catch(ignoreDamage))?.modules ?? []
+    for (const hash of others.keys()) if (!listed.some((module) => module.hash === hash)) others.delete(hash)
+    const messages: string[] = []
+    for (const { name, hash } of listed.filter(({ name }) => name !== next.name)) {
+      let other = others.get(hash)
+      if (other === undefined) {
+        const stored = (await read(name, options).catch(ignoreDamage))?.current
+        if (stored === undefined) continue
+        other = { source: stored.source, keys: await deployedKeys(stored.source) }
+        others.set(stored.hash, other)
+      }
+      const declared = { name, keys: other.keys }
+      if (findDisagreements(next, declared).length === 0) continue
+      // Only a compilation, which is slow, shows which keys the module really writes.
+      other.compiled ??= await compile(other.source).catch(() => undefined)
+      for (const { message } of findDisagreements(next, other.compiled ?? declared))
+        messages.push(escapeInvisible(`${message}\n  ${DISAGREEMENT_ADVICE}`))
+    }
+    return messages
+  }
   /**
    * Reports all problems at once, because `force` overrides all of them. A first deployment breaks no call that worked
-   * before, so its unreadable records are returned instead.
+   * before, so its unreadable records are returned instead, unless `strict` is set.
    */
   const checkCompatible = async (current: StoredModule | undefined, next: Module, options: DeployOptions) => {
     const changes =
@@ -167,17 +207,31 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
         ? []
         : breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
     const previous = await deployedKeys(current?.source ?? '')
-    const { keys } = await cancellable(options, () => verifyRecords(withSession, next.keys, previous, options))
+    const stored = next.indexes.length === 0 ? [] : await listIndexesIfSupported(send, options)
+    const inUse = stored.filter(({ id }) => current?.indexes.includes(id))
+    // An index that a rollback has left behind needs no build, but is new to the programs.
+    const added = next.indexes.filter((index) => !inUse.some(({ definition }) => definition === definitionOf(index)))
+    const indexes = new Map(
+      inUse.map(({ name, definition }) => [name.replace(/.*\./, ''), parseDefinition(definition)]),
+    )
+    const counter = new OmissionCounter(added, { keys: previous, indexes })
+    const { keys } = await cancellable(options, () =>
+      verifyRecords(withSession, next.keys, previous, options, [counter]),
+    )
     const unreadable = keys.filter((key) => key.misfits > 0)
     const harmsData = unreadable.length > 0 && options.allowUnreadable !== true
-    if (current === undefined || (changes.length === 0 && !harmsData)) return unreadable
+    if ((current === undefined && options.strict !== true) || (changes.length === 0 && !harmsData)) {
+      const risks = [...counter.risks(next.sparseIndexes), ...(await compareWithOthers(next, options))]
+      if (risks.length > 0) await reportRisks(next.name, risks, options)
+      return { unreadable, omissions: counter.omissions(), risks }
+    }
     const subject = `the new version of ${next.name}`
     const problems = [
       changes.length > 0 && [`${subject} could break its callers:`, ...changes].join('\n  '),
       harmsData && `${describeUnreadable(subject, unreadable)}\n${CHANGE_ADVICE}`,
       changes.length > 0 && 'To accept the signatures, use deploy --allow-breaking, or the option allowBreaking.',
       harmsData && 'To accept unreadable records, use deploy --allow-unreadable, or the option allowUnreadable.',
-      'To skip both checks, use deploy --force, or the option force.',
+      options.strict !== true && 'To skip both checks, use deploy --force, or the option force.',
     ]
     throw invalid(problems.filter(Boolean).join('\n'))
   }
@@ -190,6 +244,8 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const source = normalizeSource(text)
       rejectDryRun(options)
       validateCallOptions(options, 'the options')
+      checkFlag(options.strict, 'strict')
+      if (options.strict && options.force) throw invalid('strict cannot be combined with force, which skips the checks')
       const module = await compileChecked(source, 'deployed')
       const { name, findings } = module
       const found = findings.length > 0 && { warnings: findings }
@@ -218,7 +274,9 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       }
       if (isUnchanged && module.indexes.length === 0) return finish(current.hash)
       if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
-      const unreadable = options.force === true || isUnchanged ? [] : await checkCompatible(current, module, options)
+      const checked =
+        options.force === true || isUnchanged ? undefined : await checkCompatible(current, module, options)
+      const { unreadable = [], omissions = [], risks = [] } = checked ?? {}
       const built = module.indexes.length === 0 ? [] : await onIndexes(options, (indexes) => indexes.build(module))
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
@@ -234,6 +292,8 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       return {
         ...(await finish(deployed.hash)),
         ...(unreadable.length > 0 && { unreadable }),
+        ...(risks.length > 0 && { risks }),
+        ...(omissions.length > 0 && { omissions }),
         ...(built.length > 0 && { builtIndexes: built }),
       }
     },
@@ -258,15 +318,15 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
         const trial = new TrialBuild(
           compared.filter((index) => !ready.some((each) => each.definition === definitionOf(index))),
         )
-        const records = await verifyRecords(withSession, module.keys, undefined, options, (key, read) =>
-          trial.add(key, read),
-        )
+        const counter = new OmissionCounter(compared)
+        const records = await verifyRecords(withSession, module.keys, undefined, options, [trial, counter])
+        const omissions = counter.omissions()
         const isDeployed = (await read(module.name, options)).current?.source === normalizeSource(source)
         const results = await onIndexes(options, (indexes) => indexes.verify(compared, rebuild, isDeployed))
         const indexes = results.map((each) =>
           each.state === 'ready' ? each : { ...each, ...trial.conflictsOf(each.name) },
         )
-        return { ...records, indexes }
+        return { ...records, indexes, ...(omissions.length > 0 && { omissions }) }
       }),
     listIndexes,
     async removeIndex(given, options = {}) {
@@ -335,6 +395,20 @@ export async function compileChecked(source: string, purpose: 'deployed' | 'run'
   throw new DecreeError('invalid_argument', `${name} was not ${purpose}, because it contains probable mistakes`, {
     notes,
   })
+}
+
+async function reportRisks(name: string, risks: readonly string[], options: DeployOptions): Promise<void> {
+  if (options.strict === true)
+    throw invalid(
+      [`${name} was not deployed, because a strict deployment rejects these warnings:`, ...risks].join('\n'),
+    )
+  if (options.onRisks !== undefined) await options.onRisks(risks)
+  else if (options.noteWarnings !== false) for (const risk of risks) warn(risk)
+}
+
+/** The cluster rejects the read of a damaged module. That must not prevent the deployment of another module. */
+function ignoreDamage(error: unknown): undefined {
+  if (!(error instanceof DecreeError && error.code === 'invalid_argument')) throw error
 }
 
 function listNotes(notes: readonly Note[]): string {

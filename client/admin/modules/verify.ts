@@ -16,6 +16,7 @@ import { leaderCallCounter, type WithSession } from '../background.ts'
 import { createThrottledRequest } from '../prefix/programs.ts'
 import { countText } from '../words.ts'
 import type { IndexOptions, IndexVerification } from './indexes.ts'
+import type { Omission } from './omissions.ts'
 
 /** The number of misfits that are named for each declaration, so that one declaration cannot hide the others. */
 const EXAMPLES_MAX = 10
@@ -42,6 +43,8 @@ export interface Verification {
   readonly keys: readonly KeyVerification[]
   /** The comparison of each index with its records. Absent with `previous` or `prefix`, or if there are no indexes. */
   readonly indexes?: readonly IndexVerification[]
+  /** The records that these indexes and their sums leave out. Absent if there are none. */
+  readonly omissions?: readonly Omission[]
 }
 
 export interface KeyVerification extends Pick<Verification, 'records' | 'misfits'> {
@@ -50,16 +53,24 @@ export interface KeyVerification extends Pick<Verification, 'records' | 'misfits
   readonly examples: readonly { readonly key: string; readonly problem: string }[]
 }
 
+/** Receives each record that `verifyRecords` reads. */
+interface RecordObserver {
+  /** The declarations to read even if they have not changed. */
+  readonly keys?: readonly DeclaredKey[]
+  add(key: string, readValue: () => Value): void
+}
+
 /** Checks the stored records against `keys`. With `previous`, it reads only the declarations that differ. */
 export async function verifyRecords(
   withSession: WithSession,
   keys: readonly DeclaredKey[],
   previous: readonly DeclaredKey[] | undefined,
   { prefix = '', onProgress, timeoutMs, signal }: Omit<VerifyOptions, 'previous'>,
-  onRecord?: (key: string, readValue: () => Value) => void,
+  observers: readonly RecordObserver[] = [],
 ): Promise<Verification> {
   const changed = previous === undefined ? keys : [...without(keys, previous), ...without(previous, keys)]
-  const selected = changed.flatMap((declared) => rangeOf(declared, prefix) ?? [])
+  const observed = observers.flatMap((observer) => observer.keys ?? [])
+  const selected = [...changed, ...observed].flatMap((declared) => rangeOf(declared, prefix) ?? [])
   const isDeclared = [...keys, ...(previous ?? [])].some((declared) => rangeOf(declared, prefix))
   if (!isDeclared && (previous === undefined || prefix !== ''))
     throw invalid(`the module declares no keys${prefix === '' ? '' : ` with the prefix ${quoted(prefix)}`}`)
@@ -70,7 +81,7 @@ export async function verifyRecords(
   const check = (entry: FoundEntry): void => {
     let decoded: Value | undefined
     const read = () => (decoded ??= toLanguageValue(entry.value))
-    onRecord?.(entry.key, read)
+    for (const observer of observers) observer.add(entry.key, read)
     const { declared, problem } = judge(keys, previous, entry.key, read) ?? {}
     if (declared === undefined || !(tallies.has(declared.name) || problem !== undefined)) return
     const tally = tallies.get(declared.name) ?? { name: declared.name, records: 0, misfits: 0, examples: [] }

@@ -3,11 +3,13 @@ import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredIndex } from '../../admin/modules/indexes.ts'
 import type { AdminModules } from '../../admin/modules/modules.ts'
+import { describeOmission } from '../../admin/modules/omissions.ts'
 import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { progressFor } from '../command-result.ts'
 import { compileFile, isError, partialModuleWarnings, readSource, reportProblems } from '../modules/check-file.ts'
+import { showRisks } from '../modules/deploy.ts'
 import {
   generate,
   generatedPaths,
@@ -119,10 +121,12 @@ export class Project {
     const progress = progressFor({}, this.#streams.stderr)
     const display = { onProgress: showChecked(progress), onIndexProgress: showIndexProgress(progress) }
     const options = { ...waiting, ...display, allowBreaking: true, allowUnreadable: isLocal, noteWarnings: false }
-    const deployment = await this.#modules.deploy(source, options).finally(progress.clear)
-    const { name, unreadable, builtIndexes = [] } = deployment
+    const onRisks = (risks: readonly string[]) => showRisks(risks, progress, this.#streams)
+    const deployment = await this.#modules.deploy(source, { ...options, onRisks }).finally(progress.clear)
+    const { name, unreadable, builtIndexes = [], omissions = [] } = deployment
     if (unreadable) this.#streams.stderr.write(`warning: ${describeUnreadable(name, unreadable)}\n`)
     for (const index of builtIndexes) this.#print(`the index ${name}.${index} is built`)
+    for (const omission of omissions) this.#print(describeOmission(omission))
     return deployment
   }
 

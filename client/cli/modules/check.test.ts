@@ -200,3 +200,11 @@ test.each(['bench/applications/desk.decree', 'bench/applications/tpcc.decree', '
     expect(await runClient(['check', fileURLToPath(new URL(`../../../${path}`, import.meta.url))])).toEqual(PASSED)
   },
 )
+
+test('check warns once if modules disagree about a key, and fails with --strict', async () => {
+  const a = save('a.decree', 'module a; key n("n"): float; export program p() { put n() 0.5; }')
+  const b = save('b.decree', 'module b;\nkey n("n"): int; export program p() {}')
+  const { status, stderr } = await runClient(['check', a, b, a])
+  expect([status, stderr.match(/.* disagree/g)]).toEqual([0, [`${b}:2:1: warning: b and a disagree`]])
+  expect(await runClient(['check', a, b, '--strict'])).toMatchObject({ status: 1 })
+})

@@ -1,11 +1,12 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { describeUnused } from '../../admin/modules/indexes.ts'
 import type { ModuleSummary } from '../../admin/modules/modules.ts'
+import { describeOmission } from '../../admin/modules/omissions.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { confirm, progressFor, runAndReport } from '../command-result.ts'
+import { confirm, type Progress, progressFor, runAndReport } from '../command-result.ts'
 import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
@@ -19,6 +20,7 @@ interface ModuleCommandOptions extends SharedOptions {
   readonly force?: boolean
   readonly allowBreaking?: boolean
   readonly allowUnreadable?: boolean
+  readonly strict?: boolean
   readonly yes?: boolean
 }
 
@@ -38,7 +40,15 @@ export function addDeployCommand(define: Define, streams: Streams): void {
           ...options,
           allowBreaking,
           allowUnreadable,
+          strict: given.strict,
           noteWarnings: false,
+          async onRisks(risks) {
+            if (json) return
+            showRisks(risks, progress, streams)
+            // If standard error is redirected, the question would be invisible.
+            const asks = streams.stdin.isTTY && streams.stderr.isTTY && file !== '-' && !given.yes
+            if (asks) await confirm('Calls may fail or return wrong results.', 'deploy', false, streams)
+          },
           onProgress: showChecked(progress),
           onIndexProgress: showIndexProgress(progress),
         })
@@ -48,7 +58,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       if (!json && unreadable) streams.stderr.write(`warning: ${describeUnreadable(name, unreadable)}\n`)
       if (!json) for (const index of unusedIndexes) streams.stderr.write(`warning: ${describeUnused(index)}\n`)
       const built = builtIndexes.map((index) => `the index ${index} is built\n`).join('')
-      const text = `${built}${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
+      const omitted = (deployment.omissions ?? []).map((omission) => `${describeOmission(omission)}\n`).join('')
+      const text = `${built}${omitted}${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
       streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
       return 0
     } catch (error) {
@@ -58,7 +69,14 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
     .option('--allow-breaking', 'accept signatures that could break existing callers')
     .option('--allow-unreadable', 'only warn if the new version cannot read some stored records')
-    .option('--force', 'check neither the signatures nor the stored records')
+    .option('--force', "do not check the signatures, the stored records or other modules' keys")
+    .option('--strict', "fail instead of warning about stored records or other modules' keys")
+    .option('--yes', 'do not ask for confirmation after such a warning')
+}
+
+export function showRisks(risks: readonly string[], progress: Progress, { stderr }: Streams): void {
+  progress.clear()
+  for (const risk of risks) stderr.write(`warning: ${risk}\n`)
 }
 
 /** Registers the `modules` subcommands. */

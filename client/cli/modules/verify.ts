@@ -1,4 +1,5 @@
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
+import { describeOmission } from '../../admin/modules/omissions.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeKeyVerification } from '../../admin/modules/verify.ts'
 import { countText } from '../../admin/words.ts'
@@ -28,10 +29,15 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
         rebuild: given.rebuild,
         onIndexProgress: showIndexProgress(progress),
       })
-      const { misfits, keys, indexes = [] } = found
+      const { misfits, keys, indexes = [], omissions = [] } = found
       hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
       isIncomplete = indexes.some((index) => index.isIncomplete || (index.state !== 'ready' && index.state !== 'new'))
-      const lines = [...keys.flatMap(describeKeyVerification), ...indexes.flatMap(describeIndexVerification)]
+      const omittedBy = (name: string) =>
+        omissions.filter(({ index }) => index === name).map((omission) => `  ${describeOmission(omission)}`)
+      const lines = [
+        ...keys.flatMap(describeKeyVerification),
+        ...indexes.flatMap((index) => [...describeIndexVerification(index), ...omittedBy(index.name)]),
+      ]
       const text =
         escapeInvisible(lines.join('\n')) || `no declaration has changed${prefix === '' ? '' : ' under this prefix'}`
       return {
