@@ -4,7 +4,7 @@ import { offsetAt, type Position, positionAt, withoutPosition, withPosition } fr
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { convertLanguageErrors, format } from '../../program/tools.ts'
-import { compile, compileChecked, normalizeSource } from '../modules/modules.ts'
+import { compile, compileChecked, normalizeSource } from '../modules/compile.ts'
 
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
 export const PROGRESS_PREFIX = 'migration/'

@@ -5,7 +5,8 @@ import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../../errors.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { AdminRejection } from '../leader-client.ts'
-import { type AdminModules, deployedKeys } from '../modules/modules.ts'
+import { deployedKeys } from '../modules/compile.ts'
+import type { AdminModules } from '../modules/modules.ts'
 import { toLanguageValue } from '../modules/verify.ts'
 
 /** A record that a migration writes, and that a deployed module cannot read. */

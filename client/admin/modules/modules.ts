@@ -7,18 +7,18 @@ import { formatSignature } from '../../../lang/module/signature.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
-import { MODULE_LIMITS, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
-import { checkFlag, describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
+import { NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
+import { checkFlag, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
-import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection, newRequestId } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
+import { checkString, compile, compileChecked, deployedKeys, normalizeSource } from './compile.ts'
 import { describedPrograms } from './description.ts'
 import {
   describeUnused,
@@ -358,45 +358,6 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
   }
 }
 
-export function normalizeSource(text: string): string {
-  checkString(text, 'the source of a module')
-  // Strip the byte order mark and normalize line endings, so that the module's hash and multi-line strings are the
-  // same on every platform.
-  return text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
-}
-
-/** Compiles a module. Throws the compiler's error as a `DecreeError`. */
-export async function compile(source: string): Promise<Module> {
-  // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
-  const { compileCached } = await import('./compile-cache.ts')
-  return convertLanguageErrors(() => compileCached(source))
-}
-
-/** Returns a stored module's keys. A source that does not compile has none, so that the module can still be replaced. */
-export async function deployedKeys(source: string): Promise<readonly DeclaredKey[]> {
-  if (!source.includes('key')) return []
-  try {
-    const { dataModelOf } = await import('../../../lang/module/data-model.ts')
-    return [...(convertLanguageErrors(() => dataModelOf(source))?.keys.values() ?? [])]
-  } catch (error) {
-    if (error instanceof DecreeError) return []
-    throw error
-  }
-}
-
-/** Compiles a module, and rejects it if it contains probable mistakes. `purpose` completes "… was not". */
-export async function compileChecked(source: string, purpose: 'deployed' | 'run'): Promise<Module> {
-  const module = await compile(source)
-  const { name, errors } = module
-  const notes = [...module.notes, ...errors]
-  const problem = deploymentProblem(module, source)
-  if (problem !== undefined) throw invalid(problem)
-  if (notes.length === 0) return module
-  throw new DecreeError('invalid_argument', `${name} was not ${purpose}, because it contains probable mistakes`, {
-    notes,
-  })
-}
-
 async function reportRisks(name: string, risks: readonly string[], options: DeployOptions): Promise<void> {
   if (options.strict === true)
     throw invalid(
@@ -420,20 +381,6 @@ function explainOldLeader(error: unknown, request: DeployModuleRequest): never {
   throw invalid(
     `the leader runs a version without ${FEATURES[syntaxOf(request) ?? 'modules'].name}; upgrade all nodes first`,
   )
-}
-
-/** Explains why a module that compiles cannot be deployed. Returns undefined if it can be. */
-export function deploymentProblem(module: Module, source: string): string | undefined {
-  const { name, programs, indexes } = module
-  if (programs.length + indexes.length === 0)
-    return `${name} exports no programs; write "export program" for those that clients call`
-  const { bytes } = storedFormOf(module, source)
-  if (bytes <= MODULE_LIMITS.storedBytesMax) return undefined
-  return `${name} compiles to ${bytes} bytes, but the limit for a deployed module is ${MODULE_LIMITS.storedBytesMax}; split the module`
-}
-
-function checkString(value: string, what: string): void {
-  if (typeof value !== 'string') throw invalid(`${what} must be a string, not ${describeArgument(value)}`)
 }
 
 function checkHash(name: string, actual: string | null, expected: string | null | undefined): void {

@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { findDisagreements } from '../../../lang/module/disagreements.ts'
 import type { Module } from '../../../lang/module/module.ts'
-import { deploymentProblem } from '../../admin/modules/modules.ts'
+import { deploymentProblem } from '../../admin/modules/compile.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { compileFile, fileError, locate, type Problem, reportProblems } from './check-file.ts'
 import { outdatedFiles } from './generated-files.ts'

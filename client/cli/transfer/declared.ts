@@ -6,7 +6,7 @@ import { matchRecord, typeProblem } from '../../../lang/module/stored-records.ts
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { Value } from '../../../lang/value.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
-import { compile, deployedKeys } from '../../admin/modules/modules.ts'
+import { compile, deployedKeys } from '../../admin/modules/compile.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { keyFingerprint, toLanguageValue } from '../../admin/modules/verify.ts'
 import { DecreeError } from '../../errors.ts'
