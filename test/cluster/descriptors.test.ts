@@ -1,4 +1,4 @@
-import { connect as connectSocket } from 'node:net'
+import { connect as connectHttp2 } from 'node:http2'
 import { expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -20,8 +20,8 @@ it('a node keeps writing when idle clients exhaust its connection limit, and tel
   try {
     cluster.start(address)
     const db = await connect({ servers: address })
-    const [host = '', port = ''] = address.split(':')
-    const idle = Array.from({ length: IDLE }, () => connectSocket(Number(port), host).on('error', () => undefined))
+    // The node would close a socket that sends nothing after 10 s, which the writes can outlast.
+    const idle = Array.from({ length: IDLE }, () => connectHttp2(`http://${address}`).on('error', () => undefined))
     await waitFor('clients to be refused', () =>
       cluster.output(address).includes('connection limit reached; rejecting new clients'),
     )
