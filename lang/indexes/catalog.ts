@@ -43,7 +43,9 @@ export class Catalog {
   /** Throws an Error if a definition is invalid. */
   constructor(indexes: readonly StoredIndex[]) {
     this.all = indexes.map(({ id, name, state, text }) => {
-      return { id, name, state, text, definition: parseDefinition(text), ...prefixesOf(id) }
+      // A deployment changes the catalog twice for each index that it adds.
+      const definition = Catalog.#latest.catalog.find(text)?.definition ?? parseDefinition(text)
+      return { id, name, state, text, definition, ...prefixesOf(id) }
     })
     this.#byText = new Map(this.all.map((index) => [index.text, index]))
     for (const index of this.all.filter(({ state }) => state !== 'removing')) {
