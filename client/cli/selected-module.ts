@@ -43,6 +43,9 @@ export async function runPrepared(
     throw locateError(error, program)
   })
   for (const note of response.value.notes?.notes ?? []) Object.assign(note, locateNote(note, program))
+  const { usage } = response.value
+  if (usage?.abortedAt)
+    Object.assign(usage.abortedAt, locateNote({ message: '', position: usage.abortedAt }, program).position)
   return response
 }
 

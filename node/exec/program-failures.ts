@@ -1,7 +1,7 @@
 import { AD_HOC_PROGRAM } from '../../lang/module/names.ts'
 import type { ProgramFailure } from '../../proto/gen/decree/v1/store.ts'
 import type { Work } from './queue.ts'
-import type { Respond } from './requests.ts'
+import type { Failure, NamedCall, ProgramCall, Respond } from './requests.ts'
 import type { Execution } from './run.ts'
 
 /** Where and how a program failed. It has no message, because a message can quote keys and values. */
@@ -26,13 +26,19 @@ export function withFailureCount(
   if (program === undefined || program.endsWith(AD_HOC_PROGRAM)) return respond
   const isByName = kind.type === 'call'
   return (response, encoded) => {
-    if (response.type === 'failed' && !ORDINARY_CODES.has(response.code)) {
+    if (response.type === 'failed' && !ORDINARY_CODES.has(response.code) && !isWrongGuess(kind, response)) {
       const { code, position = redactedPosition } = response
       const isDeployed = isByName && code !== 'unknown_program' && code !== 'not_allowed'
       failures.add({ program, code, file: position?.file, line: position?.line }, isDeployed)
     }
     respond(response, encoded)
   }
+}
+
+/** The command line sends `id=42` as a number first, and then as a string. Applications' calls have `warnsOfLimits`. */
+function isWrongGuess({ warnsOfLimits, parameters }: NamedCall | ProgramCall, { code, subject }: Failure): boolean {
+  if (warnsOfLimits !== undefined || code !== 'type_error' || subject === undefined) return false
+  return typeof parameters.get(subject) !== 'string'
 }
 
 /** The application handles a duplicate like an abort. After the other errors, the client sends the call again. */

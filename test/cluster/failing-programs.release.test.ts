@@ -62,6 +62,9 @@ it.each(['a rotating cluster', 'a gateway'])('%s reports each failed call, and n
   expect((await db.call('sales.add', { text: '' }, { dryRun: true })).abortedAt).toEqual(abortedAt)
   expect((await client('call', '--dry-run', 'sales.add', 'text=')).stderr).toContain('aborted (prices.decree:3:19)')
 
+  // The command line's first attempt, with a number, must not be listed below.
+  expect(await client('call', 'sales.add', 'text=42')).toMatchObject({ status: 0 })
+
   let count = 0
   await acrossRotation(async () => {
     const fail = () => expect(db.call('sales.add', { text: 'hunter2' })).rejects.toThrow('hunter2')

@@ -47,6 +47,10 @@ test.each([
   expect(JSON.parse((await ask(text, '--json')).stdout)).toMatchObject({ value })
 })
 
+test('a dry run locates an abort in the text that was typed', async () => {
+  expect((await ask('abort "no";', '--dry-run')).stderr).toContain('aborted (line 1, column 1)')
+})
+
 test('parameters do not collide with variables', async () => {
   const { stdout } = await ask('id = 1; _id = 2; Pid = 3; return$id + id + _id + Pid;', '--param', 'id=10')
   expect(stdout).toContain('value: 16')

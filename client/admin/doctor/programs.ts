@@ -28,10 +28,14 @@ export const heavyPrograms: Rule = (view) => {
 }
 
 const FAILURES_SHOWN = 10
+/** A name that an operator has mistyped needs no attention. */
+const TYPOS_MAX = 3
 
 /** Reports the failing programs in one finding, because a single mistake can break hundreds of them. */
 export const failingPrograms: Rule = ({ servers }) => {
-  const failures = recentFailures(servers)
+  const failures = recentFailures(servers).filter(
+    ({ code, count }) => count > TYPOS_MAX || (code !== 'unknown_program' && code !== 'not_allowed'),
+  )
   if (failures.length === 0) return []
   const lines = failures.slice(0, FAILURES_SHOWN).map(({ program, code, file, line, count, agoMs }) => {
     const place = line === undefined ? '' : ` at ${formatLine({ file, line })}`

@@ -1,5 +1,5 @@
 import { limits } from '../../../lang/limits.ts'
-import { withOptionalFile } from '../../../lang/source.ts'
+import { withOptionalFile, withPosition } from '../../../lang/source.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
 import { DecreeError, isCompileError, type LogLine, type PartialChange } from '../../errors.ts'
@@ -198,7 +198,11 @@ async function migrate(
       const result = await session.execute(encoded, mayWrite(request), waiting)
       if (result.$case === 'committed') return result
       const message = `the program aborted with ${formatValue(result.value.value, 'spaced')}`
-      throw new DecreeError('invalid_argument', message, { logs: result.value.logs?.lines })
+      const position = result.value.usage?.abortedAt
+      throw new DecreeError('invalid_argument', position ? withPosition(message, position) : message, {
+        position,
+        logs: result.value.logs?.lines,
+      })
     }
     if (!program.isStored || state.pass !== 'visit' || state.unwritten !== state.keys) return send(text)
     // Only a dry run reveals whether the program writes. If it does not, the dry run counts as the visit.

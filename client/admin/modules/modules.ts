@@ -214,7 +214,9 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     const indexes = new Map(
       inUse.map(({ name, definition }) => [name.replace(/.*\./, ''), parseDefinition(definition)]),
     )
-    const counter = new OmissionCounter(added, { keys: previous, indexes })
+    const kept = new Set(next.indexes.map(definitionOf))
+    const dropped = inUse.flatMap(({ definition }) => (kept.has(definition) ? [] : parseDefinition(definition)))
+    const counter = new OmissionCounter(added, { keys: previous, indexes, dropped })
     const { keys } = await cancellable(options, () =>
       verifyRecords(withSession, next.keys, previous, options, [counter]),
     )

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { definitionOf, hasLayout, type IndexDefinition, parseDefinition } from '../../../lang/indexes/definition.ts'
@@ -31,6 +32,8 @@ export interface PreviousVersion {
   readonly keys: readonly DeclaredKey[]
   /** The definitions by the index's name, without the module's name. */
   readonly indexes: ReadonlyMap<string, IndexDefinition>
+  /** The definitions that the new version no longer declares. */
+  readonly dropped: readonly IndexDefinition[]
 }
 
 /** Counts the records that indexes leave out. The indexes need not be built. */
@@ -43,7 +46,7 @@ export class OmissionCounter {
     this.#tallies = indexes.map((index) => ({
       name: index.name,
       definition: parseDefinition(definitionOf(index)),
-      replaced: previous?.indexes.get(index.name),
+      replaced: previous?.indexes.get(index.name) ?? previous?.dropped.find((old) => hasSameTotals(old, index)),
       previousType: previous?.keys.find((key) => canBeSameKey(key, index.key))?.value,
       records: 0,
       causes: new Map<string, Cause & { omitted: number; example: string; surprise?: string }>(),
@@ -97,6 +100,12 @@ export class OmissionCounter {
       Array.from(causes.values(), (cause) => ({ index: name, records, ...cause })),
     )
   }
+}
+
+/** Whether both indexes count the same key and sum the same field, so that one can take the other's place. */
+function hasSameTotals(old: IndexDefinition, index: DeclaredIndex): boolean {
+  const { layout, count, sum } = parseDefinition(definitionOf(index))
+  return count !== undefined && old.count !== undefined && sum === old.sum && isDeepStrictEqual(layout, old.layout)
 }
 
 /** Explains why `deriveEntries` returns no entry for a record, or why `entryValue` ignores the summed field. */

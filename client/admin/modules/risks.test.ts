@@ -22,6 +22,7 @@ test.each([
   ['a new index of a new field', OLD, bills('index other of bill(tax)', ', tax: int?'), 3, 'is new'],
   ['a column that was never migrated', OLD, bills('index total of bill(status, due)'), 2, 'deployed index includes'],
   ['a summed field that was never migrated', OLD, bills(OLD.replace('cents', 'due')), 2, 'deployed sum includes'],
+  ['a renamed total', OLD, bills('index byDue of bill(due) count(due) sum(cents)'), 2, 'deployed index includes'],
   ['a sparse index of an old field', OLD, bills('index byDue of bill(due)'), 2, null],
   ['a sparse index that changes', 'index byDue of bill(due)', bills('index byDue of bill(due, cents)'), 2, null],
   ['a marked index', OLD, `${BY_CURRENCY} // decree-ignore(optional-column)`, 3, null],

@@ -110,7 +110,7 @@ async function withArguments<T>(args: Arguments, call: (parameters: Parameters) 
   } catch (error) {
     const parameter = mistypedParameter(error) ?? ''
     const text = args.get(parameter)?.text
-    if (text === undefined) throw error
+    if (text === undefined || text === parameters[parameter]) throw error
     return withArguments(new Map(args).set(parameter, { value: text }), call).catch((second: unknown) => {
       // If the retry also fails with a type error for this parameter, report the original error.
       throw mistypedParameter(second) === parameter ? error : second
