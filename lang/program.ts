@@ -51,6 +51,8 @@ export interface Program {
    * the program fails or its parameters are invalid, in which case nothing is written.
    */
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options?: RunOptions): RunResult
+  /** If a valid text differs from the program's only in spacing and comments, returns its program without parsing it. */
+  withText?(text: string): Program | undefined
 }
 
 /** Compiles a program. Throws a LanguageError if the source is invalid. */
@@ -98,6 +100,12 @@ export class BoundProgram implements Program {
     this.text = text
     this.#compiled = compiled
     this.#literals = literals
+  }
+
+  withText(text: string): Program | undefined {
+    const { shape, literals } = scanProgram(text)
+    const isSame = shape === this.shapeKey && literals.every((literal, slot) => literal === this.#literals[slot])
+    return isSame ? new BoundProgram(text, this.shapeKey, this.#compiled, literals) : undefined
   }
 
   get notes(): readonly Note[] {

@@ -383,6 +383,20 @@ describe('compilation', () => {
     expect(responses).toMatchObject([{ value: 2n }])
   })
 
+  it('parses a program again only if a deployment has changed more than its lines', async () => {
+    leader = await createTestLeader({ programCacheBytes: 1 })
+    onTestFinished(leader.close)
+    const failing = (n: number) => nested(n).source.replace('; }', ' / 0; }')
+    await deploy(storedModule(failing(1)))
+    leader.submit('call deep.run')
+    leader.parse()
+    await deploy(storedModule(`\n\n${failing(1)}`))
+    expect(await run('call deep.run')).toMatchObject({ code: 'division_by_zero', position: { line: 3 } })
+    await deploy(storedModule(failing(2)))
+    leader.submit('call deep.run')
+    expect(leader.jobs).toHaveLength(1)
+  })
+
   it('does not reuse an unchosen deployment for a later one with the same revision', async () => {
     leader.executor.administer(
       { type: 'modules', request: { type: 'deploy', module: READ_ONLY_BANK }, caller: ADMIN },

@@ -78,7 +78,9 @@ export class StoredPrograms {
     const text = whole && programText(whole, index, limits.programBytesMax)
     if (text === undefined)
       return failed('internal', `the module ${call.module} is incomplete; remove it and deploy it again`)
-    const program = parsed?.text === text ? parsed : this.#compiler.prepare(text)
+    const prepared = parsed?.text === text ? parsed : this.#compiler.prepare(text)
+    // A deployment leaves most programs unchanged. For a large module, parsing them again would take many seconds.
+    const program = ('shape' in prepared && cached?.program.withText?.(text)) || prepared
     if ('shape' in program) throw new NotParsed(text, program)
     if ('code' in program) return program
     this.#cache.delete(call.name)
