@@ -2,7 +2,7 @@ import type { Declaration, DeclaredIndex, DeclaredKey, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
-import { RULES } from '../diagnostics/rules.ts'
+import { LATEST, RULES } from '../diagnostics/rules.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseIncrementally } from '../parse/incremental.ts'
@@ -69,7 +69,9 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
     const lints = programs.flatMap(({ facts }) => facts.lints)
     const notes = notesOf(text, lints, literals)
     const level = syntaxLevelOf(module)
-    const { findings, ...checked } = findingsOf(module, level.release, programs, source, literals, observe)
+    // An editor shows all errors alike, so it can skip the checks that date them.
+    const first = isEditing ? LATEST : level.release
+    const { findings, ...checked } = findingsOf(module, first, programs, source, literals, observe)
     const newer = notes.flatMap(({ rule, since, ...note }) =>
       rule && since ? { ...note, ...RULES[rule], rule, since } : [],
     )

@@ -285,8 +285,10 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       const contents = storedFormOf(module, source).request
       const request = { type: 'deploy', ...contents, ...conditions, requestId: newRequestId() } as const
       const explain = async (error: unknown) => {
-        if (!(error instanceof AdminRejection) || built.length === 0) return explainOldLeader(error, request)
-        throw invalid([error.message, ...(await findUnused()).map(describeUnused)].join('\n'))
+        if (!(error instanceof DecreeError)) throw error
+        const explained = explainOldLeader(error, request)
+        if (!(error instanceof AdminRejection) || built.length === 0) throw explained
+        throw invalid([explained.message, ...(await findUnused()).map(describeUnused)].join('\n'))
       }
       const [deployed] = (await send(request, options).catch(explain)).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
@@ -378,9 +380,9 @@ function listNotes(notes: readonly Note[]): string {
   return escapeInvisible(notes.map(({ message }) => `\n  ${message}`).join(''))
 }
 
-function explainOldLeader(error: unknown, request: DeployModuleRequest): never {
-  if (!(error instanceof DecreeError) || error.message !== NO_MODULE) throw error
-  throw invalid(
+function explainOldLeader(error: DecreeError, request: DeployModuleRequest): DecreeError {
+  if (error.message !== NO_MODULE) return error
+  return invalid(
     `the leader runs a version without ${FEATURES[syntaxOf(request) ?? 'modules'].name}; upgrade all nodes first`,
   )
 }
