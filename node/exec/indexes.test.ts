@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { compileModule, limits, type Value } from '../../lang/index.ts'
-import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
+import { CATALOG_KEY, Catalog } from '../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
 import { Rows } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
@@ -235,15 +235,33 @@ describe('a lost row', () => {
 describe('limits', () => {
   const exceeded = (subject: string) => ({ code: 'limit_exceeded', subject })
 
+  /** Adding so many indexes one by one would take seconds. */
+  async function restoreIndexes(length: number): Promise<void> {
+    const textOf = (n: number) => JSON.stringify({ layout: [[`k${n}`], 'string'], columns: [1], isUnique: false })
+    const value = Catalog.encode(
+      Array.from({ length }, (_, n) => ({ id: n + 1, name: 'm.i', state: 'ready', text: textOf(n) })),
+    )
+    const entries = new Map([[CATALOG_KEY, { revision: 1, version: 0, value }]])
+    const patch = encodePatch({ revision: 1, timeMs: 1, entries, sessions: new Map() })
+    expect(await administer({ type: 'restore', chunk: { backup: 'one', entries: 1, from: 0, patch } })).toMatchObject(
+      COMMITTED,
+    )
+  }
+
   it('bound the number of indexes', async () => {
-    const definition = (n: number) => JSON.stringify({ layout: [[`k${n}`], 'string'], columns: [1], isUnique: false })
-    leader.outdatedBelow = FEATURES.calendars.level
-    for (let n = 0; n < 256; n += 1) await step('add', definition(n))
-    expect(await manage(indexRequest('add', definition(256)))).toMatchObject({ code: 'version_mismatch' })
-    leader.outdatedBelow += 1
-    for (let n = 256; n < limits.indexesMax; n += 1) await step('add', definition(n))
-    expect(leader.view.features).toContain('calendars')
+    await restoreIndexes(limits.indexesMax - 1)
+    await step('add', BY_MAIL)
     expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'limit_exceeded' })
+  })
+
+  it('allow only 256 indexes while a member runs 0.6.0', async () => {
+    await restoreIndexes(255)
+    leader.outdatedBelow = FEATURES.calendars.level
+    await step('add', BY_MAIL)
+    expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'version_mismatch' })
+    leader.outdatedBelow += 1
+    await step('add', BY_TAG)
+    expect(leader.view.features).toContain('calendars')
   })
 
   it("bound a record's entries in all indexes together, and the size of its values", async () => {
