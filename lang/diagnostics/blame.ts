@@ -30,7 +30,7 @@ export function languageError(fault: TokenError, text: string, withExcerpt: bool
   const offset = offsetOf(fault, text)
   if (offset === undefined) return new LanguageError(code, message, { limit, parameter, indexHash })
   const position = positionAt(text, offset)
-  const other = formatLine(alsoAt === undefined ? position : positionAt(text, tokenOffsets(text)[alsoAt] ?? 0))
+  const other = formatLine(alsoAt === undefined ? position : tokenPosition(text, alsoAt))
   const sentence = withPosition(
     other === formatLine(position) ? message : `${message}; the other one is at ${other}`,
     position,

@@ -1,7 +1,7 @@
 // A module in several files is compiled and stored as one text. Earlier releases accept that text, because everything
 // that joining adds is a comment.
 import { LanguageError, SourceTextError } from '../errors.ts'
-import { headerOf } from '../parse/header.ts'
+import { HEADER_TOKENS, headerOf } from '../parse/header.ts'
 import { scan } from '../parse/scan.ts'
 import { FILE_MARKER, filesIn, positionAt, withPosition } from '../source.ts'
 
@@ -49,7 +49,7 @@ export function fileEnds(text: string): readonly number[] {
   let tokens = 0
   return files.slice(0, -1).map(({ start, end }) => {
     try {
-      tokens += scan(header + text.slice(start, end)).tokens - scan(header).tokens
+      tokens += scan(header + text.slice(start, end)).tokens - HEADER_TOKENS
       return tokens
     } catch (error) {
       if (!(error instanceof SourceTextError) || error.offset === undefined) throw error

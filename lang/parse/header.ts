@@ -1,5 +1,8 @@
 import { isWordStart, wordEnd } from './literal-text.ts'
 
+/** The number of tokens in `module name;`. */
+export const HEADER_TOKENS = 3
+
 /**
  * Whether the text is a module, that is, whether it begins with `module` followed by another word. The test is
  * unambiguous, because no statement can begin that way.

@@ -1,12 +1,11 @@
 import type { ModuleNode } from '../ast.ts'
 import { Lru } from '../lru.ts'
 import { splitDeclarations } from './declarations.ts'
+import { HEADER_TOKENS } from './header.ts'
 import { type ParseOutcome, parseShape, startRule } from './parse.ts'
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 import { tokensOf } from './tokens.ts'
 
-/** The number of tokens in `module name;`. */
-const HEADER_TOKENS = 3
 /** The estimated size of a syntax tree per token. */
 const TOKEN_BYTES = 100
 const parsed = new Lru<ParseOutcome>(64 * 1024 * 1024)

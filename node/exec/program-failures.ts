@@ -117,7 +117,7 @@ export class ProgramFailures {
 }
 
 const KEPT_MS = 3_600_000
-/** These two limits leave room for every program of two modules of the largest size. */
+/** Each limit is about twice the number of programs in the largest module. */
 const SITES_MAX = 2_000
 const LABELS_MAX = 2_000
 /** No program has this name, because it contains no dot. */

@@ -10,7 +10,7 @@ export function storedFormOf(module: Module, source: string): { request: DeployM
   const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))
   const description = descriptionOf(module)
   const plain = { name: module.name, source, description, programs, indexes: [], hash: '', deployedMs: 0 }
-  // The limits include the fields that the leader sets.
+  // The limits include the fields that the leader sets. An index's id takes at most two bytes, as 128 does.
   const added = { hash: '0'.repeat(64), deployedMs: Date.now(), indexes: module.indexes.map(() => 128) }
   const sizeOf = (stored: StoredModule) => StoredModule.encode({ ...stored, ...added }).finish().byteLength
   const { exportsMax, sourceBytesMax, storedBytesMax } = MODULE_LIMITS.unpacked

@@ -65,7 +65,7 @@ export async function compileFile(file: string, encoding?: string, isStrict = fa
   let text = ''
   try {
     text = readSource(file, encoding)
-    if (!isModule(text) && !isDirectory(file)) return { problems: locate(file, text, 'note', compile(text).notes) }
+    if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileCached(text)
     const problems = moduleProblems(file, text, module, isStrict)
     return module.notes.length + module.errors.size > 0
