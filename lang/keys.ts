@@ -74,7 +74,7 @@ export const HIDDEN_OWNER = '\0'
 
 /**
  * A special expiry time that marks a key as being deleted. A key that owns many others, such as a lease, takes several
- * transactions to delete (see `node/exec/owner-deletion.ts`).
+ * transactions to delete (see `node/exec/expiry/owner-deletion.ts`).
  *
  * The mark is part of the entry, so it survives leader changes, snapshots and backups. The value 1 puts marked keys at
  * the front of the expiry index.

@@ -3,13 +3,13 @@ import type { IndexGap } from '../../lang/indexes/gaps.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
-import type { AccessRules } from './access.ts'
-import type { NearLimit } from './heavy-programs.ts'
+import type { AccessRules } from './admission/access.ts'
+import type { NearLimit } from './monitoring/heavy-programs.ts'
+import type { LogFailure, ProgramFailures } from './monitoring/program-failures.ts'
 import type { ExecutorOptions } from './options.ts'
-import type { LogFailure, ProgramFailures } from './program-failures.ts'
-import type { RedactedFailure, RedactionContext } from './redaction.ts'
+import type { RedactedFailure, RedactionContext } from './programs/redaction.ts'
+import type { StoredPrograms } from './programs/stored-programs.ts'
 import type { Respond, Response } from './requests.ts'
-import type { StoredPrograms } from './stored-programs.ts'
 
 /** A member that might not support a feature. Either its version is too old, or it has not reported its version yet. */
 export interface LaggingMember {

@@ -1,14 +1,14 @@
 import type { Tokens } from '../access/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import type { ReadView } from '../store/index.ts'
-import { latestTokens } from './access.ts'
+import { latestTokens } from './admission/access.ts'
+import { KeyExpiry } from './expiry/key-expiry.ts'
 import type { Batch } from './host.ts'
-import { KeyExpiry } from './key-expiry.ts'
-import { type HeldResponse, Layers } from './layers.ts'
-import { WaitingReads } from './reads.ts'
-import { latestRestore, type Restore } from './restore-record.ts'
-import type { Deployment } from './stored-programs.ts'
-import { WaitEstimator } from './wait-estimator.ts'
+import { type HeldResponse, Layers } from './pending/layers.ts'
+import { WaitingReads } from './pending/waiting-reads.ts'
+import type { Deployment } from './programs/stored-programs.ts'
+import { WaitEstimator } from './scheduling/wait-estimator.ts'
+import { latestRestore, type Restore } from './sessions/restore-progress.ts'
 
 type Waiting = Pick<HeldResponse, 'respond'>
 

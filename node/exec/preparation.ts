@@ -1,11 +1,11 @@
 import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
-import type { Compiler } from './compiler.ts'
-import { type Parked, ParkedWork } from './parking.ts'
-import type { WaitingWork, Work } from './queue.ts'
-import { PARSER_EXITED, validateRequest } from './rejections.ts'
+import { PARSER_EXITED, validateRequest } from './admission/rejections.ts'
+import type { Compiler } from './programs/compiler.ts'
+import { requestBytes } from './programs/run-program.ts'
 import type { Request, Respond, Response } from './requests.ts'
-import { requestBytes } from './run.ts'
-import type { WaitingRoom } from './waiting-room.ts'
+import { type Parked, ParkedWork } from './scheduling/parser-queue.ts'
+import type { WaitingRoom } from './scheduling/queue-capacity.ts'
+import type { WaitingWork, Work } from './scheduling/work-queue.ts'
 
 /** The executor operations that `Preparation` uses. */
 export interface PreparationHost {

@@ -26,7 +26,7 @@ import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import { writeEntry } from '../codec/value-writer.ts'
 import type { Backing } from '../core/index.ts'
 import type { NamedCall, ProgramCall, Request, Response } from '../exec/requests.ts'
-import { decodeResultKind } from '../exec/results.ts'
+import { decodeResultKind } from '../exec/sessions/result-encoding.ts'
 import { kindOfText, textOfKind } from '../released/program-text.ts'
 
 /** The version of the protocol for forwarding requests. */

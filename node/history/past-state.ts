@@ -63,7 +63,7 @@ export class PastState {
 
   /**
    * Returns the keys whose deletion was in progress at `this.revision`. A key that owns other keys can take several
-   * transactions to delete (see `node/exec/owner-deletion.ts`).
+   * transactions to delete (see `node/exec/expiry/owner-deletion.ts`).
    */
   markedOwners(): ReadonlySet<string> {
     const candidates = [...this.#view.expiring(BEING_DELETED_EXPIRY), ...this.#wasMarked.keys()]

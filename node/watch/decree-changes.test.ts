@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { KeyChange } from '../../proto/gen/decree/v1/store.ts'
-import { Layer } from '../exec/layers.ts'
+import { Layer } from '../exec/pending/layers.ts'
 import { HistoryWindow } from '../history/index.ts'
 import { encodePatch } from '../store/index.ts'
 import { DecreeChanges } from './decree-changes.ts'

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { openLocal } from '../../client/local.ts'
 import { legacySubject } from '../../client/released/errors.ts'
 import { compile } from '../../lang/index.ts'
-import { decodeResult, encodeResult } from '../../node/exec/results.ts'
-import { failureOf } from '../../node/exec/run.ts'
+import { failureOf } from '../../node/exec/programs/run-program.ts'
+import { decodeResult, encodeResult } from '../../node/exec/sessions/result-encoding.ts'
 
 const MODULE = `module m;
 program half(n: int): int { return n / 2; }

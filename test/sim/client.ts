@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
-import { scopedSession } from '../../node/exec/own-session.ts'
+import { scopedSession } from '../../node/exec/sessions/scoped-session.ts'
 import type { Random } from '../support/random.ts'
 import type { WorkloadCall } from '../workload/workload.ts'
 import { Failure } from './failure.ts'

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Engine } from '../../node/engine/engine.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
-import { withScopedSession } from '../../node/exec/own-session.ts'
+import { withScopedSession } from '../../node/exec/sessions/scoped-session.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 

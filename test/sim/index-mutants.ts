@@ -1,8 +1,8 @@
 import type { Mutant } from './mutants.ts'
 
 const UPKEEP = 'lang/runtime/index-upkeep.ts'
-const STEPS = 'node/exec/index-steps.ts'
-const WRITES = 'node/exec/index-writes.ts'
+const STEPS = 'node/exec/indexes/index-steps.ts'
+const WRITES = 'node/exec/indexes/index-writes.ts'
 const COUNTERS = 'lang/indexes/counters.ts'
 const READER = 'lang/runtime/index-reader.ts'
 
@@ -10,7 +10,7 @@ const READER = 'lang/runtime/index-reader.ts'
 export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'expiry leaves the entries',
-    'node/exec/key-expiry.ts',
+    'node/exec/expiry/key-expiry.ts',
     'for (const [hidden, value] of upkeep) layers.put(hidden, { revision, version: 0, value })',
     '',
   ),
@@ -20,7 +20,12 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     'state.writeEntry(entry, null, ',
     "index.state === 'ready' && state.writeEntry(entry, null, ",
   ),
-  mutant('the catalog stays cached', 'node/exec/layers.ts', 'if (key === CATALOG_KEY) this.#indexes = null', ''),
+  mutant(
+    'the catalog stays cached',
+    'node/exec/pending/layers.ts',
+    'if (key === CATALOG_KEY) this.#indexes = null',
+    '',
+  ),
   mutant(
     "a write during a build deletes a duplicate's entry",
     UPKEEP,
@@ -48,7 +53,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   if (holder === undefined || holder === key) return`,
   ),
   mutant('a build accepts duplicates', STEPS, 'if (holder !== undefined && ', 'if (false && '),
-  mutant('a token without read access sees no old value', 'node/exec/layers.ts', ' || isIndexed(key)', ''),
+  mutant('a token without read access sees no old value', 'node/exec/pending/layers.ts', ' || isIndexed(key)', ''),
   mutant(
     'a build skips a record',
     STEPS,
@@ -57,7 +62,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a scan skips the values of a unique index',
-    'node/exec/layers.ts',
+    'node/exec/pending/layers.ts',
     'index?.definition.isUnique === false',
     'index !== undefined',
   ),
@@ -78,16 +83,16 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   mutant("a writer ignores the recount's last entry", COUNTERS, 'recount.position) <= 0', 'recount.position) < 0'),
   mutant(
     'a recount repeats an entry',
-    'node/exec/recount.ts',
+    'node/exec/indexes/recount.ts',
     'successorKey(first + saved.position)',
     'first + saved.position',
   ),
   mutant('a changed addend is ignored', UPKEEP, ' && value === entryValue(index, key, before)', ''),
   mutant('a step forgets its earlier changes to a counter', WRITES, 'this.#planned.set(key, value)', ''),
-  mutant('a removal leaves the counters', 'node/exec/manage-indexes.ts', "after < '$'", 'false'),
+  mutant('a removal leaves the counters', 'node/exec/admin/manage-indexes.ts', "after < '$'", 'false'),
   mutant(
     "a count does not wait for an owner's deletion",
-    'node/exec/owner-deletion.ts',
+    'node/exec/expiry/owner-deletion.ts',
     ' || mayOwnUnder(view, owner, prefix)',
     '',
   ),
@@ -96,7 +101,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index: a backup receives the intermediate values of a counter',
     changes: [
-      { file: 'node/exec/layers.ts', from: 'replaced.revision !== entry.revision', to: 'true' },
+      { file: 'node/exec/pending/layers.ts', from: 'replaced.revision !== entry.revision', to: 'true' },
       { file: 'node/watch/decree-changes.ts', from: 'intermediate.has(change)', to: 'false' },
     ],
   },

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutants.ts'
 
 const SCHEDULER = 'node/watch/live.ts'
-const RECORDER = 'node/exec/read-recorder.ts'
+const RECORDER = 'node/exec/programs/record-read-set.ts'
 
 /** Deliberate bugs in live queries. Run them with `--mutants live:`. */
 export const LIVE_MUTANTS: readonly Mutant[] = [

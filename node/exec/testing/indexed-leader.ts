@@ -7,7 +7,7 @@ import { IndexReport, type IndexRequest } from '../../../proto/gen/decree/v1/sto
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
 import { callerWith, type Token } from '../../access/index.ts'
 import { DamagedRowError } from '../../store/index.ts'
-import type { AdminRequest } from '../administer.ts'
+import type { AdminRequest } from '../admin/administer.ts'
 import type { Respond, Response } from '../requests.ts'
 import { createTestLeader, type TestLeader } from './lead.ts'
 

@@ -2,10 +2,10 @@ import { type ParseJob, parseShape } from '../../../lang/index.ts'
 import type { Config } from '../../core/index.ts'
 import { kindOfText } from '../../released/program-text.ts'
 import { openMemoryStore, type ReadView } from '../../store/index.ts'
-import { Executor } from '../executor.ts'
+import { Executor } from '../cluster/executor.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { ExecutorOptions } from '../options.ts'
-import type { RedactedFailure } from '../redaction.ts'
+import type { RedactedFailure } from '../programs/redaction.ts'
 import type { Response } from '../requests.ts'
 
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: '00000000000000aa', address: '127.0.0.1:1' }] }

@@ -1,5 +1,5 @@
 import type { ParseJob, ParseOutcome } from '../../../lang/index.ts'
-import { Executor } from '../executor.ts'
+import { Executor } from '../cluster/executor.ts'
 
 import type { ExecutorHost, LaggingMember } from '../host.ts'
 import type { ExecutorOptions } from '../options.ts'

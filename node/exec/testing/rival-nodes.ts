@@ -1,5 +1,5 @@
 import { decodePatch } from '../../store/index.ts'
-import { Executor } from '../executor.ts'
+import { Executor } from '../cluster/executor.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { Request, Response } from '../requests.ts'
 import { MergedView } from './merged-view.ts'

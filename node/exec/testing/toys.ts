@@ -11,7 +11,7 @@ import {
   type Value,
 } from '../../../lang/index.ts'
 import type { Entry } from '../../store/index.ts'
-import type { Programs } from '../compiler.ts'
+import type { Programs } from '../programs/compiler.ts'
 
 /**
  * A toy language with a short statement for each possible program outcome. Statements are separated by `;`, and `$name`

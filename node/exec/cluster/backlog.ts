@@ -1,0 +1,84 @@
+import type { Postponement } from '../execute-request.ts'
+import type { ExecutorOptions } from '../options.ts'
+import { requestBytes } from '../programs/run-program.ts'
+import { WaitingRoom } from '../scheduling/queue-capacity.ts'
+import { type WaitingWork, type Work, WorkQueue } from '../scheduling/work-queue.ts'
+
+/** The interval between attempts to execute a request that needs a damaged row. */
+const DAMAGE_RETRY_MS = 30
+
+/** The requests that wait to be executed. */
+export class Backlog {
+  /** Limits both queues, together with the requests that wait for the parser. */
+  readonly room: WaitingRoom
+  /** Requests that need only a leader with time and space for them. */
+  readonly ready: WorkQueue
+  /** Requests that wait until an owner or overdue keys have been deleted, or until a row has been repaired. */
+  readonly #blocked: WorkQueue
+  /** When to retry the requests that wait for a repair. Infinity if there are none. */
+  #retryAtMs = Number.POSITIVE_INFINITY
+  /** Whether a blocked request waits for the next batch. */
+  #awaitsBatch = false
+
+  constructor({ queueMax, queueBytesMax }: ExecutorOptions) {
+    this.room = new WaitingRoom(queueMax, queueBytesMax)
+    this.ready = new WorkQueue(this.room)
+    this.#blocked = new WorkQueue(this.room)
+  }
+
+  /** Adds a new request. Returns false if too many are waiting. */
+  add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
+    const [queue, bytes] = [this.#queueFor(why, nowMs), requestBytes(request)]
+    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) return false
+    queue.push({ request, respond, program, bytes, parsed: null })
+    return true
+  }
+
+  /**
+   * Returns a request that was taken from `ready`. If the batch was full, the request keeps its place. Otherwise it goes
+   * to the back, to avoid holding up other requests.
+   */
+  putBack(work: WaitingWork, why: Postponement, nowMs: number): void {
+    if (why.type === 'full') this.ready.putBack(work)
+    else this.#requeue(work, this.#queueFor(why, nowMs))
+  }
+
+  /** Gives all blocked requests another attempt. */
+  unblock(): void {
+    for (const work of this.#blocked.takeAll()) this.#requeue(work, this.ready)
+  }
+
+  /** Calls `unblock` if a repair may have finished by now. */
+  retryIfDue(nowMs: number): void {
+    if (nowMs < this.#retryAtMs) return
+    this.#retryAtMs = Number.POSITIVE_INFINITY
+    this.unblock()
+  }
+
+  /** Call this when a new batch begins. */
+  retryInNewBatch(): void {
+    if (this.#awaitsBatch) this.unblock()
+    this.#awaitsBatch = false
+  }
+
+  takeExpired(nowMs: number): readonly WaitingWork[] {
+    return [...this.#blocked.takeExpired(nowMs), ...this.ready.takeExpired(nowMs)]
+  }
+
+  takeAll(): readonly WaitingWork[] {
+    return [...this.#blocked.takeAll(), ...this.ready.takeAll()]
+  }
+
+  /** Chooses a request's queue, and schedules a retry if the request needs one. */
+  #queueFor(why: Postponement, nowMs: number): WorkQueue {
+    if (why.type !== 'blocked') return this.ready
+    if (why.by === 'damage') this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + DAMAGE_RETRY_MS)
+    if (why.by === 'overdue') this.#awaitsBatch = true
+    return this.#blocked
+  }
+
+  #requeue(work: WaitingWork, queue: WorkQueue): void {
+    this.room.reenter(work.request.session, work.bytes)
+    queue.push(work)
+  }
+}
