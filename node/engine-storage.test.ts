@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { Write } from './core/index.ts'
 import { storageOf } from './engine-storage.ts'
 import { EVENT_LOOP } from './shared/event-loop.ts'
-import { type ChunkRead, decodeChunk } from './store/chunk.ts'
+import { type ChunkRead, decodeChunk } from './store/format/chunk.ts'
 import { createStorage, openMemoryStore, openStore } from './store/index.ts'
 import { merge } from './store/testing/conformance.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Write } from '../core/index.ts'
 import { Checkpointer, type CheckpointerOptions, recover } from './checkpointer.ts'
-import { MemoryTables } from './memory-tables.ts'
+import { MemoryTables } from './memory/memory-tables.ts'
 import type { RowChange, Tables } from './tables.ts'
 import { marks, merge } from './testing/conformance.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'

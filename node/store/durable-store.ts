@@ -2,10 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { adoptionOf } from './adoption.ts'
 import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
-import { type ChunkRead, readChunk } from './chunk.ts'
-import { positionOf } from './cursor.ts'
 import {
   closedError,
   ReplacedError,
@@ -15,12 +12,15 @@ import {
   unreadable,
   WriteError,
 } from './errors.ts'
-import type { OfferedFile, ReceivedFile } from './file-transfer.ts'
-import type { MergedRows } from './merged-rows.ts'
-import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
+import { type ChunkRead, readChunk } from './format/chunk.ts'
+import { positionOf } from './format/cursor.ts'
 import type { OpenStorage, Storage } from './storage.ts'
 import type { IdentityWrite, ReadView, Restored, Usage } from './store.ts'
 import { type Pausable, runInTurns } from './tables.ts'
+import { adoptionOf } from './transfer/adoption.ts'
+import type { OfferedFile, ReceivedFile } from './transfer/file-transfer.ts'
+import type { MergedRows } from './transfer/merged-rows.ts'
+import { type StoreSnapshot, takeSnapshot } from './transfer/snapshot.ts'
 import { STORE_ID_BYTES } from './wal/frame.ts'
 
 export interface DurableStoreOptions extends CheckpointerOptions {

@@ -1,8 +1,5 @@
-export type { Backend, OpenBackend, Pair } from './backend.ts'
-export { createStorage } from './backend-storage.ts'
 export type { ComparisonResult, UnequalRow } from './checked/compare-rows.ts'
 export { mergeCopies, withoutSlotsUpTo } from './checked/damage.ts'
-export type { ChunkRead } from './chunk.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,
@@ -14,14 +11,7 @@ export {
   unlessDamaged,
   WriteError,
 } from './errors.ts'
-export type { ReceivedFile } from './file-transfer.ts'
-export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
-export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
-export { Salvage } from './lmdb/salvage.ts'
-export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
-export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'
-export type { MergeObserver } from './merge-observer.ts'
-export type { MergedRows } from './merged-rows.ts'
+export type { ChunkRead } from './format/chunk.ts'
 export {
   decodePatch,
   encodePatch,
@@ -32,12 +22,26 @@ export {
   visibleReplaced,
   writeEntry,
   writeEntryFields,
-} from './patch.ts'
+} from './format/patch.ts'
+export {
+  decodeEntryMetadata,
+  decodeSession,
+  type Entry,
+  encodeSession,
+  type Session,
+  withAttributes,
+} from './format/rows.ts'
+export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
+export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
+export { Salvage } from './lmdb/salvage.ts'
+export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
+export type { Backend, OpenBackend, Pair } from './memory/backend.ts'
+export { createStorage } from './memory/backend-storage.ts'
+export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory/memory-store.ts'
+export type { MergeObserver } from './merged/merge-observer.ts'
 export { placeOf as redisPlaceOf } from './redis/connection.ts'
 export { markRedisDataDamaged, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'
 export { openRedisStore, redisStorage } from './redis/storage.ts'
-export { decodeEntryMetadata, decodeSession, type Entry, encodeSession, type Session, withAttributes } from './rows.ts'
-export { hashState, type StoreSnapshot } from './snapshot.ts'
 export { type OpenStorage, type Storage, type StorageUsage, UNMEASURED } from './storage.ts'
 export type {
   IdentityWrite,
@@ -56,4 +60,7 @@ export {
   type Tables,
   textOf,
 } from './tables.ts'
+export type { ReceivedFile } from './transfer/file-transfer.ts'
+export type { MergedRows } from './transfer/merged-rows.ts'
+export { hashState, type StoreSnapshot } from './transfer/snapshot.ts'
 export type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'

@@ -6,22 +6,21 @@ import { assert } from '../core/assert.ts'
 import type { Config, Write } from '../core/index.ts'
 import { assertMarks, assertPromise, assertVote, voteOf } from '../core/invariants.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { newestSlotIn } from './changed-keys.ts'
 import { Damage } from './checked/damage.ts'
-import { type Chunk, decodeChunk } from './chunk.ts'
-import { CollectedRevision } from './collected.ts'
-import { coveredBy, rangesOf } from './cursor.ts'
-import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
-import type { MergeObserver } from './merge-observer.ts'
-import { type MergedRows, mergedRows } from './merged-rows.ts'
-import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
-import { PendingPatches } from './pending-patches.ts'
+import { type Chunk, decodeChunk } from './format/chunk.ts'
+import { coveredBy, rangesOf } from './format/cursor.ts'
+import { decodeWrite, encodeWrite } from './format/log-record.ts'
+import { type NodeState, readState, type StoreLog, stateChange } from './format/node-state.ts'
+import { decodePatch, type Patch, type PatchEntry } from './format/patch.ts'
+import { decodeEntryMetadata, type Entry, withAttributes } from './format/rows.ts'
+import { newestSlotIn } from './merged/changed-keys.ts'
+import { CollectedRevision } from './merged/collected-revision.ts'
+import { Entries } from './merged/entries.ts'
+import type { MergeObserver } from './merged/merge-observer.ts'
+import { PendingPatches } from './merged/pending-patches.ts'
+import { Sessions } from './merged/sessions.ts'
 import { RecentDecrees } from './recent-decrees.ts'
-import { decodeWrite, encodeWrite } from './record.ts'
-import { decodeEntryMetadata, type Entry, withAttributes } from './rows.ts'
-import { Sessions } from './sessions.ts'
-import { type NodeState, readState, type StoreLog, stateChange } from './state.ts'
 import type { IdentityWrite, ReadView, Restored } from './store.ts'
 import {
   type FrozenRows,
@@ -32,6 +31,7 @@ import {
   type Snapshot,
   type Tables,
 } from './tables.ts'
+import { type MergedRows, mergedRows } from './transfer/merged-rows.ts'
 
 type ChunkWrite = Extract<Write, { type: 'chunk' }>
 

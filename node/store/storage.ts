@@ -1,5 +1,5 @@
-import type { FileTransfer } from './file-transfer.ts'
 import type { Tables } from './tables.ts'
+import type { FileTransfer } from './transfer/file-transfer.ts'
 import type { LogPlace } from './wal/log.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { decodeEntry } from './rows.ts'
-import type { StoreSnapshot } from './snapshot.ts'
+import { decodeEntry } from './format/rows.ts'
 import { describeStores, marks, merge } from './testing/conformance.ts'
+import type { StoreSnapshot } from './transfer/snapshot.ts'
 
 function read(snapshot: StoreSnapshot): readonly (readonly [key: string, value: unknown])[] {
   const found: [string, unknown][] = []

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { CHUNK_ROWS_SEEN_MAX, decodeChunk } from './chunk.ts'
+import { CHUNK_ROWS_SEEN_MAX, decodeChunk } from './format/chunk.ts'
 import { hashState, openMemoryStore } from './index.ts'
 import { chunks, describeStores, hashOf, marks, merge, type PatchParts, result } from './testing/conformance.ts'
 

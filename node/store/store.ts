@@ -1,7 +1,7 @@
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { FeatureName } from '../../proto/wire/features.ts'
 import type { Config, DurableState, NodeId } from '../core/index.ts'
-import type { Entry, Session } from './rows.ts'
+import type { Entry, Session } from './format/rows.ts'
 import type { StorageUsage } from './storage.ts'
 
 /**

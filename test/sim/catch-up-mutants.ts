@@ -1,13 +1,13 @@
 import type { Edit, Mutant } from './mutants.ts'
 
-const TABLE = 'node/store/merged-table.ts'
+const TABLE = 'node/store/merged/merged-table.ts'
 const OVERLAY = 'node/store/state-overlay.ts'
-const ADOPTION = 'node/store/adoption.ts'
+const ADOPTION = 'node/store/transfer/adoption.ts'
 
 /** Deliberate bugs in the lists of changed keys, and in the copy of a data file. Run them with `--mutants catch-up:`. */
 export const CATCH_UP_MUTANTS: readonly Mutant[] = [
   mutant('deleted keys are not listed', [TABLE, 'if (value.slot > this.#floor) this', 'if (isLiving) this']),
-  mutant('a dropped list is still relied on', ['node/store/changed-keys.ts', 'dropped?.newestSlot ?? 0', '0']),
+  mutant('a dropped list is still relied on', ['node/store/merged/changed-keys.ts', 'dropped?.newestSlot ?? 0', '0']),
   mutant('lists are relied on below the floor', [
     TABLE,
     'this.changedKeys.since, this.#floor',

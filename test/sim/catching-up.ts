@@ -1,7 +1,7 @@
 // A fault and checks for the snapshots with which a node catches up.
 import { compareKeys } from '../../lang/values.ts'
+import { slotOf } from '../../node/store/format/rows.ts'
 import type { Store } from '../../node/store/index.ts'
-import { slotOf } from '../../node/store/rows.ts'
 import { type Rows, type Tables, textOf } from '../../node/store/tables.ts'
 import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'

@@ -1,7 +1,7 @@
 import { isOfKind } from '../../node/codec/session-name.ts'
 import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
 import { recover } from '../../node/store/checkpointer.ts'
-import { readState } from '../../node/store/state.ts'
+import { readState } from '../../node/store/format/node-state.ts'
 import { Framing, HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import { SegmentLogPlace } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'

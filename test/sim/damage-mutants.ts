@@ -10,7 +10,7 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('outdated row accepted', CHECKED, 'value, sealed) ? value : null', 'value, sealed) ? value : value'),
   mutant(
     'row treated as absent',
-    'node/store/merged-table.ts',
+    'node/store/merged/merged-table.ts',
     'bytes = unknownIfCorrupt(thrown)',
     'bytes = undefined',
   ),
@@ -32,9 +32,9 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('sync mark ignored', 'node/store/wal/segments.ts', 'if (synced > sequence)', 'if (false)'),
   mutant('witness ignored', 'node/engine/continuity.ts', 'standing.witnessed > progress', 'false'),
   // The readable data can be backed up.
-  mutant('backup omits a row silently', 'node/store/snapshot.ts', 'onDamaged(textOf(key))', 'undefined'),
+  mutant('backup omits a row silently', 'node/store/transfer/snapshot.ts', 'onDamaged(textOf(key))', 'undefined'),
   // A repair restores the current content of a row.
-  mutant('row replaced by an older write', 'node/store/entries.ts', 'if (isNewest) return', 'return'),
+  mutant('row replaced by an older write', 'node/store/merged/entries.ts', 'if (isNewest) return', 'return'),
   mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),
   mutant(
     'copies with gaps never combined',

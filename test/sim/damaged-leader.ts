@@ -1,5 +1,5 @@
-import type { StoreSnapshot } from '../../node/store/snapshot.ts'
 import { textOf } from '../../node/store/tables.ts'
+import type { StoreSnapshot } from '../../node/store/transfer/snapshot.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import { leaderOf } from './member-faults.ts'

@@ -1,9 +1,9 @@
 import type { FileTable } from '../../node/store/checked/checksum.ts'
-import type { FileTransfer } from '../../node/store/file-transfer.ts'
-import { MemoryTables } from '../../node/store/memory-tables.ts'
-import { readState } from '../../node/store/state.ts'
+import { readState } from '../../node/store/format/node-state.ts'
+import { MemoryTables } from '../../node/store/memory/memory-tables.ts'
 import type { OpenStorage, Storage } from '../../node/store/storage.ts'
 import { type Row, TABLES, type Tables } from '../../node/store/tables.ts'
+import type { FileTransfer } from '../../node/store/transfer/file-transfer.ts'
 import type { LogPlace } from '../../node/store/wal/log.ts'
 import {
   type SegmentFiles,

@@ -1,8 +1,8 @@
 // The simulated transfer of a data file to a new node, and the faults that disturb it.
 import type { MemberRequest } from '../../node/engine/members.ts'
 import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
-import type { OfferedFile, ReceivedFile } from '../../node/store/file-transfer.ts'
 import type { Tables } from '../../node/store/tables.ts'
+import type { OfferedFile, ReceivedFile } from '../../node/store/transfer/file-transfer.ts'
 import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
 import type { Machine } from './machine.ts'

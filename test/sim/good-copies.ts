@@ -1,4 +1,4 @@
-import { positionOf } from '../../node/store/cursor.ts'
+import { positionOf } from '../../node/store/format/cursor.ts'
 import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 

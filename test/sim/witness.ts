@@ -4,8 +4,8 @@ import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
 import type { MemberBody } from '../../node/peer/index.ts'
 import { FILE_TABLES } from '../../node/store/checked/checksum.ts'
-import { decodeChunk } from '../../node/store/chunk.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
+import { decodeChunk } from '../../node/store/format/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
 /**

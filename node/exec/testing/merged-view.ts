@@ -1,8 +1,8 @@
 import { compareKeys, type ScanRange } from '../../../lang/index.ts'
 import { naiveScan, ownedBy } from '../../../lang/testing/scanned.ts'
 import type { FeatureName } from '../../../proto/wire/features.ts'
-import { addFeaturesOf } from '../../store/entries.ts'
 import { decodePatch, type Entry, type ReadView, type RecordCounts, type Session } from '../../store/index.ts'
+import { addFeaturesOf } from '../../store/merged/entries.ts'
 
 /** An in-memory fake of a store's readable state, built by applying decrees in slot order. */
 export class MergedView implements ReadView {

@@ -2,9 +2,9 @@ import { compareKeys } from '../../../lang/values.ts'
 import { EncodedChunk } from '../../../proto/gen/decree/v1/record.ts'
 import { isKnownFormat } from '../../../proto/wire/entries-format.ts'
 import { readUntrusted } from '../../codec/encoded-value.ts'
-import { cursorOf, type KeyRange, type Position, rangesOf } from '../cursor.ts'
-import type { MergedTable } from '../merged-table.ts'
-import { decodeEntry, decodeSession, encodeEntry, encodeSession, isDeadRow, slotOf } from '../rows.ts'
+import { cursorOf, type KeyRange, type Position, rangesOf } from '../format/cursor.ts'
+import { decodeEntry, decodeSession, encodeEntry, encodeSession, isDeadRow, slotOf } from '../format/rows.ts'
+import type { MergedTable } from '../merged/merged-table.ts'
 
 type Table = Position['table']
 

@@ -1,5 +1,5 @@
 import { StoreError } from '../errors.ts'
-import { readState, STATE_KEY } from '../state.ts'
+import { readState, STATE_KEY } from '../format/node-state.ts'
 import { forEachTable, isUnknownRow, type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
 import {
   type FileChange,

@@ -11,7 +11,7 @@ import {
   statSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { OWNER_ONLY, syncDirectory } from '../directory.ts'
+import { OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
 import type { TableBytes } from '../tables.ts'
 
 /** lmdb's name for its data file. */

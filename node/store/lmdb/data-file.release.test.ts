@@ -6,8 +6,8 @@ import { nextTurn } from '../../../proto/util/timers.ts'
 import { Random } from '../../../test/support/random.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { appendChecksum } from '../checked/checksum.ts'
+import { encodeEntry } from '../format/rows.ts'
 import { openLmdbStore, type Store, TooManySnapshotsError, unlessDamaged } from '../index.ts'
-import { encodeEntry } from '../rows.ts'
 import { accepted, decree, marks, merge, type PatchParts } from '../testing/conformance.ts'
 import {
   changeFile,

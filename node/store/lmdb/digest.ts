@@ -1,7 +1,7 @@
 import { createReadStream, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { syncDirectory } from '../directory.ts'
+import { syncDirectory } from '../directory/directory.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import { COPY_DIRECTORY, DATA_FILE } from './compaction.ts'
 

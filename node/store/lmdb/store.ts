@@ -13,11 +13,11 @@ import {
   prepareDirectory,
   restrictToOwner,
   SPACE_CHECK_FILE,
-} from '../directory.ts'
+} from '../directory/directory.ts'
+import { isLockFile, type Lock, lockDirectory } from '../directory/lock.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
-import { isLockFile, type Lock, lockDirectory } from '../lock.ts'
-import { readState, type StoreLog } from '../state.ts'
+import { readState, type StoreLog } from '../format/node-state.ts'
 import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
 import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync, segmentFile } from '../wal/files.ts'
 import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'

@@ -1,6 +1,6 @@
 import { StoreError } from '../errors.ts'
-import { MemoryTables } from '../memory-tables.ts'
-import type { LogRange } from '../record-log.ts'
+import { MemoryTables } from '../memory/memory-tables.ts'
+import type { LogRange } from '../memory/record-log.ts'
 import { type RowChange, TABLES, type Table } from '../tables.ts'
 import type { Connection, Reply } from './connection.ts'
 import { LOG, tableKey } from './scripts.ts'

@@ -2,7 +2,7 @@ import { closeSync, constants, existsSync, fdatasync, fstatSync, openSync, readF
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { later } from '../../../proto/util/timers.ts'
-import { OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
+import { OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 
 export const SYNC_MARK_FILE = 'journal-synced'
 
