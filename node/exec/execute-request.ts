@@ -251,7 +251,7 @@ function recordClaim(leaderState: LeaderState, request: Request, claim: Claim, c
 
 /**
  * Handles the deletion of an owner (such as a lease) that has too many attached keys to delete in one transaction. The
- * transaction only marks the owner as being deleted (see `owner-deletion.ts`). `KeyExpiry` later deletes the attached
+ * transaction only marks the owner as being deleted (see `expiry/owner-deletion.ts`). `KeyExpiry` later deletes the attached
  * keys, and then the owner.
  */
 function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: ExecutorOptions): Execution {

@@ -23,7 +23,7 @@ export interface LaggingMember {
 }
 
 /**
- * Returns null if the whole cluster supports the given feature level (see features.ts). Otherwise returns one of:
+ * Returns null if the whole cluster supports the given feature level (see admission/features.ts). Otherwise returns one of:
  * - A member whose software may be too old.
  * - The name of a storage backend that does not support the level.
  */

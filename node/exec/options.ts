@@ -105,7 +105,7 @@ export interface ExecutorOptions {
   readonly expiredMax: number
   /**
    * Maximum number of owned keys that one decree deletes when their owner expires. A larger deletion takes several
-   * decrees, and removes the owner last (see `owner-deletion.ts`). Default 4,000, which is about 40 ms of work.
+   * decrees, and removes the owner last (see `expiry/owner-deletion.ts`). Default 4,000, which is about 40 ms of work.
    */
   readonly ownedMax: number
   /**

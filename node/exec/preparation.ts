@@ -3,8 +3,8 @@ import { PARSER_EXITED, validateRequest } from './admission/rejections.ts'
 import type { Compiler } from './programs/compiler.ts'
 import { requestBytes } from './programs/run-program.ts'
 import type { Request, Respond, Response } from './requests.ts'
-import { type Parked, ParkedWork } from './scheduling/parser-queue.ts'
-import type { WaitingRoom } from './scheduling/queue-capacity.ts'
+import { type Parked, ParserQueue } from './scheduling/parser-queue.ts'
+import type { QueueCapacity } from './scheduling/queue-capacity.ts'
 import type { WaitingWork, Work } from './scheduling/work-queue.ts'
 
 /** The executor operations that `Preparation` uses. */
@@ -26,16 +26,16 @@ export interface PreparationHost {
  */
 export class Preparation {
   readonly #compiler: Compiler
-  readonly #room: WaitingRoom
+  readonly #capacity: QueueCapacity
   readonly #host: PreparationHost
-  readonly #parked: ParkedWork
+  readonly #parked: ParserQueue
 
-  /** `room` limits the number and total size of waiting requests, including those that wait for the parser. */
-  constructor(compiler: Compiler, room: WaitingRoom, host: PreparationHost) {
+  /** `capacity` limits the number and total size of waiting requests, including those that wait for the parser. */
+  constructor(compiler: Compiler, capacity: QueueCapacity, host: PreparationHost) {
     this.#compiler = compiler
-    this.#room = room
+    this.#capacity = capacity
     this.#host = host
-    this.#parked = new ParkedWork(room)
+    this.#parked = new ParserQueue(capacity)
   }
 
   /** Statistics of the program cache. */
@@ -81,13 +81,13 @@ export class Preparation {
    * Handles the result of a parse job. `outcome` is null if the parser died.
    *
    * Returns the requests that were waiting for the job, so that the executor can queue them. The returned requests
-   * still count toward the `WaitingRoom` limits.
+   * still count toward the `QueueCapacity` limits.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
     this.#startNextJob()
     if (outcome === null) {
-      for (const { request, bytes } of waiting) this.#room.leave(request.session, bytes)
+      for (const { request, bytes } of waiting) this.#capacity.release(request.session, bytes)
       for (const { respond } of waiting) this.#host.respond(respond, PARSER_EXITED)
       return []
     }
@@ -113,7 +113,7 @@ export class Preparation {
   /** Holds a request until the parser thread has parsed its program. Rejects the request if too many are waiting. */
   park({ request, respond }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
     const bytes = requestBytes(request) + job.shape.length + (request.kind.type === 'call' ? text.length : 0)
-    if (!this.#room.enter(request.session, bytes)) return this.#host.reject(respond)
+    if (!this.#capacity.tryReserve(request.session, bytes)) return this.#host.reject(respond)
     this.#parked.park({ request, respond, text, bytes }, job)
     this.#startNextJob()
   }

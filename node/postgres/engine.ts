@@ -40,6 +40,7 @@ import {
   PARSER_EXITED,
   Preparation,
   ProgramFailures,
+  QueueCapacity,
   RecentIndexGaps,
   type RedactedFailure,
   type Request,
@@ -47,7 +48,6 @@ import {
   requestBytes,
   StoredPrograms,
   type TokenRequest,
-  WaitingRoom,
   type Work,
   withScopedSession,
 } from '../exec/index.ts'
@@ -94,7 +94,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly id = decodeNodeId(randomBytes(8).toString('hex'))
   readonly #options: EngineOptions
   readonly #connector: Connector
-  readonly #room: WaitingRoom
+  readonly #capacity: QueueCapacity
   readonly #preparation: Preparation
   readonly #parser: Parser
   readonly #writes: Lane
@@ -134,10 +134,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#connector = connector
     this.#tokens = tokens
     const { queueMax, queueBytesMax, programCacheBytes, storedCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
-    this.#room = new WaitingRoom(queueMax, queueBytesMax)
+    this.#capacity = new QueueCapacity(queueMax, queueBytesMax)
     this.#parser = new Parser(onError)
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
-    this.#preparation = new Preparation(compiler, this.#room, {
+    this.#preparation = new Preparation(compiler, this.#capacity, {
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
@@ -151,12 +151,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       foundGap: (gap) => this.#indexGaps.add(gap, this.nowMs()),
       ran: (program, _cost, near) => near && this.#heavyPrograms.add(program, near, this.nowMs()),
       logRedacted: (failure) => options.logRedacted?.(failure),
-      room: this.#room,
+      capacity: this.#capacity,
       respond: (response) => this.#respond(response),
       committed: (done) => this.#onCommitted(done),
       onNeedsWrite: (works) => {
         for (const work of works) {
-          this.#room.reenter(work.request.session, requestBytes(work.request))
+          this.#capacity.reserve(work.request.session, requestBytes(work.request))
           this.#writes.push(work)
         }
       },
@@ -339,7 +339,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #accept(work: Work): void {
     const { request, respond } = work
     const lane = isRead(work) ? this.#reads : this.#writes
-    if (!this.#room.enter(request.session, requestBytes(request), lane.isExempt(request)))
+    if (!this.#capacity.tryReserve(request.session, requestBytes(request), lane.isExempt(request)))
       return this.#rejectOverloaded(respond)
     lane.push(work)
   }
@@ -347,7 +347,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /** Resumes the requests that were waiting for the parser. */
   #onParsed(outcome: ParseOutcome | null): void {
     for (const waiting of this.#preparation.parsed(outcome)) {
-      this.#room.leave(waiting.request.session, waiting.bytes)
+      this.#capacity.release(waiting.request.session, waiting.bytes)
       const work = this.#preparation.resume(waiting, this.nowMs())
       if (work !== null) this.#accept(work)
     }

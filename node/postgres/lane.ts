@@ -3,10 +3,10 @@ import { nextTurn } from '../../proto/util/timers.ts'
 import {
   failed,
   type HeldResponse,
+  type QueueCapacity,
   RETRY_RESPONSE,
   type Response,
   requestBytes,
-  type WaitingRoom,
   type Work,
   WorkQueue,
 } from '../exec/index.ts'
@@ -20,7 +20,7 @@ import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionC
 export interface LaneHost
   extends Pick<BatchOptions, 'stored' | 'failures' | 'logRedacted' | 'ran' | 'foundGap' | 'audit'> {
   readonly connector: Connector
-  readonly room: WaitingRoom
+  readonly capacity: QueueCapacity
   respond(response: HeldResponse): void
   committed(done: BatchResult): void
   /** Called when a read-only lane finds that a batch needs to write. The host moves the requests to the write lane. */
@@ -62,7 +62,7 @@ export function openLane(
   batchMax = host.connector.horizons.blockRevisions / 2,
 ) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
-  const queue = new WorkQueue(host.room)
+  const queue = new WorkQueue(host.capacity)
   const contention = new Contention()
   /** Requests that returned to the queue after an attempt that may have committed them. */
   const uncertain = new WeakSet<Work['request']>()
@@ -237,7 +237,7 @@ export function openLane(
   return {
     begun: (): number => begun,
     isExempt: (request: Work['request']): boolean => queue.isExempt(request),
-    /** Queues a request. The caller must already have reserved space for it in `host.room`. */
+    /** Queues a request. The caller must already have reserved space for it in `host.capacity`. */
     push: (added: Work): void => {
       queue.push(queued(added))
       work()

@@ -665,8 +665,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request rejected by a full queue is still executed',
     'node/exec/cluster/backlog.ts',
-    '    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) return false\n',
-    `    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) {
+    '    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) return false\n',
+    `    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) {
       this.#requeue({ request, respond, program, bytes, parsed: null }, queue)
       return false
     }\n`,

@@ -1,7 +1,7 @@
 import type { Postponement } from '../execute-request.ts'
 import type { ExecutorOptions } from '../options.ts'
 import { requestBytes } from '../programs/run-program.ts'
-import { WaitingRoom } from '../scheduling/queue-capacity.ts'
+import { QueueCapacity } from '../scheduling/queue-capacity.ts'
 import { type WaitingWork, type Work, WorkQueue } from '../scheduling/work-queue.ts'
 
 /** The interval between attempts to execute a request that needs a damaged row. */
@@ -10,7 +10,7 @@ const DAMAGE_RETRY_MS = 30
 /** The requests that wait to be executed. */
 export class Backlog {
   /** Limits both queues, together with the requests that wait for the parser. */
-  readonly room: WaitingRoom
+  readonly capacity: QueueCapacity
   /** Requests that need only a leader with time and space for them. */
   readonly ready: WorkQueue
   /** Requests that wait until an owner or overdue keys have been deleted, or until a row has been repaired. */
@@ -21,15 +21,15 @@ export class Backlog {
   #awaitsBatch = false
 
   constructor({ queueMax, queueBytesMax }: ExecutorOptions) {
-    this.room = new WaitingRoom(queueMax, queueBytesMax)
-    this.ready = new WorkQueue(this.room)
-    this.#blocked = new WorkQueue(this.room)
+    this.capacity = new QueueCapacity(queueMax, queueBytesMax)
+    this.ready = new WorkQueue(this.capacity)
+    this.#blocked = new WorkQueue(this.capacity)
   }
 
   /** Adds a new request. Returns false if too many are waiting. */
   add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
     const [queue, bytes] = [this.#queueFor(why, nowMs), requestBytes(request)]
-    if (!this.room.enter(request.session, bytes, queue.isExempt(request))) return false
+    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) return false
     queue.push({ request, respond, program, bytes, parsed: null })
     return true
   }
@@ -78,7 +78,7 @@ export class Backlog {
   }
 
   #requeue(work: WaitingWork, queue: WorkQueue): void {
-    this.room.reenter(work.request.session, work.bytes)
+    this.capacity.reserve(work.request.session, work.bytes)
     queue.push(work)
   }
 }

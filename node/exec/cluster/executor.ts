@@ -96,7 +96,7 @@ export class Executor {
     this.#streak = new ReadStreak(this.#options.readStreakMsMax)
     this.#backlog = new Backlog(this.#options)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
-    this.#preparation = new Preparation(compiler, this.#backlog.room, {
+    this.#preparation = new Preparation(compiler, this.#backlog.capacity, {
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
@@ -417,7 +417,7 @@ export class Executor {
    */
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    if (!this.#backlog.room.isEmpty) this.#expireWaiting()
+    if (!this.#backlog.capacity.isUnused) this.#expireWaiting()
     this.#retryAfterDamage()
     this.failures.flush()
     const leaderState = this.#leaderState
@@ -464,7 +464,7 @@ export class Executor {
    * Whether the executor has no time-sensitive work, in which case calls to `expire` may be delayed by up to 100 ms.
    */
   get isQuiet(): boolean {
-    if (!this.#backlog.room.isEmpty) return false
+    if (!this.#backlog.capacity.isUnused) return false
     const leaderState = this.#leaderState
     return (
       leaderState === null || (leaderState.pending === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))

@@ -220,7 +220,7 @@ export class Layers implements ProgramView {
     for (const [key, entry] of this.#flight?.entries ?? []) this.#trackMark(key, entry)
   }
 
-  /** The owner keys that are currently being deleted over several transactions; see `owner-deletion.ts`. */
+  /** The owner keys that are currently being deleted over several transactions; see `expiry/owner-deletion.ts`. */
   get markedOwners(): ReadonlySet<string> {
     return this.#markedOwners
   }

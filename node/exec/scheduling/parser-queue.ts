@@ -1,6 +1,6 @@
 import type { ParseJob } from '../../../lang/index.ts'
 import { isOfKind } from '../../codec/session-name.ts'
-import type { WaitingRoom } from './queue-capacity.ts'
+import type { QueueCapacity } from './queue-capacity.ts'
 import type { Work } from './work-queue.ts'
 
 /** A request that is waiting for its program to be parsed. */
@@ -23,8 +23,8 @@ interface Shape {
  * job is skipped if no request still needs it. Sessions take turns, so one session with many new shapes cannot starve
  * the others.
  */
-export class ParkedWork {
-  readonly #room: WaitingRoom
+export class ParserQueue {
+  readonly #capacity: QueueCapacity
   /** The program shapes that still need parsing, each with the requests that are waiting for it. */
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
@@ -34,12 +34,12 @@ export class ParkedWork {
   /** A lower bound on the deadlines of the waiting requests. */
   #earliestMs = Number.POSITIVE_INFINITY
 
-  /** Parked requests count towards the limits of the given `WaitingRoom`. */
-  constructor(room: WaitingRoom) {
-    this.#room = room
+  /** Parked requests count towards the limits of the given `QueueCapacity`. */
+  constructor(capacity: QueueCapacity) {
+    this.#capacity = capacity
   }
 
-  /** Adds a request that must wait for `job`. The caller must have reserved space for it in the `WaitingRoom`. */
+  /** Adds a request that must wait for `job`. The caller must have reserved space for it in the `QueueCapacity`. */
   park(parked: Parked, job: ParseJob): void {
     const shape = this.#shapes.get(job.shape) ?? { job, waiting: [] }
     this.#shapes.set(job.shape, shape)
@@ -66,7 +66,7 @@ export class ParkedWork {
 
   /**
    * Ends the current parse job and returns the requests that were waiting for it. They still count towards the
-   * `WaitingRoom` limits.
+   * `QueueCapacity` limits.
    *
    * Also returns the program's text, so the caller can compile and cache it even if every request has timed out.
    */
@@ -112,13 +112,13 @@ export class ParkedWork {
       )
       expired.push(...late)
     }
-    for (const { request, bytes } of expired) this.#room.leave(request.session, bytes)
+    for (const { request, bytes } of expired) this.#capacity.release(request.session, bytes)
     return expired
   }
 
   takeAll(): readonly Parked[] {
     const all = [...this.#shapes.values()].flatMap(({ waiting }) => waiting)
-    for (const { request, bytes } of all) this.#room.leave(request.session, bytes)
+    for (const { request, bytes } of all) this.#capacity.release(request.session, bytes)
     this.#shapes.clear()
     this.#turns.clear()
     this.#earliestMs = Number.POSITIVE_INFINITY

@@ -8,7 +8,7 @@ interface Share {
  * by other sessions. For example, if the limit is 100 requests and other sessions have queued 40, a session may queue
  * 30.
  */
-export class WaitingRoom {
+export class QueueCapacity {
   readonly #countMax: number
   readonly #bytesMax: number
   readonly #shares = new Map<string, Share>()
@@ -20,7 +20,7 @@ export class WaitingRoom {
     this.#bytesMax = bytesMax
   }
 
-  get isEmpty(): boolean {
+  get isUnused(): boolean {
     return this.#count === 0
   }
 
@@ -28,17 +28,17 @@ export class WaitingRoom {
    * Reserves space for a request, or returns false if there is not enough. A single request may exceed the byte limit
    * if no other request is waiting. With `isExempt`, the limits are doubled, so other requests cannot use up the space.
    */
-  enter(session: string, bytes: number, isExempt = false): boolean {
+  tryReserve(session: string, bytes: number, isExempt = false): boolean {
     const own = this.#shares.get(session)
     const factor = isExempt ? 2 : 1
     if (this.#count + (own?.count ?? 0) >= this.#countMax * factor) return false
     if (this.#count > 0 && this.#bytes + (own?.bytes ?? 0) + bytes > this.#bytesMax * factor) return false
-    this.reenter(session, bytes)
+    this.reserve(session, bytes)
     return true
   }
 
-  /** Reserves space for a request that is being requeued. Unlike `enter`, this does not check the limits. */
-  reenter(session: string, bytes: number): void {
+  /** Reserves space for a request that is being requeued. Unlike `tryReserve`, this does not check the limits. */
+  reserve(session: string, bytes: number): void {
     this.#count += 1
     this.#bytes += bytes
     const own = this.#shares.get(session)
@@ -49,7 +49,7 @@ export class WaitingRoom {
     }
   }
 
-  leave(session: string, bytes: number): void {
+  release(session: string, bytes: number): void {
     this.#count -= 1
     this.#bytes -= bytes
     const own = this.#shares.get(session)

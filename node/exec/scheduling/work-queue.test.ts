@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { KEEP_ALIVE, LEAD, RENEW, UNLOCK } from '../../../proto/wire/upkeep.ts'
 import { callerWith } from '../../access/index.ts'
 import type { Request } from '../requests.ts'
-import { WaitingRoom } from './queue-capacity.ts'
+import { QueueCapacity } from './queue-capacity.ts'
 import { type WaitingWork, WorkQueue } from './work-queue.ts'
 
 const PLACE = 'lock/"job"/9223372036854775000'
@@ -19,10 +19,10 @@ function requestOf(session: string, number: number, more: Partial<Request> = {})
 }
 
 function queue() {
-  const room = new WaitingRoom(1_000_000, 1_000_000)
-  const made = new WorkQueue(room)
+  const capacity = new QueueCapacity(1_000_000, 1_000_000)
+  const made = new WorkQueue(capacity)
   const push = (session: string, number: number, deadlineMs = 1_000, more: Partial<Request> = {}): void => {
-    if (!room.enter(session, 1)) throw new Error('no room')
+    if (!capacity.tryReserve(session, 1)) throw new Error('no capacity')
     const request = requestOf(session, number, { deadlineMs, ...more })
     made.push({ request, respond: () => undefined, program: null, parsed: null, bytes: 1 })
   }
@@ -92,12 +92,12 @@ describe('WorkQueue', () => {
   })
 
   test("releases a request's space however the request is removed", () => {
-    const room = new WaitingRoom(4, 100)
-    const waiting = new WorkQueue(room)
+    const capacity = new QueueCapacity(4, 100)
+    const waiting = new WorkQueue(capacity)
     const fill = (): number => {
       let entered = 0
       for (const session of ['a', 'b', 'c', 'd', 'e']) {
-        if (!room.enter(session, 1)) continue
+        if (!capacity.tryReserve(session, 1)) continue
         entered += 1
         const request = { session, number: 1, acked: 0, deadlineMs: 1, kind: { type: 'open' } } as const
         waiting.push({ request, respond: () => undefined, program: null, parsed: null, bytes: 1 })
@@ -191,34 +191,34 @@ describe('a renewal', () => {
   })
 })
 
-describe('WaitingRoom', () => {
+describe('QueueCapacity', () => {
   test('limits a session to half of the available request count', () => {
-    const room = new WaitingRoom(100, 1_000_000)
+    const capacity = new QueueCapacity(100, 1_000_000)
     const enter = (session: string): number => {
       let count = 0
-      while (room.enter(session, 1)) count += 1
+      while (capacity.tryReserve(session, 1)) count += 1
       return count
     }
     expect(['a', 'b', 'c', 'd'].map(enter)).toEqual([50, 25, 13, 6])
-    room.leave('a', 1)
+    capacity.release('a', 1)
     expect([enter('a'), enter('e')]).toEqual([0, 4])
   })
 
   test('limits a session to half of the available bytes', () => {
-    const room = new WaitingRoom(100, 1_000)
-    expect([room.enter('a', 500), room.enter('a', 10), room.enter('b', 300), room.enter('c', 200)]).toEqual([
-      true,
-      false,
-      true,
-      true,
-    ])
-    expect(room.enter('d', 1)).toBe(false)
+    const capacity = new QueueCapacity(100, 1_000)
+    expect([
+      capacity.tryReserve('a', 500),
+      capacity.tryReserve('a', 10),
+      capacity.tryReserve('b', 300),
+      capacity.tryReserve('c', 200),
+    ]).toEqual([true, false, true, true])
+    expect(capacity.tryReserve('d', 1)).toBe(false)
   })
 
   test('admits a single oversized request when empty', () => {
-    const room = new WaitingRoom(100, 1_000)
-    expect([room.enter('a', 5_000), room.enter('b', 1)]).toEqual([true, false])
-    room.leave('a', 5_000)
-    expect(room.enter('b', 1)).toBe(true)
+    const capacity = new QueueCapacity(100, 1_000)
+    expect([capacity.tryReserve('a', 5_000), capacity.tryReserve('b', 1)]).toEqual([true, false])
+    capacity.release('a', 5_000)
+    expect(capacity.tryReserve('b', 1)).toBe(true)
   })
 })

@@ -2,7 +2,7 @@ import type { ParseJob, ParseOutcome, Program } from '../../../lang/index.ts'
 import { requestBytes } from '../programs/run-program.ts'
 import { isRenewal, type Request, type Respond } from '../requests.ts'
 import { FifoLane, type Lane, PriorityLane, RoundRobin } from './fair-lanes.ts'
-import type { WaitingRoom } from './queue-capacity.ts'
+import type { QueueCapacity } from './queue-capacity.ts'
 
 /** A request that is ready to execute. Its program, if any, is compiled. */
 export interface Work {
@@ -43,7 +43,7 @@ export interface WaitingWork extends Work {
  * requests run in arrival order.
  */
 export class WorkQueue {
-  readonly #room: WaitingRoom
+  readonly #capacity: QueueCapacity
   readonly #tokens = new RoundRobin<WaitingWork, PriorityLane<WaitingWork>>(
     tokenOf,
     () => new PriorityLane(hasPriority, bySession),
@@ -51,9 +51,9 @@ export class WorkQueue {
   /** The next time at which deadlines are checked. */
   #nextDeadlineCheckMs = Number.POSITIVE_INFINITY
 
-  /** Queued requests count towards the limits of `room`. */
-  constructor(room: WaitingRoom) {
-    this.#room = room
+  /** Queued requests count towards the limits of `capacity`. */
+  constructor(capacity: QueueCapacity) {
+    this.#capacity = capacity
   }
 
   get length(): number {
@@ -71,7 +71,7 @@ export class WorkQueue {
   }
 
   /**
-   * Adds a request. The caller must already have reserved space in the `WaitingRoom`. That space is released when the
+   * Adds a request. The caller must already have reserved space in the `QueueCapacity`. That space is released when the
    * request leaves the queue.
    */
   push(item: WaitingWork): void {
@@ -81,7 +81,7 @@ export class WorkQueue {
 
   removeFirst(): WaitingWork | undefined {
     const item = this.#tokens.removeFirst()
-    if (item !== undefined) this.#room.leave(item.request.session, item.bytes)
+    if (item !== undefined) this.#capacity.release(item.request.session, item.bytes)
     if (this.length === 0) this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
     return item
   }
@@ -89,7 +89,7 @@ export class WorkQueue {
   /** Undoes `removeFirst` by putting the request back at the front of the queue. */
   putBack(item: WaitingWork): void {
     this.#tokens.putBack(item)
-    this.#room.reenter(item.request.session, item.bytes)
+    this.#capacity.reserve(item.request.session, item.bytes)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
   }
 
@@ -117,7 +117,7 @@ export class WorkQueue {
 
   #takeIf(isTaken: (item: WaitingWork) => boolean): readonly WaitingWork[] {
     const taken = this.#tokens.takeIf(isTaken)
-    for (const { request, bytes } of taken) this.#room.leave(request.session, bytes)
+    for (const { request, bytes } of taken) this.#capacity.release(request.session, bytes)
     return taken
   }
 }
@@ -143,7 +143,7 @@ const RENEWAL_BYTES_MAX = 16 * 1024
 
 /**
  * Once this many renewals of one token are waiting, further ones face the usual admission checks. A flood of renewals
- * therefore cannot fill the `WaitingRoom`.
+ * therefore cannot fill the `QueueCapacity`.
  */
 const EXEMPT_MAX = 1_000
 
