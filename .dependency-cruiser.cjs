@@ -40,7 +40,8 @@ const MAY_IMPORT = {
   'node/postgres': [
     ...NODE_BASICS,
     'lang',
-    'node/{access,api,exec,parser,store,watch}/index.ts',
+    'node/{access,api,parser,store,watch}/index.ts',
+    'node/exec/shared.ts',
     'node/runtime/process-memory.ts',
   ],
   'node/engine': [...NODE_BASICS, 'node/{access,core,distance,exec,history,peer,store,watch}/index.ts'],
@@ -55,7 +56,11 @@ const MAY_IMPORT = {
     'node/released',
     'type node/engine',
   ],
-  'node/forward': [...NODE_BASICS, 'node/{access,api,released,tls}', 'node/exec/{requests,results}.ts'],
+  'node/forward': [
+    ...NODE_BASICS,
+    'node/{access,api,released,tls}',
+    'node/exec/{requests,sessions/result-encoding}.ts',
+  ],
   'node/metrics': ['proto', 'node/shared', 'type node/{api,exec,peer}', ...RECORDS],
   'node/conformance': ['node/{peer,store}/index.ts'],
   'node/settings': ['proto', 'node/shared', ...VALUES, ...RECORDS],
@@ -86,6 +91,38 @@ const MAY_IMPORT = {
   [CLI]: [...LIBRARY, ADMIN, FRONTENDS, IN_PROCESS, POSTGRES, 'node/{server/embedded,shared/version}.ts'],
   'client/console': [...LIBRARY, ADMIN, CLI, `type ${FRONTENDS}`],
 }
+
+/**
+ * The parts of a large directory, from top to bottom. A part may import code only from the parts below it, and types from
+ * any part. Files that are not listed are at the top.
+ */
+const LAYERS = {
+  'node/exec': [
+    'admin',
+    'admission',
+    'scheduling',
+    'expiry',
+    'indexes',
+    'programs',
+    'monitoring',
+    'sessions',
+    'pending',
+    '{host,options,requests}.ts',
+  ],
+  'node/store': [
+    'lmdb',
+    'redis',
+    'memory',
+    '{durable-store,checkpointer,state-overlay}.ts',
+    'transfer',
+    '{merged,checked,recent-decrees.ts}',
+    'format',
+    'wal',
+    'directory',
+    '{errors,storage,store,tables}.ts',
+  ],
+}
+const CLUSTER_EXECUTOR = 'node/exec/{cluster,index.ts}'
 
 const ROWS = Object.keys(MAY_IMPORT)
 const PRODUCT = '^(lang|node|client|proto)/'
@@ -120,9 +157,27 @@ function rulesForRow([row, allowed]) {
   ]
 }
 
+function rulesForLayers([directory, layers]) {
+  const patterns = layers.map((layer) => toPattern(`${directory}/${layer}`))
+  return patterns.map((path, position) =>
+    forbid(
+      `layers of ${directory}`,
+      { path, pathNot: TESTS },
+      { path: toPattern(directory), pathNot: patterns.slice(position), dependencyTypesNot: ['type-only'] },
+    ),
+  )
+}
+
 module.exports = {
   forbidden: [
     ...Object.entries(MAY_IMPORT).flatMap(rulesForRow),
+    ...Object.entries(LAYERS).flatMap(rulesForLayers),
+    // The PostgreSQL engine uses the rest of node/exec.
+    forbid(
+      'no-cluster-in-shared-executor',
+      { path: '^node/exec/', pathNot: [TESTS, toPattern(CLUSTER_EXECUTOR)] },
+      { path: toPattern(CLUSTER_EXECUTOR) },
+    ),
     // Cycles through `import type` count too, except in test/: the parts of a simulation refer to the world that owns them.
     forbid('no-cycles', { pathNot: '^test/' }, { circular: true }),
     forbid('no-cycles', { path: '^test/' }, { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } }),

@@ -13,7 +13,7 @@ import {
   restoreChunk,
   type TokenRequest,
   undoRestore,
-} from '../exec/index.ts'
+} from '../exec/shared.ts'
 import { decodePatch } from '../store/index.ts'
 import type { Task } from './batch.ts'
 import type { Connection } from './connection.ts'

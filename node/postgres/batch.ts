@@ -19,7 +19,7 @@ import {
   type Respond,
   type Response,
   type Work,
-} from '../exec/index.ts'
+} from '../exec/shared.ts'
 import type { PatchEntry } from '../store/index.ts'
 import { isAmbiguous } from './failures.ts'
 import { FetchedView, type FetchSet, memberBelow, NotFetched } from './fetched-view.ts'

@@ -50,7 +50,7 @@ import {
   type TokenRequest,
   type Work,
   withScopedSession,
-} from '../exec/index.ts'
+} from '../exec/shared.ts'
 import { Parser } from '../parser/index.ts'
 import { memoryOf } from '../runtime/process-memory.ts'
 import { VERSION } from '../shared/version.ts'

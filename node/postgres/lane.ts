@@ -9,7 +9,7 @@ import {
   requestBytes,
   type Work,
   WorkQueue,
-} from '../exec/index.ts'
+} from '../exec/shared.ts'
 import { type BatchOptions, type BatchResult, type Task, transact, WriteRequired } from './batch.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'

@@ -5,7 +5,7 @@ import { endOfScan, maxKey } from '../../lang/keys.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { SUMMARY_PREFIX } from '../codec/modules.ts'
-import { isRead, type Layers, type StoredPrograms, sessionOfClaim, type Work } from '../exec/index.ts'
+import { isRead, type Layers, type StoredPrograms, sessionOfClaim, type Work } from '../exec/shared.ts'
 import { FIRST_USER_KEY } from '../shared/sorted-keys.ts'
 import { FetchSet } from './fetched-view.ts'
 

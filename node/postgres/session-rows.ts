@@ -1,5 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
-import { failed, isRead, type Layers, lookUp, type Work } from '../exec/index.ts'
+import { failed, isRead, type Layers, lookUp, type Work } from '../exec/shared.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
 import type { Row } from './connection.ts'
 import type { FetchedView } from './fetched-view.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs } from '../exec/index.ts'
+import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs } from '../exec/shared.ts'
 import { readTokens } from './administration.ts'
 import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
