@@ -7,16 +7,11 @@ import {
   mapOfFields,
   RECORD_FIELDS_MAX,
   RECORD_NAME_LENGTH_MAX,
+  type Shape,
   type TypeName,
   type Value,
 } from './value.ts'
 import { typeName } from './values.ts'
-
-/** What the records with the same fields and the same assignments share. */
-interface Shape extends Pick<Fields, 'names' | 'types'> {
-  /** Each field's position in the encoded record. For a changed field, `~origin` is the index of its value. */
-  readonly origins: readonly number[]
-}
 
 /** An encoded record in which a program has set some fields. The bytes of the other fields are copied when it is written. */
 export class ChangedRecord extends Lazy implements Fields {
@@ -37,13 +32,13 @@ export class ChangedRecord extends Lazy implements Fields {
     return this.#shape.names
   }
 
-  get types(): readonly TypeName[] {
-    return this.#shape.types
+  get shape(): Shape {
+    return this.#shape
   }
 
   /** A field's position in `base`. It is negative if the program has set the field. */
   originOf(position: number): number {
-    return this.#shape.origins[position] ?? -1
+    return this.#shape.origins?.[position] ?? position
   }
 
   /** Returns a copy that the caller may change. Undefined unless the value is a record that is still encoded. */
@@ -51,15 +46,19 @@ export class ChangedRecord extends Lazy implements Fields {
     if (value instanceof ChangedRecord)
       return value.fields() && new ChangedRecord(value.base, value.#shape, value.#values.slice())
     const base = value instanceof Encoded ? value.fields() : undefined
-    return base && new ChangedRecord(base, { names: base.names, types: base.types, origins: POSITIONS }, [])
+    return base && new ChangedRecord(base, base.shape, [])
   }
 
-  /** Sets a field in place. Returns false, and changes nothing, if the map would no longer count as a record. */
+  /**
+   * Sets a field in place. Returns false, and changes nothing, if the map would no longer count as a record. Must not be
+   * called after `open`, whose map would become stale.
+   */
   trySet(name: string, value: Value): boolean {
-    const shape = assign(this.#shape, name, typeName(value), this.#values.length)
-    if (shape === undefined) return false
-    this.#shape = shape
-    this.#values[shape.index] = value
+    if (this.#opened !== undefined) throw new Error('a record was changed after it had been opened')
+    const assignment = assign(this.#shape, name, typeName(value))
+    if (assignment === undefined) return false
+    this.#shape = assignment.after
+    this.#values[assignment.index] = value
     return true
   }
 
@@ -89,47 +88,46 @@ export class ChangedRecord extends Lazy implements Fields {
   }
 }
 
-const POSITIONS = Array.from({ length: RECORD_FIELDS_MAX }, (_, position) => position)
-
-/** The shape after an assignment to the field `name`, whose value belongs at `index`. */
-interface Assigned extends Shape {
+/** An assignment to the field `name`, whose value belongs at `index`. */
+interface Assignment {
+  readonly after: Shape
   readonly name: string
   readonly type: TypeName
   readonly index: number
 }
 
-/** Recent assignments, by the `types` of the shape before them. */
-const ASSIGNED = new Map<Shape['types'], Assigned[]>()
+/** Recent assignments, by the shape before them. */
+const ASSIGNED = new Map<Shape, Assignment[]>()
 const SLICE_LENGTH_MIN = 13
 const SHAPES_MAX = 256
 const ASSIGNMENTS_PER_SHAPE_MAX = 8
 
-/** `index` is the first unused index for a value. Returns undefined if the map would no longer count as a record. */
-function assign({ names, types, origins }: Shape, name: string, type: TypeName, index: number): Assigned | undefined {
-  const known = ASSIGNED.get(types) ?? []
-  for (const shape of known) if (shape.name === name && shape.type === type) return shape
+/** Returns undefined if the map would no longer count as a record. */
+function assign(before: Shape, name: string, type: TypeName): Assignment | undefined {
+  const known = ASSIGNED.get(before) ?? []
+  for (const assignment of known) if (assignment.name === name && assignment.type === type) return assignment
+  const { names, types, origins = names.map((_, position) => position) } = before
   const found = names.indexOf(name)
   const isNew = found < 0
   if (isNew && (names.length >= RECORD_FIELDS_MAX || name.length > RECORD_NAME_LENGTH_MAX)) return undefined
   const origin = isNew ? 0 : (origins[found] ?? 0)
   if (origin < 0) {
     // A repeated assignment is not cached, because a loop would create new shapes forever.
-    const changed = types[found] === type ? types : types.with(found, type)
-    return { names, types: changed, origins, name, type, index: ~origin }
+    const after = types[found] === type ? before : { names, types: types.with(found, type), origins }
+    return { after, name, type, index: ~origin }
   }
   const position = isNew ? firstIndex(names, name) : found
   // Copy the name if it may be a slice, which would keep a much longer string alive.
   const ownName = name.length < SLICE_LENGTH_MIN ? name : [name[0], name.slice(1)].join('')
-  const shape = {
+  const index = origins.reduce((count, each) => count + (each < 0 ? 1 : 0), 0)
+  const after = {
     names: isNew ? names.toSpliced(position, 0, ownName) : names,
     types: types.toSpliced(position, isNew ? 0 : 1, type),
     origins: origins.toSpliced(position, isNew ? 0 : 1, ~index),
-    name: ownName,
-    type,
-    index,
   }
+  const assignment = { after, name: ownName, type, index }
   if (ASSIGNED.size >= SHAPES_MAX) ASSIGNED.clear()
-  if (known.length === 0 || known.length === ASSIGNMENTS_PER_SHAPE_MAX) ASSIGNED.set(types, [shape])
-  else known.push(shape)
-  return shape
+  if (known.length === 0 || known.length === ASSIGNMENTS_PER_SHAPE_MAX) ASSIGNED.set(before, [assignment])
+  else known.push(assignment)
+  return assignment
 }

@@ -34,12 +34,24 @@ export abstract class Lazy {
 export const RECORD_FIELDS_MAX = 64
 export const RECORD_NAME_LENGTH_MAX = 32
 
-/** The fields of a record, by position. */
-export interface Fields {
+/**
+ * Everything about a record except its values. Similar records share one shape, whose contents never change. A result
+ * that depends only on the shape can therefore be cached by the shape's identity. The identity of its arrays means nothing.
+ */
+export interface Shape {
   /** In key order. */
   readonly names: readonly string[]
-  /** Never modified. Records that share this array also have the same names. */
   readonly types: readonly TypeName[]
+  /**
+   * Present if a program has set fields of an encoded record: each field's position in that record. For a field that
+   * was set, `~origin` is the index of its new value.
+   */
+  readonly origins?: readonly number[]
+}
+
+/** The fields of a record, by position. */
+export interface Fields {
+  readonly shape: Shape
   valueAt(position: number): Value
 }
 
@@ -98,7 +110,7 @@ export function opened(value: Value): Opened {
 export function fieldOf(map: Value, name: string): Value | undefined {
   const fields = map instanceof Lazy ? map.fields() : undefined
   if (fields !== undefined) {
-    const position = fields.names.indexOf(name)
+    const position = fields.shape.names.indexOf(name)
     return position < 0 ? null : fields.valueAt(position)
   }
   const entries = opened(map)
@@ -108,6 +120,6 @@ export function fieldOf(map: Value, name: string): Value | undefined {
 /** Decodes all fields. */
 export function mapOfFields(fields: Fields): ReadonlyMap<string, Value> {
   const map = new Map<string, Value>()
-  for (const name of fields.names) map.set(name, fields.valueAt(map.size))
+  for (const name of fields.shape.names) map.set(name, fields.valueAt(map.size))
   return map
 }

@@ -7,8 +7,8 @@ import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { interned } from '../text.ts'
-import { Encoded, type Fields, Lazy, opened, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, type Spend, type TypeName, typeName } from '../values.ts'
+import { Encoded, type Fields, Lazy, opened, type Shape, type Value } from '../value.ts'
+import { compareKeys, isList, isMap, type Spend, typeName } from '../values.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
@@ -134,7 +134,7 @@ class TypeCheck {
     const { undeclared } = this.#expectation
     const fields =
       (record instanceof Lazy && record.fields()) || new MapFields(opened(record) as ReadonlyMap<string, Value>)
-    const { names } = fields
+    const { names } = fields.shape
     const { unsettled, isComplete } = matchFields(plan, fields)
     let dropsFields = false
     let converted: Map<string, Value> | undefined
@@ -195,15 +195,13 @@ export function formatStep(step: number | string): string {
 /** Lets one loop check both decoded and encoded records. */
 class MapFields implements Fields {
   readonly map: ReadonlyMap<string, Value>
-  readonly names: readonly string[]
-  readonly types: readonly TypeName[]
+  readonly shape: Shape
   readonly #values: readonly Value[]
 
   constructor(map: ReadonlyMap<string, Value>) {
     this.map = map
-    this.names = [...map.keys()]
     this.#values = [...map.values()]
-    this.types = this.#values.map(typeName)
+    this.shape = { names: [...map.keys()], types: this.#values.map(typeName) }
   }
 
   valueAt(position: number): Value {
@@ -230,9 +228,9 @@ const planOf = memoize((fields: readonly Field[]) => {
   }
 })
 
-/** The part of a record's check that depends only on the names and types of its fields. */
+/** The part of a record's check that depends only on its shape. */
 interface Match {
-  readonly types: Fields['types']
+  readonly shape: Shape
   /** The fields whose values must be checked, and the undeclared fields. */
   readonly unsettled: readonly { readonly position: number; readonly type: Type | undefined }[]
   /** Whether all required fields are present. */
@@ -242,8 +240,9 @@ interface Match {
 const RECENT_MATCHES_MAX = 8
 
 function matchFields({ sorted, byName, requiredCount, recent }: ReturnType<typeof planOf>, fields: Fields): Match {
-  const { names, types } = fields
-  for (const match of recent) if (match.types === types) return match
+  const { shape } = fields
+  for (const match of recent) if (match.shape === shape) return match
+  const { names, types } = shape
   const unsettled = []
   let missing = requiredCount
   for (let position = 0, next = 0; position < names.length; position++) {
@@ -253,7 +252,7 @@ function matchFields({ sorted, byName, requiredCount, recent }: ReturnType<typeo
     if (field?.isRequired) missing -= 1
     if (field?.kind !== types[position] && field?.kind !== 'any') unsettled.push({ position, type: field?.type })
   }
-  const match = { types, unsettled, isComplete: missing === 0 }
+  const match = { shape, unsettled, isComplete: missing === 0 }
   if (!(fields instanceof MapFields) && recent.push(match) > RECENT_MATCHES_MAX) recent.shift()
   return match
 }

@@ -146,7 +146,7 @@ describe('an encoded value', () => {
           if (record === undefined) return
           records += 1
           expect(record.names.map((each, at) => [each, record.valueAt(at)])).toEqual([...map])
-          expect(record.types).toEqual(types)
+          expect(record.shape.types).toEqual(types)
           record.trySet(name, value)
           expect(hex(encodeValue(record))).toBe(hex(encodeValue(map.set(name, value))))
         },
@@ -163,7 +163,8 @@ describe('an encoded value', () => {
           const value = trustedValue(bytes)
           if (value instanceof Encoded) value.lengthIfAll('int')
           const record = ChangedRecord.copyOf(value)
-          for (const at of record?.names.keys() ?? []) expect(typeName(record!.valueAt(at))).toBe(record!.types[at])
+          for (const at of record?.names.keys() ?? [])
+            expect(typeName(record!.valueAt(at))).toBe(record!.shape.types[at])
         } catch {
           expect(canonicalSize(bytes)).toBeNaN()
         }
@@ -183,7 +184,24 @@ describe('an encoded value', () => {
   it('distinguishes records whose layouts have the same hash', () => {
     for (const name of ['ax', 'bx', 'ax'])
       for (let use = 0; use < 10; use += 1)
-        expect((toEncoded(new Map([[name, 1n]])) as Encoded).fields()?.names).toEqual([name])
+        expect((toEncoded(new Map([[name, 1n]])) as Encoded).fields()?.shape.names).toEqual([name])
+  })
+
+  it('keeps records apart whose shapes share an array', () => {
+    const types = ['int']
+    for (const name of ['a', 'z']) {
+      const encoded = toEncoded(new Map([[name, 1n]])) as Encoded
+      Object.assign(encoded.fields()!.shape, { types })
+      const record = ChangedRecord.copyOf(encoded)!
+      record.trySet('m', 2n)
+      expect(Object.fromEntries(record.open())).toEqual({ [name]: 1n, m: 2n })
+    }
+  })
+
+  it('rejects a change to a record that has been opened', () => {
+    const record = ChangedRecord.copyOf(toEncoded(new Map([['a', 1n]])))!
+    record.open()
+    expect(() => record.trySet('a', 2n)).toThrow('after it had been opened')
   })
 
   it('reads and changes similar records like the generated decoder', () => {
@@ -199,7 +217,7 @@ describe('an encoded value', () => {
         record.trySetAll(changes)
         const expected = encodeValue(new Map([...fields, ...changes]))
         expect(hex(encodeValue(record))).toBe(hex(expected))
-        expect(record.types).toEqual([...record.open().values()].map(typeName))
+        expect(record.shape.types).toEqual([...record.open().values()].map(typeName))
         expect([original.open(), record.open()]).toEqual([bytes, expected].map(decodeValue))
       }),
       { seed: 1, numRuns: rounds(10_000, 2_000) },

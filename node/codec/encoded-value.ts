@@ -103,7 +103,7 @@ class EncodedValue extends Encoded implements FieldSource, Parent {
   }
 
   fitsAt(depth: number): boolean {
-    if (depth <= this.#depth || (this.#fields?.isFlat && depth < limits.valueNestingMax)) return true
+    if (depth <= this.#depth || (this.#fields?.shape.isFlat && depth < limits.valueNestingMax)) return true
     if (depth >= this.#failingDepth) return false
     if (isDeeperThan(limits.valueNestingMax - depth, this.#source, this.#start, this.#end)) this.#failingDepth = depth
     else this.#depth = depth

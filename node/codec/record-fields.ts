@@ -8,6 +8,7 @@ import {
   type EncodedFields,
   RECORD_FIELDS_MAX,
   RECORD_NAME_LENGTH_MAX,
+  type Shape,
   type TypeName,
   type Value,
 } from '../../lang/value.ts'
@@ -42,11 +43,12 @@ export function findFields(whole: FieldSource, source: Buffer, start: number, en
 const OFFSETS = Array.from({ length: RECORD_FIELDS_MAX + 1 }, () => 0)
 
 /** What the records with the same names and types share, instead of decoding it. */
-interface Layout {
+interface Layout extends Shape {
   /** For each field, the protobuf field with its name, and the tag of its type. */
   readonly signature: readonly number[]
+  /** Replaced once, by the same names in interned form. */
   names: readonly string[]
-  readonly types: readonly TypeName[]
+  /** Whether the record contains no list or map. */
   readonly isFlat: boolean
   /** The decoded size of a record, excluding its values. */
   readonly decodedBytes: number
@@ -116,19 +118,14 @@ function tryLayout({ signature }: Layout, source: Buffer, first: number, end: nu
 
 export class RecordFields implements EncodedFields {
   readonly whole: FieldSource
-  readonly names: readonly string[]
-  readonly types: readonly TypeName[]
-  /** Whether the record contains no list or map. */
-  readonly isFlat: boolean
+  readonly shape: Layout
   readonly #source: Buffer
   readonly #offsets: readonly number[]
   readonly #values: (Value | undefined)[]
 
   constructor(whole: FieldSource, source: Buffer, layout: Layout, offsets: readonly number[]) {
     this.whole = whole
-    this.names = layout.names
-    this.types = layout.types
-    this.isFlat = layout.isFlat
+    this.shape = layout
     this.#source = source
     this.#offsets = offsets
     this.#values = new Array(offsets.length)
