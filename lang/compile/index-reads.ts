@@ -3,7 +3,7 @@ import type { CallExpression, Declaration, DeclaredIndex, Expression, Scan } fro
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { AMBIGUOUS_BOUND, boundValues } from '../indexes/definition.ts'
-import { encodeValue, fitsInEntry } from '../indexes/entries.ts'
+import { encodeColumn, fitsInEntry } from '../indexes/entries.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { costs, limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -149,7 +149,7 @@ function compileColumns(
 }
 
 function encodeAll(start: string, values: readonly Value[], frame: Frame): string {
-  const encoded = start + values.map(encodeValue).join('')
+  const encoded = start + values.map(encodeColumn).join('')
   frame.spend(costs.entry * values.length)
   spendBytes(encoded.length, frame.spend)
   if (fitsInEntry(encoded)) return encoded

@@ -3,7 +3,7 @@ import type { CallExpression, DeclaredIndex, DeclaredKey, Scan } from '../ast.ts
 import { TokenError } from '../errors.ts'
 import { encodedColumns } from '../indexes/catalog.ts'
 import { columnsType, groupType, type RecordType } from '../indexes/columns.ts'
-import { decodeValue } from '../indexes/entries.ts'
+import { decodeColumn } from '../indexes/entries.ts'
 import { type KeyPart, parseExactKey, parseKey } from '../key-parts.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
@@ -74,7 +74,7 @@ function compileFields({ fields }: RecordType, layout: DeclaredKey['parts'], ind
     const columns = encodedColumns(position)
     const map = new Map<string, Value>()
     for (const { name, part, column } of sources) {
-      const value = part < 0 ? decodeValue(columns[column] ?? '') : (parts[part] ?? null)
+      const value = part < 0 ? decodeColumn(columns[column] ?? '') : (parts[part] ?? null)
       map.set(name, typeof value === 'number' && Number.isSafeInteger(value) ? BigInt(value) : value)
     }
     return map

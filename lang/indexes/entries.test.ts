@@ -6,7 +6,7 @@ import type { Value } from '../value.ts'
 import { compareKeys } from '../values.ts'
 import { CATALOG_KEY, Catalog } from './catalog.ts'
 import { definitionOf, parseDefinition } from './definition.ts'
-import { ENTRY_KEY_BYTES_MAX, encodeValue } from './entries.ts'
+import { ENTRY_KEY_BYTES_MAX, encodeColumn } from './entries.ts'
 
 const SOURCE = `module m;
 key issue("issue", kind: "task" | "bug", number: int): {title: string, labels: [string], rank: float?};
@@ -22,7 +22,7 @@ function derive(fields: Record<string, Value>, key = KEY) {
 }
 
 function order(a: Value, b: Value): number {
-  return Math.sign(compareKeys(encodeValue(a) ?? '', encodeValue(b) ?? ''))
+  return Math.sign(compareKeys(encodeColumn(a) ?? '', encodeColumn(b) ?? ''))
 }
 
 test('definitions and entries have the form that stores contain', () => {
@@ -61,7 +61,7 @@ test('texts sort by code point, and no encoding is a prefix of another', () => {
   for (const [first, a] of texts.entries())
     for (const [second, b] of texts.entries()) {
       expect(order(a, b)).toBe(Math.sign(first - second))
-      expect(encodeValue(a)?.startsWith(encodeValue(b) ?? '')).toBe(a === b)
+      expect(encodeColumn(a)?.startsWith(encodeColumn(b) ?? '')).toBe(a === b)
     }
 })
 

@@ -66,7 +66,7 @@ export function deriveEntries(
     if (addend !== null && typeof addend !== 'bigint') derived.unsummed = index
     derived.count += elements.length * (index.definition.count === undefined ? 1 : 2)
     for (const element of elements) {
-      const middle = element === NO_LIST ? '' : encodeValue(element)
+      const middle = element === NO_LIST ? '' : encodeColumn(element)
       if (middle === undefined && element !== null) derived.misfit = index
       if (middle === undefined) continue
       const values = before + middle + after
@@ -98,7 +98,7 @@ export function matchEntry(
   const { before, elements, after } = columns
   const offset = index.prefix.length + before.length
   for (const element of elements) {
-    const middle = element === NO_LIST ? '' : encodeValue(element)
+    const middle = element === NO_LIST ? '' : encodeColumn(element)
     if (middle !== undefined && (middle === '' || entry.startsWith(middle, offset)))
       return { isMatch: entryKey(index, before + middle + after, key) === entry, count: elements.length }
   }
@@ -124,7 +124,7 @@ function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], valu
       elements = list
       continue
     }
-    const encoded = encodeValue((typeof column === 'number' ? parts[column] : fieldOf(value, column)) ?? null)
+    const encoded = encodeColumn((typeof column === 'number' ? parts[column] : fieldOf(value, column)) ?? null)
     if (encoded === undefined) return undefined
     if (elements === ONE_ENTRY) before += encoded
     else after += encoded
@@ -138,7 +138,7 @@ function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
     if (typeof column === 'number') return false
     const field = fieldOf(value, String(column))
     if (field === null || field === undefined) return field === undefined
-    return typeof column === 'object' ? !isList(opened(field)) : encodeValue(field) === undefined
+    return typeof column === 'object' ? !isList(opened(field)) : encodeColumn(field) === undefined
   })
 }
 
@@ -159,7 +159,7 @@ export function recordKeyOf({ definition }: Index, entry: string, value: Value):
  * Encodes a scalar so that the encodings sort like the values, and none is a prefix of another. Returns undefined for
  * any other value. A value that is too large for an entry is cut short.
  */
-export function encodeValue(value: Value): string | undefined {
+export function encodeColumn(value: Value): string | undefined {
   const most = limits.indexedBytesMax
   switch (typeof value) {
     case 'string':
@@ -176,12 +176,12 @@ export function encodeValue(value: Value): string | undefined {
   }
 }
 
-/** The inverse of `encodeValue`, without the final U+0000. A number becomes an int if it can be one. */
-export function decodeValue(encoded: string): Value {
+/** The inverse of `encodeColumn`, without the final U+0000. A number becomes an int if it can be one. */
+export function decodeColumn(encoded: string): Value {
   const text = encoded.slice(1)
   switch (encoded[0]) {
     case 's':
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: see `encodeValue`.
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: see `encodeColumn`.
       return text.replace(/\u0001./g, (found) => (found[1] === '\u0001' ? '\0' : '\u0001'))
     case 'b':
       return text === '1'

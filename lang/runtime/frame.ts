@@ -9,10 +9,10 @@ import { type Spend, tooDeep } from '../values.ts'
 import { NullJoins } from './null-joins.ts'
 import type { ProgramView, RunOptions } from './run.ts'
 import { RunNotes } from './run-notes.ts'
-import { type Meter, Transaction } from './transaction.ts'
+import { type CostAccount, Transaction } from './transaction.ts'
 
 /** One execution of a program: its variables, its cost and its result. */
-export class Frame implements CallContext, Meter {
+export class Frame implements CallContext, CostAccount {
   /** The program's only access to the store. */
   readonly transaction: Transaction
   /** The variables of the innermost call, by slot. An unassigned variable is stored as undefined and reads as null. */

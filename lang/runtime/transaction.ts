@@ -20,7 +20,7 @@ import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } fr
 import type { Lifetime } from './ttl.ts'
 
 /** What a transaction needs from the interpreter, mainly the cost that they share. */
-export interface Meter {
+export interface CostAccount {
   readonly cost: number
   readonly costMax: number
   /** The token at which an exceeded limit is reported. */
@@ -45,7 +45,7 @@ export class Transaction {
   readonly deferred: Set<string> | undefined
   /** The number of owned keys that cascading deletes have visited so far. */
   #ownedDeleted = 0
-  readonly #meter: Meter
+  readonly #account: CostAccount
   readonly #nowMs: number
   readonly #view: ProgramView
   readonly #options: RunOptions
@@ -68,13 +68,13 @@ export class Transaction {
   #indexedState: IndexedState | undefined = undefined
 
   /** `defers` allows a large cascading delete to finish in later transactions. See `deferred`. */
-  constructor(view: ProgramView, meter: Meter, options: RunOptions, defers: boolean) {
+  constructor(view: ProgramView, account: CostAccount, options: RunOptions, defers: boolean) {
     this.deferred = defers ? new Set() : undefined
     this.#ownedMax = options.ownedMax
     this.#writeLimit = options.writeLimit ?? DEFAULT_WRITE_LIMIT
     this.#view = view
     this.indexes = options.indexes ?? Catalog.EMPTY
-    this.#meter = meter
+    this.#account = account
     this.#nowMs = options.nowMs ?? 0
     this.#options = options
     this.#guard = options.guard
@@ -85,7 +85,7 @@ export class Transaction {
     return this.#ownedDeleted > 0 && this.#ownedMax !== undefined
   }
 
-  readonly #spendOnScan: Spend = (units) => this.#meter.charge(units, READS_TOO_MUCH)
+  readonly #spendOnScan: Spend = (units) => this.#account.charge(units, READS_TOO_MUCH)
 
   /**
    * Returns the key's current value, taking this transaction's writes into account. Also adds the key to the read set.
@@ -158,8 +158,8 @@ export class Transaction {
 
   /** Returns the key's entry, taking this transaction's own writes into account. */
   #entry(key: string, at: number): Written | ViewEntry | undefined {
-    this.#meter.at = at
-    this.#meter.charge(costs.get)
+    this.#account.at = at
+    this.#account.charge(costs.get)
     if (this.#guard !== undefined) checkRead(this.#guard, key, at)
     return this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)
   }
@@ -180,7 +180,7 @@ export class Transaction {
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
-    this.#meter.charge(costs.get)
+    this.#account.charge(costs.get)
     this.#lookUp(key).isRead = true
   }
 
@@ -209,7 +209,8 @@ export class Transaction {
    */
   #checkOwned(owner: string, guard: Guard, right: 'read' | 'write', at: number): void {
     const prefixes = (right === 'read' ? guard.readable : guard.writable) ?? NONE
-    if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#meter.charge(costs.scan)) !== true) return
+    if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#account.charge(costs.scan)) !== true)
+      return
     throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
   }
 
@@ -237,13 +238,13 @@ export class Transaction {
 
   /** Returns the current owner of a key and charges for the lookup. */
   readonly #ownerOf = (key: string): string | undefined => {
-    this.#meter.charge(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
+    this.#account.charge(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
     return (this.writes.get(key) ?? this.#lookUp(key).before)?.owner
   }
 
   /** Writes a value. Null deletes the key and all keys that it owns. */
   put(key: string, value: Value, at: number, lifetime: Lifetime = null): void {
-    this.#meter.at = at
+    this.#account.at = at
     const guard = this.#guard
     if (guard !== undefined) checkWrite(guard, key, at)
     if (guard?.isSharedOwner?.(key) === true) this.#checkOwnedWritable(key, guard, at)
@@ -281,13 +282,13 @@ export class Transaction {
 
   /** The number of keys does not bound the upkeep of their indexes. */
   get #isCascadeSpent(): boolean {
-    const isHeavy = this.#meter.cost > this.#meter.costMax / 2 || this.#patchBytes > limits.patchBytesMax / 4
+    const isHeavy = this.#account.cost > this.#account.costMax / 2 || this.#patchBytes > limits.patchBytesMax / 4
     return this.#ownedDeleted > CASCADE_KEYS_TOTAL_MAX || (this.#hasWrittenEntries && isHeavy)
   }
 
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
     const own = this.writes.get(key)
-    if (own === undefined && !this.#keys.has(key)) this.#meter.charge(costs.untouched)
+    if (own === undefined && !this.#keys.has(key)) this.#account.charge(costs.untouched)
     const replaced = orLost(() => this.#lookUp(key).before)
     const before = replaced === LOST ? undefined : replaced
     const { entryBytes } = this.#writeLimit
@@ -295,12 +296,12 @@ export class Transaction {
     if (derive !== undefined)
       maintainIndexes(this.#unchecked(), derive, [key, (own ?? before)?.value ?? null, value], at)
     else if (value !== null) {
-      const index = intendedIndex(this.indexes, key, value, this.#meter.keyTypes?.has(key) === true)
+      const index = intendedIndex(this.indexes, key, value, this.#account.keyTypes?.has(key) === true)
       if (index !== undefined) this.reportGap({ cause: 'key', index, at })
     }
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
-      spendBytes(bytes, this.#meter.spend)
+      spendBytes(bytes, this.#account.spend)
       this.#patchBytes -= Buffer.byteLength(key) + entryBytes + bytes
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
@@ -354,7 +355,7 @@ export class Transaction {
   /** The methods that skip access checks. Only the code that maintains and reads indexes receives them. */
   #unchecked(): IndexedState {
     this.#indexedState ??= {
-      spend: this.#meter.spend,
+      spend: this.#account.spend,
       readAhead: this.#view.readAhead,
       mayRead: (key) => this.#mayRead(key),
       peek: (key) => this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)?.value ?? null,
@@ -377,13 +378,13 @@ export class Transaction {
       known = { before: assumed === null ? undefined : { value: assumed, version: 0, revision: 0 }, isRead: false }
       this.#keys.set(entry, known)
     }
-    this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, bytes, this.#meter.at)
+    this.#addWrite(entry, value === null ? DELETED : { value, version: 0 }, bytes, this.#account.at)
     if (!isSecret && value === (known.before?.value ?? null)) this.writes.delete(entry)
   }
 
   /** The cost and the size are fixed, because the counter also summarizes records that the caller may not read. */
   #writeCounted(index: Index, entry: string, value: Value, isSecret: boolean): void {
-    this.#meter.charge(costs.counter)
+    this.#account.charge(costs.counter)
     const read = (key: string) => orLost(() => this.#unchecked().peek(key))
     // Only a lost row is still unknown after `read`. It must be replaced, so its assumed value equals no other.
     const write = (key: string, written: Value) => this.#writeEntry(key, false, written, isSecret, COUNTER_BYTES_MAX)
@@ -393,7 +394,7 @@ export class Transaction {
   #checkDeletions(prefix: string, at: number): void {
     this.#options.awaitDeletions?.(prefix)
     for (const owner of this.deferred ?? NONE) {
-      this.#meter.charge(costs.scan + costs.step * this.writes.size)
+      this.#account.charge(costs.scan + costs.step * this.writes.size)
       const hasAttached = [...this.writes].some(([key, written]) => written.owner === owner && key.startsWith(prefix))
       if (hasAttached || mayOwnUnder(this.#view, owner, prefix))
         throw deferredError(`the keys of ${JSON.stringify(owner)} cannot be counted or listed`, at)
@@ -424,7 +425,7 @@ export class Transaction {
     // Charge by value size only if the program may read the key. Otherwise a program with write-only access could infer
     // the value's size from the cost.
     if (before !== undefined && this.#mayRead(key)) {
-      const value = spendRead(before.value, this.#meter.spend)
+      const value = spendRead(before.value, this.#account.spend)
       if (value !== before.value) before = withValue(before, value)
     }
     const found: KnownKey = { before, isRead: false }
@@ -455,7 +456,7 @@ export class Transaction {
       this.#guard,
     )
     for (const key of found) {
-      this.#meter.charge(costs.entry)
+      this.#account.charge(costs.entry)
       this.put(key, null, at)
     }
   }
@@ -466,8 +467,8 @@ export class Transaction {
    */
   #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor, guard: Guard | undefined): void {
     const [prefix, from, to = '', isReverse = false] = range
-    this.#meter.at = at
-    this.#meter.charge(costs.scan)
+    this.#account.at = at
+    this.#account.charge(costs.scan)
     if (guard !== undefined) checkScan(guard, prefix, at)
     if (most === 0) return
     let left = most
@@ -521,7 +522,7 @@ export class Transaction {
       const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
       throw exceeded('valueBytesMax', what, size, at)
     }
-    spendBytes(bytes, this.#meter.spend)
+    spendBytes(bytes, this.#account.spend)
   }
 }
 

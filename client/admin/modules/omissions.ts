@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { definitionOf, hasLayout, type IndexDefinition, parseDefinition } from '../../../lang/indexes/definition.ts'
-import { encodeValue } from '../../../lang/indexes/entries.ts'
+import { encodeColumn } from '../../../lang/indexes/entries.ts'
 import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
@@ -126,7 +126,7 @@ function columnProblem(value: Value, isListColumn: boolean): Omission['reason'] 
   if (value === null) return 'absent'
   const elements = isListColumn ? opened(value) : [value]
   if (!isList(elements)) return 'invalid'
-  if (elements.some((element) => encodeValue(element) !== undefined)) return undefined
+  if (elements.some((element) => encodeColumn(element) !== undefined)) return undefined
   return elements.every((element) => element === null) ? 'empty' : 'invalid'
 }
 

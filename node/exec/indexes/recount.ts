@@ -15,8 +15,19 @@ import type { Layers } from '../pending/layers.ts'
 import { type Difference, type Step, scanEntries } from './index-steps.ts'
 import { readStored } from './index-writes.ts'
 
-/** A position is one of these signs, followed by a group. A pass starts each recount afresh, because an abandoned one may predate a fault. */
-const [START, CONTINUE] = ['>', '=']
+/** Where a step begins. The client receives it as text, and returns it with the next request. */
+interface Cursor {
+  /** The first group to count, or a lower bound for it. */
+  readonly first: string
+  /**
+   * Whether the previous step stopped inside `first`. If so, this step counts only that group, starting from the saved
+   * subtotals. Otherwise it ignores saved subtotals, because those of an abandoned pass may predate a fault.
+   */
+  readonly isContinued: boolean
+}
+
+const parseCursor = (text: string): Cursor => ({ first: text.slice(1), isContinued: text.startsWith('=') })
+const formatCursor = ({ first, isContinued }: Cursor): string => (isContinued ? '=' : '>') + first
 
 /** Recounts the next groups. `progress` must be written even if the differences are not repaired, and before the repairs. */
 export function compareCounters(
@@ -26,7 +37,7 @@ export function compareCounters(
   limit: number,
 ): Step & { readonly progress: ReadonlyMap<string, Value> } {
   const { counterPrefix } = index
-  const [first, isContinued] = [after.slice(1), after.startsWith(CONTINUE)]
+  const { first, isContinued } = parseCursor(after)
   // On an SQL store, a step conflicts with the writers of all counters that it reads.
   const listed = scanEntries(layers, counterPrefix + (isContinued ? first : ''), isContinued ? '' : first, limit)
   const counters = new Map(
@@ -40,14 +51,15 @@ export function compareCounters(
     limit,
   )
   const found = addUp(layers, index, entries, new Map(saved && [[first, { ...saved, entry: saved.position }]]))
+  // Either scan may have stopped at its limit. The step ends at the earlier of these two groups.
   const unfinished = isLast ? undefined : [...found.keys()].at(-1)
   const lastListed = isContinued ? first : listed.isLast ? undefined : [...counters.keys()].at(-1)
 
   const differences: Difference[] = []
   const progress = new Map<string, Value>()
-  const continueAt = (position: string | null) => ({
+  const continueAt = (cursor: Cursor | null) => ({
     count: Math.max(entries.length, counters.size),
-    after: position,
+    after: cursor && formatCursor(cursor),
     differences,
     entries: [],
     progress,
@@ -61,18 +73,20 @@ export function compareCounters(
     const key = recordKeyOf(index, entry, null) ?? ''
     if (isLost) differences.push({ key, problem: 'the group cannot be counted, because an entry is damaged' })
     else if (group === unfinished) {
-      if (found.size > 1) return continueAt(START + group)
+      // Earlier groups used part of this step, so the group may still fit into a whole step.
+      if (found.size > 1) return continueAt({ first: group, isContinued: false })
       const position = entry.slice(index.prefix.length + group.length)
       progress.set(counter, encodeCounter({ totals, recount: { ...actual, position } }))
-      return continueAt(CONTINUE + group)
+      return continueAt({ first: group, isContinued: true })
     } else if (totals?.count !== actual.count || totals.sum !== actual.sum) {
       const problem = `the counter of a group ${totals ? `contains ${describe(index, totals)}` : 'is damaged'}, but the group has ${describe(index, actual)}`
       differences.push({ key, problem, write: [counter, encodeCounter({ totals: actual })] })
     }
+    // The group is finished, so writers need no longer maintain its subtotals.
     if (recount !== undefined) progress.set(counter, encodeCounter({ totals }))
     // Every group ends with U+0000, except for the only group of `count()`.
     if (group === lastListed || group === unfinished)
-      return continueAt(group === '' ? null : `${START}${group.slice(0, -1)}\u0001`)
+      return continueAt(group === '' ? null : { first: `${group.slice(0, -1)}\u0001`, isContinued: false })
   }
   return continueAt(null)
 }
