@@ -6,10 +6,11 @@ import { costs, GROWTH_ADVICE, limits, PAGING_RECIPE } from '../limits.ts'
 import { valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { type Spend, tooDeep } from '../values.ts'
+import type { CostAccount } from './buffered-view.ts'
 import { NullJoins } from './null-joins.ts'
 import type { ProgramView, RunOptions } from './run.ts'
 import { RunNotes } from './run-notes.ts'
-import { type CostAccount, Transaction } from './transaction.ts'
+import { Transaction } from './transaction.ts'
 
 /** One execution of a program: its variables, its cost and its result. */
 export class Frame implements CallContext, CostAccount {
@@ -70,7 +71,7 @@ export class Frame implements CallContext, CostAccount {
   /** The index of the token being executed, used as the position in error messages. */
   at: number | undefined = undefined
 
-  /** `defers` allows a large cascading delete to finish in later transactions. See `Transaction.deferred`. */
+  /** `defers` allows a large cascading delete to finish in later transactions. See `BufferedView.deferred`. */
   constructor(
     facts: Facts,
     literals: readonly Value[],

@@ -1,38 +1,10 @@
 import { TokenError } from '../errors.ts'
 import { type Derived, entryValue, type Index, matchEntry, recordKeyOf } from '../indexes/entries.ts'
-import type { IndexGap } from '../indexes/gaps.ts'
 import { hashDefinition } from '../indexes/hash.ts'
 import { costs } from '../limits.ts'
 import { spendRead } from '../size.ts'
 import type { Value } from '../value.ts'
-import type { Spend } from '../values.ts'
-import type { ScanRange } from './run.ts'
-
-/** A transaction's view of records and index entries, without access checks. */
-export interface IndexedState {
-  readonly spend: Spend
-  /** See `ProgramView.readAhead`. */
-  readonly readAhead: number | undefined
-  mayRead(key: string): boolean
-  /** Returns a key's current value. */
-  peek(key: string): Value
-  /** Visits the entries of an index until `take` has accepted `most` of them. */
-  forEachEntry(range: ScanRange, most: number, at: number, take: (entry: string, value: Value) => boolean): void
-  /**
-   * Writes an entry. `assumed` is its current value, and is trusted if the transaction has not looked the entry up. If
-   * `isSecret` is true, the write is kept even if it restores the stored value.
-   */
-  writeEntry(entry: string, assumed: Value, value: Value, isSecret: boolean): void
-  /** Writes an entry of an index with counters. */
-  writeCounted(index: Index, entry: string, value: Value, isSecret: boolean): void
-  /** Whether the record has expired although its entries remain. Cheaper than `peek`. */
-  isExpired(key: string): boolean
-  /** Throws if the deletion of an owner has removed only some of the records with this prefix. */
-  checkDeletions(prefix: string, at: number): void
-  /** Deletes the key now if this transaction has deleted its owner, and has left the key for later. */
-  finishDeletion(key: string, at: number): void
-  reportGap(gap: IndexGap): void
-}
+import type { IndexedState } from './indexed-state.ts'
 
 /** Replaces the entries of a record's old value with those of its new value. Throws a TokenError if that is not allowed. */
 export function maintainIndexes(

@@ -722,12 +722,21 @@ export const MUTANTS: readonly Mutant[] = [
     '    this.#forget(shape, waiting)\n',
     '',
   ),
-  mutant(
-    'a key expires by the clock of its reader',
-    'lang/runtime/transaction.ts',
-    'let before = entry === undefined || entry.value === null ? undefined : entry',
-    'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.#nowMs ? undefined : entry',
-  ),
+  {
+    name: 'a key expires by the clock of its reader',
+    changes: [
+      {
+        file: 'lang/runtime/buffered-view.ts',
+        from: 'this.view = view',
+        to: 'this.view = view; this.nowMs = options.nowMs ?? 0',
+      },
+      {
+        file: 'lang/runtime/buffered-view.ts',
+        from: 'let before = entry === undefined',
+        to: 'let before = entry === undefined || Number(entry.expiresMs) <= this.nowMs',
+      },
+    ],
+  },
   mutant(
     'a key expires although it was renewed meanwhile',
     'node/exec/expiry/key-expiry.ts',
