@@ -1,18 +1,11 @@
 import { expect, test } from 'vitest'
-import { growingPercent, Headroom, needsFullHeadroom, nextHeadroom, savesMemory } from './heap-headroom.ts'
+import { growingPercent, Headroom, needsFullHeadroom, nextHeadroom } from './heap-headroom.ts'
 
 const MiB = 2 ** 20
 
 test("a small heap may grow to several times its size, and a large one uses V8's default", () => {
   const percents = [1, 32, 64, 128, 130, 2_000].map((mebibytes) => growingPercent(mebibytes * MiB, 64 * MiB))
   expect(percents).toEqual([400, 200, 100, 50, 0, 0])
-})
-
-test('only a quiet node that uses much memory trades CPU time for it', () => {
-  expect(savesMemory(40 * MiB, 8 * MiB, 220 * MiB)).toBe(true)
-  expect(savesMemory(40 * MiB, 64 * MiB, 220 * MiB)).toBe(false)
-  expect(savesMemory(40 * MiB, 8 * MiB, 120 * MiB)).toBe(false)
-  expect(savesMemory(500 * MiB, 8 * MiB, 900 * MiB)).toBe(false)
 })
 
 test('only a busy node whose heap is not small keeps the full headroom', () => {

@@ -2,7 +2,6 @@ import { performance } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import type { FrontendMessage } from '../../client/frontends/shared/options.ts'
 import { onFullCollection } from '../../proto/util/full-collections.ts'
-import { ownMemoryBytes } from '../runtime/process-memory.ts'
 
 /** The range of the headroom, which is roughly how much garbage may accumulate between two full collections. */
 const HEADROOM_BYTES_MIN = 8 * 1024 * 1024
@@ -14,8 +13,6 @@ const BUSY_SHARE = 0.25
 const SMALL_HEAP_BYTES = 24 * 1024 * 1024
 /** A larger heap keeps V8's default behavior. */
 const HEAP_BYTES_MAX = 128 * 1024 * 1024
-/** A process that uses less memory than this does not trade CPU time for memory. */
-const SAVING_BYTES_MIN = 192 * 1024 * 1024
 
 /**
  * Adapts the growth of the heap between full garbage collections to the load. The setting affects the whole process,
@@ -33,8 +30,6 @@ export function keepHeapHeadroom(): void {
     const neededBytes = headroom.afterCollection(threadId, performance.now())
     const headroomBytes = isBusy ? HEADROOM_BYTES_MAX : neededBytes
     setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
-    const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
-    setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
   }
   onFullCollection(() => {
     heapBytes = oldGenerationBytes()
@@ -81,14 +76,6 @@ export function needsFullHeadroom(heapBytes: number, utilization: number): boole
 /** Returns the new headroom, given that `bytes` of headroom lasted for `elapsedMs`. It at most doubles. */
 export function nextHeadroom(bytes: number, elapsedMs: number): number {
   return Math.max(HEADROOM_BYTES_MIN, Math.min(HEADROOM_BYTES_MAX, 2 * bytes, (bytes * INTERVAL_MS) / elapsedMs))
-}
-
-/**
- * Whether V8 should shrink the young generation and compact the old one. By default, it commits more than twice the
- * live heap. A node that needs much headroom is too busy for the additional collections.
- */
-export function savesMemory(heapBytes: number, headroomBytes: number, processBytes: number): boolean {
-  return processBytes >= SAVING_BYTES_MIN && heapBytes <= HEAP_BYTES_MAX && headroomBytes < HEADROOM_BYTES_MAX / 2
 }
 
 /** Returns the value for V8's `--heap-growing-percent` flag. For large heaps it is 0, which selects V8's default. */
