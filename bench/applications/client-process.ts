@@ -3,12 +3,13 @@ import { Pacer } from '../../test/harness/callers/pacer.ts'
 import { ownCpuTimeUs } from '../../test/harness/cpu-time.ts'
 import { percentile } from '../../test/harness/statistics.ts'
 import type { Acknowledged } from './checks.ts'
+import { serveCommands } from './client.ts'
 import { inputs, type Mix, type Scale } from './data.ts'
 import { openDecree } from './decree-driver.ts'
 import type { Call } from './driver.ts'
 import { openPostgres } from './postgres-driver.ts'
 
-// Entry point of an application's process. It runs commands at its parent's request, and exits on the first error.
+// Entry point of an application's process.
 
 export type Target =
   | { readonly servers: readonly string[]; readonly directory: string }
@@ -27,7 +28,6 @@ export interface Task {
 export type Commands = typeof commands
 export type Run = Awaited<ReturnType<typeof run>>
 
-process.on('disconnect', () => process.exit(0))
 const target: Target = JSON.parse(process.argv[2] ?? '')
 const driver =
   'url' in target ? openPostgres(target.url, target.usesFunctions) : await openDecree(target.servers, target.directory)
@@ -68,7 +68,4 @@ const commands = {
   resize: (connections: number) => driver.resize?.(connections),
 }
 
-process.on('message', async ([name, argument]: [keyof Commands, never]) => {
-  process.send?.({ answer: await commands[name](argument) })
-})
-process.send?.({})
+serveCommands(commands)

@@ -11,6 +11,7 @@ import { ProcessCluster } from '../../test/support/cluster.ts'
 import { PostgresServer } from '../../test/support/postgres-server.ts'
 import { leaderOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
+import { Pausable } from '../builds/pausable.ts'
 import type { Options } from '../options.ts'
 import type { Stage } from '../stage.ts'
 import type { Target } from './client-process.ts'
@@ -23,6 +24,8 @@ export interface Database {
   readonly pids: readonly number[]
   /** The ways to use the database, by their names in the report. */
   readonly targets: ReadonlyMap<string, Target>
+  /** Only Decree is paused while it waits. An idle cluster would move its leader to a colder node. */
+  readonly pausable?: Pausable
   load(rows: Iterable<Row>): Promise<void>
 }
 
@@ -31,12 +34,23 @@ const PATIENT = { timeoutMs: 60_000 }
 const readSource = (name: string) => readFileSync(sourcePath(name), 'utf8')
 
 /** Starts the servers of a built checkout. The applications use that checkout's library and code generator. */
-export async function startDecree(stage: Stage, name: string, checkout: string, nodes: number): Promise<Database> {
+export async function startDecree(
+  stage: Stage,
+  name: string,
+  checkout: string,
+  nodes: number,
+  executable = process.execPath,
+): Promise<Required<Database> & { cluster: ProcessCluster }> {
   const servers = await freeAddresses(nodes)
   // On a saturated machine, the default timeout would cause elections.
-  const cluster = new ProcessCluster(servers, () => ({ prefix: [], options: ['--suspect', '2s'] }))
+  const cluster: ProcessCluster = new ProcessCluster(servers, () => ({
+    prefix: ['env', `LD_PRELOAD=${pausable.library}`],
+    options: ['--suspect', '2s'],
+  }))
   await stage.withCleanup(Promise.resolve(cluster), () => cluster.stop())
-  for (const address of servers) cluster.start(address, { server: join(checkout, 'dist/node/main.js') })
+  const pausable = new Pausable(cluster.directory)
+  for (const address of servers) cluster.start(address, { executable, server: join(checkout, 'dist/node/main.js') })
+  for (const pid of cluster.pids()) pausable.pids.add(pid)
   generateClients(checkout, cluster.directory)
   await Promise.race([leaderOf(servers), cluster.died])
   const packaged = (file: string) => import(pathToFileURL(join(checkout, 'dist/package', file)).href)
@@ -45,6 +59,8 @@ export async function startDecree(stage: Stage, name: string, checkout: string, 
   for (const module of MODULES) await administer(servers).modules.deploy(readSource(`${module}.decree`), PATIENT)
   return {
     name,
+    cluster,
+    pausable,
     pids: cluster.pids(),
     targets: new Map([[name, { servers, directory: cluster.directory }]]),
     async load(rows) {

@@ -4,7 +4,10 @@ import type * as Library from '../../client/index.ts'
 import type { District, Driver, Name } from './driver.ts'
 
 /** `directory` contains the generated clients, and the checkout under test as the package `decree`. */
-export async function openDecree(servers: readonly string[], directory: string): Promise<Driver> {
+export async function openDecree(
+  servers: readonly string[],
+  directory: string,
+): Promise<Driver & { db: Library.Database; key: typeof Library.key }> {
   const load = (file: string) => import(pathToFileURL(join(directory, file)).href)
   const library: typeof Library = await load('node_modules/decree/dist/package/index.js')
   const { tpccClient, TpccAbort } = await load('tpcc.mjs')
@@ -12,6 +15,8 @@ export async function openDecree(servers: readonly string[], directory: string):
   const db = await library.connect({ servers, timeoutMs: 60_000, callTimeoutMs: 60_000 })
   const programs: Record<Name, (args: object) => Promise<unknown>> = { ...tpccClient(db), ...deskClient(db) }
   return {
+    db,
+    key: library.key,
     call: ({ name, args }) =>
       programs[name](args).catch((error) => {
         if (error instanceof TpccAbort && error.code === 'invalid_item') return null

@@ -10,8 +10,8 @@ import { mebibytes } from '../resource-usage.ts'
 import type { Stage } from '../stage.ts'
 import { startBackground } from './background.ts'
 import { checkConsistency, checkEqual } from './checks.ts'
-import { type Client, startClient } from './client.ts'
-import type { Target, Task } from './client-process.ts'
+import { type Client as ClientOf, startClient } from './client.ts'
+import type { Commands, Target, Task } from './client-process.ts'
 import { deskRows, inputs, type Mix, type Scale, tpccRows } from './data.ts'
 import { type Database, startDecree, startPostgres } from './databases.ts'
 import { format, phaseTable, type Round } from './tables.ts'
@@ -19,6 +19,8 @@ import { format, phaseTable, type Round } from './tables.ts'
 const POOL_SIZES = [2, 4, 8, 16]
 /** The number of transactions whose results are compared. */
 const COMPARED: Readonly<Record<Mix, number>> = { tpcc: 300, page: 20, write: 5 }
+
+type Client = ClientOf<Commands>
 
 /** One way to use a database. */
 interface Application {
@@ -42,7 +44,13 @@ export async function applications(stage: Stage, options: Options, say: ReportPr
     for (const [name, target] of database.targets) {
       const hasBackground = options.background !== undefined && 'servers' in target
       const describeBackground = hasBackground ? await startBackground(stage, target.servers, options) : null
-      all.push({ name, database, target, describeBackground, client: await startClient(stage, target) })
+      all.push({
+        name,
+        database,
+        target,
+        describeBackground,
+        client: await startApplication(stage, { database, target }),
+      })
     }
   const clientsOf = (database: Database) => all.filter((each) => each.database === database).map(({ client }) => client)
   const notes = ['CPU times are means over all rounds, and the other figures are medians.']
@@ -101,15 +109,23 @@ async function runPhase(
   const mix = phase === 'mixed' ? 'page' : phase
   const { seconds, rate } = options
   const task = { mix, scale: options, callers: Math.max(...options.callers), seconds, rate } as const
+  const activate = async (active: Application) => {
+    // The background work runs outside the paused processes, and would lose its connections.
+    if (options.background !== undefined) return
+    for (const { database } of all) if (database !== active.database) await database.pausable?.pause()
+    active.database.pausable?.resume()
+  }
   const series = []
   for (const application of all) {
+    await activate(application)
     // The writer has a separate process, so that decoding the pages does not delay it.
-    const writer = phase === 'mixed' ? await startClient(stage, application.target) : null
+    const writer = phase === 'mixed' ? await startApplication(stage, application) : null
     const connections = await warmUp(application, writer, { ...task, seed: 1_000, seconds: options.warmUp })
     series.push({ ...application, writer, connections, rounds: [] as Round[] })
   }
   for (let n = 1; n <= options.rounds; n++) {
     for (const each of n % 2 === 0 ? series.toReversed() : series) {
+      await activate(each)
       const round = await runRound(each, each.writer, { ...task, seed: n })
       each.rounds.push(round)
       const cost = format(ratio(round.serversUs, round.count))
@@ -119,7 +135,15 @@ async function runPhase(
       say(`  ${latency}; nodes ${round.memoryBytes.map(mebibytes).join(', ')} MiB; ${each.describeBackground()}`)
     }
   }
+  for (const { database } of all) database.pausable?.resume()
   return phaseTable(phase, series)
+}
+
+function startApplication(
+  stage: Stage,
+  { database, target }: Pick<Application, 'database' | 'target'>,
+): Promise<Client> {
+  return startClient<Commands>(stage, new URL('client-process.js', import.meta.url), target, database.pausable)
 }
 
 /** Returns the number of connections. PostgreSQL keeps the pool size that was fastest. */

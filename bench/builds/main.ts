@@ -1,104 +1,119 @@
-// Compares this build with another built checkout, on data that is in the tables rather than in memory.
-//
-// Usage: node scripts/launch.mjs bench/builds/main CHECKOUT [ROUNDS]
+// Compares built checkouts of Decree. The method is described in docs/internals/performance.md.
 
-import { hash } from 'node:crypto'
-import { join, resolve } from 'node:path'
-import { administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
-import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { SupervisedCluster } from '../../test/damage/cluster.ts'
-import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
-import { Random } from '../../test/support/random.ts'
-import { statusOf } from '../../test/support/status.ts'
+import { constants } from 'node:os'
+import { resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Command } from 'commander'
+import { memoryOf } from '../../node/runtime/process-memory.ts'
+import { cpuTimeUs } from '../../test/harness/cpu-time.ts'
+import { listOf, oneOf, wholeNumber } from '../../test/harness/option-values.ts'
+import { leaderOf } from '../../test/support/status.ts'
+import { startClient } from '../applications/client.ts'
+import { startDecree } from '../applications/databases.ts'
+import { APPLICATION_DEFAULTS } from '../applications/options.ts'
+import { parseOptions } from '../options.ts'
+import { Stage } from '../stage.ts'
+import type { Commands, Step } from './client-process.ts'
+import { HEADER, rowsOf, type Sample, totalOf } from './report.ts'
+import { type Period, WORKLOADS, type WorkloadName } from './workloads.ts'
 
-const KEYS = 150_000
 /** The builds alternate quickly, because a shared machine's speed varies from second to second. */
-const ROUND_MS = 200
-const WARM_UP_ROUNDS = 10
-const VALUE = 'x'.repeat(100)
+const TURN_MS = 300
+const NAMES = Object.keys(WORKLOADS) as WorkloadName[]
 
-const random = new Random(1)
-const keyOf = (n: number): string => `user/${1_000_000 + n}`
-const anyKey = (): string => keyOf(random.below(KEYS))
-const scan = (limit: number) => (db: Database) =>
-  db.run('return scan "user/" after $key limit $limit;', { key: anyKey(), limit })
+const command = new Command('node scripts/launch.mjs bench/builds/main')
+  .argument('<builds...>', 'CHECKOUT, or CHECKOUT,NODE to run its servers with another Node.js')
+  .option('--workloads <list>', 'the workloads to run', listOf(oneOf(NAMES)), NAMES)
+  .option('--nodes <number>', 'servers of each build', wholeNumber(1, 7), 3)
+  .option('--percent <number>', 'the share of the standard data to load', wholeNumber(1, 1_000), 100)
+  .parse()
+const { workloads, nodes, percent } = command.opts<{ workloads: WorkloadName[]; nodes: number; percent: number }>()
+if (workloads.includes('failover') && nodes < 3) command.error('error: the workload failover needs three nodes')
+const scaled = (name: 'items' | 'customers' | 'tickets') => (APPLICATION_DEFAULTS[name] * percent) / 100
+const scale = { warehouses: 1, items: scaled('items'), customers: scaled('customers'), tickets: scaled('tickets') }
+const stage = new Stage(await parseOptions([]))
 
-const WORKLOADS: readonly (readonly [name: string, callers: number, call: (db: Database) => Promise<unknown>])[] = [
-  ['reads of absent keys', 256, (db) => db.get(`${anyKey()}-`)],
-  ['reads', 256, (db) => db.get(anyKey())],
-  ['scans of 10 keys', 64, scan(10)],
-  ['scans of 1,000 keys', 4, scan(1_000)],
-  ['writes', 256, (db) => db.put(anyKey(), VALUE)],
-  ['writes', 1, (db) => db.put(anyKey(), VALUE)],
-]
+type Build = Awaited<ReturnType<typeof start>>
 
-const hashedKey = (prefix: string, n: number): string => prefix + hash('md5', String(n), 'hex')
-const DATA: readonly (readonly [name: string, entry: (n: number) => [string, string | boolean]])[] = [
-  ['sequential keys, 100-byte values', (n) => [keyOf(n), VALUE]],
-  ['random keys, 100-byte values', (n) => [hashedKey('a/', n), VALUE]],
-  ['random keys, boolean values', (n) => [hashedKey('b/', n), true]],
-]
-
-async function start(checkout: string) {
-  const cluster = new SupervisedCluster(await freeAddresses(3), join(resolve(checkout), 'dist/node/main.js'))
-  for (const address of cluster.addresses) cluster.start(address, [])
-  return { cluster, db: await connect({ servers: cluster.addresses, timeoutMs: 60_000 }) }
+async function start(name: string) {
+  const [checkout = '.', executable] = name.split(',')
+  const { cluster, pausable } = await startDecree(stage, name, resolve(checkout), nodes, executable)
+  const target = { servers: cluster.addresses, directory: cluster.directory, scale }
+  const launch = () => startClient<Commands>(stage, new URL('client-process.js', import.meta.url), target, pausable)
+  // The writer has a separate process, so that decoding the pages does not delay it.
+  const [client, writer] = await Promise.all([launch(), launch()])
+  await pausable.pause()
+  return { name, cluster, pausable, client, writer }
 }
 
-function report(name: string, [other = 0, own = 0]: readonly number[]): void {
-  console.log(`| ${name} | ${Math.round(other)} | ${Math.round(own)} | ${(own / other).toFixed(2)} |`)
-}
-
-/** Forces a checkpoint, and waits until the node has measured the size of its tables again. */
-async function usedBytes(cluster: SupervisedCluster): Promise<number> {
-  await administer(cluster.addresses).status({ hash: true, timeoutMs: 60_000 })
-  const measuredAtMs = performance.now() + 1_500
-  await cluster.until('a measurement', async () => performance.now() > measuredAtMs)
-  return (await statusOf(cluster.addresses[0] ?? '', false)).held?.usedBytes ?? 0
-}
-
-const [checkout = '.', rounds = '40'] = process.argv.slice(2)
-const builds = await Promise.all([checkout, '.'].map(start))
-try {
-  console.log(`| | ${checkout} | this build | ratio |\n|---|---:|---:|---:|`)
-  for (const [name, entry] of DATA) {
-    const sizes: number[] = []
-    for (const { cluster, db } of builds) {
-      const before = await usedBytes(cluster)
-      await db.load(
-        Array.from({ length: KEYS }, (_, n) => entry(n)),
-        { timeoutMs: 60_000 },
-      )
-      sizes.push(((await usedBytes(cluster)) - before) / KEYS)
-    }
-    report(`bytes per key: ${name}`, sizes)
+/** Runs `task` on each build. Only one build's processes run at a time. */
+async function inTurns(builds: readonly Build[], task: (build: Build) => Promise<unknown>): Promise<void> {
+  const queue: { build: Build; finished?: Promise<boolean> }[] = builds.map((build) => ({ build }))
+  for (let turn = queue.shift(); turn !== undefined; turn = queue.shift()) {
+    turn.build.pausable.resume()
+    turn.finished ??= task(turn.build).then(() => true)
+    if (!(await Promise.race([turn.finished, delay(TURN_MS, false), turn.build.cluster.died]))) queue.push(turn)
+    await turn.build.pausable.pause()
   }
-  for (const [name, callers, call] of WORKLOADS) {
-    const totals = builds.map((build) => ({ ...build, calls: 0, ms: 0 }))
-    // A write workload must span several checkpoints.
-    const count = Number(rounds) * (name === 'writes' && callers > 1 ? 4 : 1)
-    for (let round = 1 - WARM_UP_ROUNDS; round <= count; round += 1) {
-      for (const total of totals) {
-        // Pause the other cluster, so that each build pays for its own checkpoints.
-        for (const { cluster } of builds) {
-          for (const address of cluster.addresses)
-            cluster.signal(address, cluster === total.cluster ? 'SIGCONT' : 'SIGSTOP')
-        }
-        const startMs = performance.now()
-        await closedLoop(callers, async () => {
-          await call(total.db)
-          if (round > 0) total.calls += 1
-          return performance.now() < startMs + ROUND_MS
-        })
-        if (round > 0) total.ms += performance.now() - startMs
-      }
-    }
-    report(
-      `${name} per second, ${callers} in flight`,
-      totals.map(({ calls, ms }) => (1_000 * calls) / ms),
+}
+
+/** Repeats `step` on each build until all periods are over, or until a step finds nothing to do. */
+async function measure(
+  builds: readonly Build[],
+  name: string,
+  periods: readonly Period[],
+  step: (build: Build) => Promise<Step>,
+): Promise<void> {
+  const runs = builds.map((build) => ({ build, name: build.name, samples: [] as Sample[] }))
+  const isUnfinished = ({ samples }: (typeof runs)[number]) =>
+    samples.at(-1)?.count !== 0 && periods.some(([, unit, , to]) => totalOf(samples, unit) < to)
+  for (let left = runs; left.length > 0; left = left.filter(isUnfinished).reverse()) {
+    const [startUs, steps] = [left.map(({ build }) => serversUs(build)), new Map<Build, Step>()]
+    await inTurns(
+      left.map(({ build }) => build),
+      async (build) => steps.set(build, await step(build)),
     )
+    for (const [n, { build, samples }] of left.entries()) {
+      const memoryBytes = Math.max(...build.cluster.pids().map((pid) => memoryOf(pid)?.ownBytes ?? 0))
+      samples.push({ ...(steps.get(build) as Step), cpuUs: serversUs(build) - (startUs[n] ?? 0), memoryBytes })
+    }
+  }
+  for (const period of periods) console.log(rowsOf(name, period, runs))
+}
+
+function serversUs({ cluster }: Build): number {
+  return cluster.pids().reduce((sum, pid) => sum + (cpuTimeUs(pid) ?? Number.NaN), 0)
+}
+
+/** The other nodes notice the failure when they resume, so the next step includes the election. */
+async function killLeader({ cluster, pausable }: Build): Promise<void> {
+  pausable.resume()
+  const leader = await leaderOf(cluster.addresses)
+  await pausable.pause()
+  pausable.pids.delete(cluster.pid(leader) ?? 0)
+  await cluster.kill(leader)
+}
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+  process.once(signal, () => stage.end().finally(() => process.exit(128 + constants.signals[signal])))
+try {
+  const builds: Build[] = []
+  for (const name of command.args) builds.push(await start(name))
+  console.log(HEADER)
+  const loaded = new Set<string>()
+  for (const name of NAMES.filter((each) => workloads.includes(each))) {
+    const { data, periods } = WORKLOADS[name]
+    if (!loaded.has(data))
+      await measure(builds, 'loading', [[data, 'count', 0, Number.POSITIVE_INFINITY]], ({ client }) =>
+        client('load', data),
+      )
+    loaded.add(data)
+    const hasReaders = name === 'write-beside-pages'
+    await inTurns(builds, ({ client }) => client('readPages', hasReaders))
+    if (name === 'failover') for (const build of builds) await killLeader(build)
+    await measure(builds, name, periods, ({ client, writer }) => (hasReaders ? writer : client)('run', name))
+    await inTurns(builds, ({ client }) => client('readPages', false))
   }
 } finally {
-  await Promise.all(builds.map(({ cluster, db }) => cluster.stop().then(() => db.close())))
+  await stage.end()
 }

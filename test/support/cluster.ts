@@ -33,6 +33,8 @@ export interface StartOptions {
   readonly dataOf?: string
   /** The server script to run. Defaults to the current build. */
   readonly server?: string
+  /** The Node.js that runs the script. Defaults to that of this process. */
+  readonly executable?: string
 }
 
 /** Manages the processes of a system under test. Each process has an address and a temporary directory. */
@@ -167,7 +169,13 @@ export class ProcessCluster extends Processes {
 
   start(
     address: string,
-    { nodeIps = this.addresses, options: more = [], dataOf = address, server = SERVER }: StartOptions = {},
+    {
+      nodeIps = this.addresses,
+      options: more = [],
+      dataOf = address,
+      server = SERVER,
+      executable = process.execPath,
+    }: StartOptions = {},
   ): void {
     const { prefix, options, store } = this.#launch(address)
     const members = store?.startsWith('postgres:') ? [] : ['--node-ips', ...nodeIps]
@@ -175,7 +183,7 @@ export class ProcessCluster extends Processes {
     const own = ['--my-ip', address, ...members, ...data, '--exit-with-stdin']
     // With the default, a brief stall on a busy machine causes an election.
     if (patience.isOn && members.length > 0 && ![...options, ...more].includes('--suspect')) own.push('--suspect', '2s')
-    this.run(address, [...prefix, process.execPath, server, ...own, ...options, ...more])
+    this.run(address, [...prefix, executable, server, ...own, ...options, ...more])
   }
 
   /** Deletes the data directory of a stopped node. */
