@@ -36,6 +36,8 @@ function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<Sta
     reproposed: null,
     since: 0,
     ruling: CONFIG,
+    load: 0,
+    extensions: 0,
     rulingSince: 0,
     requested: null,
     stage: 'established',

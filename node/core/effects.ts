@@ -6,9 +6,10 @@ export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
    * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
-   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, see `State`.
+   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, see `State`. `load` is the
+   * number of requests executed since the previous tick, where a slow request counts as several.
    */
-  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean }
+  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean; readonly load?: number }
   /** A damaged row has prevented this node from sending a snapshot chunk to `node`. */
   | { readonly type: 'unserved'; readonly node: NodeId }
   /**

@@ -31,6 +31,8 @@ export function lead(step: Step, { ballot, promises }: Preparing): void {
     chosen: 0,
     inFlight: null,
     since: state.tick,
+    load: 0,
+    extensions: 0,
     round: 0,
     roundChosen: new Map(),
     flights: new Map(),

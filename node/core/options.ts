@@ -12,6 +12,8 @@ export interface CoreOptions {
   readonly suspectTicksMax: number
   /** Time after which a leader hands off leadership, or 0 to disable rotation. Default 500 (5 s). */
   readonly rotateTicks: number
+  /** How often a busy leader may extend its term by `rotateTicks`. Default 35, for a term of three minutes. */
+  readonly extensionsMax: number
   /** Delay before an unanswered `accept` is resent. The delay doubles with each retry. Default 20. */
   readonly resendTicks: number
   /**
@@ -32,6 +34,7 @@ export const DEFAULT_OPTIONS: CoreOptions = {
   suspectTicksMin: 15,
   suspectTicksMax: 30,
   rotateTicks: 500,
+  extensionsMax: 35,
   resendTicks: 20,
   absentTicks: 360_000,
   recentSlotsMax: 256,

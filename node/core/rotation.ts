@@ -26,24 +26,37 @@ const ROTATION_PAUSE_FACTOR = 10
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
 /** A member counts as responsive if we have heard from it within one heartbeat interval plus this many ticks. */
 const LATE_TICKS = 2
+/** A leader is busy if its average load reaches this value, which is 10 requests per second. */
+const BUSY_LOAD_PER_TICK = 0.1
 
 /**
  * Drives leader rotation on each tick. Starts a handoff when one is due, and abandons the handoff if the successor does
  * not take over in time.
  */
-export function tickRotation(step: Step, phase: Leading): void {
+export function tickRotation(step: Step, phase: Leading, load: number): void {
   const { state, options } = step
+  phase.load += load
   if (phase.stage === 'completing') return handOffIfFarBehind(step, phase)
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
     if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
-    if (isDue && [...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
+    if (!isDue || extendIfBusy(step, phase)) return
+    if ([...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
     return
   }
   const voteTicks = phase.followers.get(phase.handoff.to)?.voteTicks ?? 0
   const ticksMax = Math.min(phase.handoff.patienceTicks, options.heartbeatTicks + TAKEOVER_LATENCY_FACTOR * voteTicks)
   if (phase.handoff.sentAt > 0 && state.tick - phase.handoff.sentAt > ticksMax) abandonHandoff(step, phase)
+}
+
+/** A handoff would move a busy leader's work to a node whose code is less optimized, and whose caches are cold. */
+function extendIfBusy({ state, options }: Step, phase: Leading): boolean {
+  if (phase.load < BUSY_LOAD_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
+  phase.extensions += 1
+  phase.load = 0
+  phase.since = state.tick
+  return true
 }
 
 /**

@@ -141,6 +141,10 @@ export interface Leading {
    * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
+  /** The load since the term began or was last extended. See the event `tick`. */
+  load: number
+  /** How often the term has been extended because the leader was busy. */
+  extensions: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config

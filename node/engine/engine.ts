@@ -308,7 +308,12 @@ export class Engine {
     if (core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     // Each of these steps can end the engine.
-    this.#replica?.step({ type: 'tick', collectMax: this.#watching.collectMax(core.state), isDamaged: this.isDamaged })
+    this.#replica?.step({
+      type: 'tick',
+      collectMax: this.#watching.collectMax(core.state),
+      isDamaged: this.isDamaged,
+      load: this.#executor.takeLoad(),
+    })
     if (this.#replica !== null) this.#tickDistances(this.#replica)
     this.#replica?.tickBackground()
   }

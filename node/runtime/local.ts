@@ -199,7 +199,7 @@ export class LocalNode {
         peers: connected.peers,
         log,
         wallClockMs,
-        core: { rotateTicks: Math.ceil(rotateMs / TICK_MS) },
+        core: { rotateTicks: Math.ceil(rotateMs / TICK_MS), extensionsMax: 0 },
         history: history ? {} : undefined,
         onFatal: (why, error, isRemoved) => {
           if (isRemoved) this.#onRemoved(() => run)

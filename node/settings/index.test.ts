@@ -52,7 +52,13 @@ describe('parseSettings', () => {
       rotateTicks: 500,
     })
     const { core } = parseSettings([...BASE, '--rotate', 'off', '--heartbeat', '20', '--suspect', '0.1s'])
-    expect(core).toEqual({ heartbeatTicks: 2, suspectTicksMin: 10, suspectTicksMax: 20, rotateTicks: 0 })
+    expect(core).toEqual({
+      heartbeatTicks: 2,
+      suspectTicksMin: 10,
+      suspectTicksMax: 20,
+      rotateTicks: 0,
+      extensionsMax: 0,
+    })
   })
 
   it.each([
@@ -252,7 +258,7 @@ describe('a settings file', () => {
       store: null,
       maxBytes: 1.5 * 2 ** 30,
       history: { ticksMax: 6_000, bytesMax: 2 ** 30 },
-      core: { heartbeatTicks: 2, suspectTicksMin: 10, suspectTicksMax: 20, rotateTicks: 0 },
+      core: { heartbeatTicks: 2, suspectTicksMin: 10, suspectTicksMax: 20, rotateTicks: 0, extensionsMax: 0 },
       logLevel: 'debug',
       isForwarding: true,
       isPlacing: false,

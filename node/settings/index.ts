@@ -58,6 +58,8 @@ export function parseSettings(args: readonly string[], environment: Environment 
       suspectTicksMin,
       suspectTicksMax: 2 * suspectTicksMin,
       rotateTicks: given.leader.value === 'nearest' ? 0 : Math.ceil(given.rotate.value / TICK_MS),
+      // An interval that the operator has set also applies to a busy leader.
+      ...(given.rotate.rank > 0 && { extensionsMax: 0 }),
     },
     /** Whether leadership moves to the node with the lowest mean latency for clients. */
     isPlacing: given.leader.value === 'nearest',

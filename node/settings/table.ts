@@ -66,7 +66,7 @@ export const SETTINGS = {
     'how long replaced values are kept in memory, for reads at earlier revisions',
   ),
   'history-bytes': optional(SIZE_OR_OFF, '64MiB', 'maximum memory for the history; beyond it, the history is shorter'),
-  rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads before it hands off'),
+  rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads; unless this is set, a busy node leads for up to 180s'),
   forward: optional(
     SWITCH,
     'false',

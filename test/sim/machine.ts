@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import type { Caller } from '../../node/access/index.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { CoreOptions, Message } from '../../node/core/index.ts'
+import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { Engine } from '../../node/engine/engine.ts'
 import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
@@ -22,6 +23,7 @@ import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/se
 import type { WatchCall, WatchDetail, Watches, WatchOptions } from '../../node/watch/index.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
+import { BusyLeader } from './busy-leader.ts'
 import { checkChangedKeys } from './catching-up.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
@@ -745,6 +747,7 @@ export class Machine {
           else receiver.slowLink.carry(message, send)
         },
         soon: (run) => {
+          busyLeader.check()
           if ((this.#engine?.executor.unsentResponses ?? 0) > 0)
             this.#world.witness.record('answer waited for the next turn')
           schedule.after(this.#options.turnMs, () => this.#ifRunning(generation, run))
@@ -783,6 +786,12 @@ export class Machine {
         },
       },
     )
+    const busyLeader = new BusyLeader(
+      this.#world,
+      this.name,
+      this.#engine,
+      { ...DEFAULT_OPTIONS, ...core }.extensionsMax,
+    )
     const server = { name: this.name, clockRate, act: (run: () => void) => this.#ifAlive(generation, run) }
     if (this.#options.isResting) this.#resting = new RestingTicks(this.#world, server, this.#engine)
     this.#engine.begin()
@@ -795,6 +804,7 @@ export class Machine {
       if (this.#waiting > 0 && this.#engine?.core?.role === 'follower') {
         throw new Failure('liveness', `${this.name} is a follower but has not redirected ${this.#waiting} requests`)
       }
+      busyLeader.check()
       this.#checkComparison()
       this.damage.checkRepairs()
       schedule.after(TICK_MS / clockRate, tick)

@@ -126,6 +126,19 @@ export const MUTANTS: readonly Mutant[] = [
     'if (phase.handoff.sentAt > 0 && ',
     'if (phase.handoff.sentAt > state.tick && ',
   ),
+  mutant(
+    'busy: a term is extended forever',
+    'node/core/rotation.ts',
+    ' || phase.extensions >= options.extensionsMax',
+    '',
+  ),
+  mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'phase.load = 0', 'phase.load += 0'),
+  mutant(
+    'busy: a full batch waits for more requests',
+    'node/exec/cluster/executor.ts',
+    'this.wantsTurn && this.#filling',
+    'this.#filling',
+  ),
   mutant('a slow vote counts forever', 'node/core/rotation.ts', ' && !isLongAgo(step, follower.timedAt)', ''),
   mutant(
     'a ballot used twice',

@@ -17,7 +17,7 @@ import { removeLeader } from './member-faults.ts'
 import { ModuleCallers } from './module-callers.ts'
 import { ADMIN } from './operator.ts'
 import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.ts'
-import { drawSwarm, type Swarm, withUnlimitedReadStreaks } from './swarm.ts'
+import { drawSwarm, type Swarm, withPostponing, withUnlimitedReadStreaks } from './swarm.ts'
 import { Tenants } from './tenants.ts'
 import type { Truth } from './truth.ts'
 import { Watcher } from './watcher.ts'
@@ -71,6 +71,11 @@ const READ_STREAK_SEED_ENDINGS = [
   1, 3, 11, 12, 16, 20, 23, 32, 37, 38, 39, 40, 48, 50, 62, 64, 68, 70, 72, 73, 75, 81, 83, 84, 88, 90, 91, 92, 93, 94,
   96, 98,
 ]
+/** Likewise for the seeds in which a busy leader postpones handoffs and batches. It does so in all higher seeds too. */
+const POSTPONING_SEED_ENDINGS = [
+  3, 11, 12, 16, 23, 28, 32, 38, 39, 40, 48, 50, 62, 64, 68, 70, 73, 75, 81, 84, 88, 90, 91, 92, 93, 94, 96,
+]
+const RECORDED_SEED_MAX = 1_000_000
 
 /**
  * Simulates a new cluster in two phases. The first phase (the storm) injects faults. In the second phase (the calm),
@@ -113,7 +118,11 @@ class Run {
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
     const hasLive = LIVE_SEED_ENDINGS.includes(seed % 100)
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
-    const swarm = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
+    const drawn = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
+    const postpones = seed % VARIANT_STEP > RECORDED_SEED_MAX || POSTPONING_SEED_ENDINGS.includes(seed % 100)
+    const swarm = postpones
+      ? withPostponing(drawn, random.stream('terms').pick([0, 2, 2, 10]), 40)
+      : withPostponing(drawn, 0, 0)
     this.#swarm = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)

@@ -121,6 +121,17 @@ export function withUnlimitedReadStreaks(swarm: Swarm): Swarm {
   }
 }
 
+/** Sets how long a busy leader may postpone its handoff and its batches. */
+export function withPostponing(swarm: Swarm, extensionsMax: number, fillMsMax: number): Swarm {
+  return {
+    ...swarm,
+    machine: (drawn) => {
+      const { core, executor, ...options } = swarm.machine(drawn)
+      return { ...options, core: { ...core, extensionsMax }, executor: { ...executor, fillMsMax } }
+    },
+  }
+}
+
 /** New nodes copy a data file in many parts. In half of these runs, rows are damaged too. */
 function withDisturbedCopies(swarm: Swarm, random: Random): Swarm {
   const copying = withNewMembers(swarm, COPY_DISTURBED)

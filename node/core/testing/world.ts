@@ -15,6 +15,7 @@ const OPTIONS: CoreOptions = {
   suspectTicksMin: 20,
   suspectTicksMax: 20,
   rotateTicks: 0,
+  extensionsMax: 0,
   resendTicks: 20,
   absentTicks: 200,
   recentSlotsMax: 256,

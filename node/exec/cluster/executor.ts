@@ -25,6 +25,7 @@ import type { Work } from '../scheduling/work-queue.ts'
 import { isRestoreInProgress } from '../sessions/restore-progress.ts'
 import { withScopedSession } from '../sessions/scoped-session.ts'
 import { Backlog } from './backlog.ts'
+import { BatchFilling } from './batch-filling.ts'
 import { DecreeTime } from './decree-time.ts'
 import { ReadStreak } from './read-streak.ts'
 
@@ -71,12 +72,14 @@ export class Executor {
   /** A separate time budget for deleting expired keys, so that client requests cannot starve expiry. */
   readonly #expiryBudget: TimeBudget
   readonly #streak: ReadStreak
+  readonly #filling: BatchFilling
   readonly #backlog: Backlog
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
   #mode: Mode = { type: 'follower', leader: null }
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
+  #load = 0
   #isDraining = false
   #isWatched = false
   readonly #expiry = new SessionExpiry()
@@ -94,6 +97,7 @@ export class Executor {
     this.#budget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#streak = new ReadStreak(this.#options.readStreakMsMax)
+    this.#filling = new BatchFilling(this.#options.fillMsMax)
     this.#backlog = new Backlog(this.#options)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#backlog.capacity, {
@@ -314,6 +318,19 @@ export class Executor {
     return leaderState.layers.building.count > 0 || this.#expiry.isDue || leaderState.keyExpiry.isDue
   }
 
+  /** Whether the host should postpone `takeBatch`, so that queued requests can join the batch. Implies `wantsTurn`. */
+  get isFilling(): boolean {
+    const batched = this.#leaderState?.layers.building.count ?? 0
+    return this.wantsTurn && this.#filling.shouldWait(batched, this.#backlog.ready.length, this.#nowMs)
+  }
+
+  /** Returns the load since the previous call. Each executed request counts as 1, or as its duration in ms if greater. */
+  takeLoad(): number {
+    const load = this.#load
+    this.#load = 0
+    return load
+  }
+
   /**
    * Seals and returns the current batch. Returns null if the batch is empty or another batch is in flight. The host
    * must propose the returned batch immediately and call `proposed`.
@@ -334,6 +351,7 @@ export class Executor {
     if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#backlog.unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
     this.#backlog.retryInNewBatch()
+    this.#filling.restart(this.#nowMs)
     return leaderState.seal(isLearnedByAll)
   }
 
@@ -561,7 +579,11 @@ export class Executor {
   /** Charges the step that just finished. `executed` is null if the step only prepared or rejected a request. */
   #charge(executed: Work | null): void {
     this.#budget.charge()
-    if (executed !== null) this.#streak.charge(executed, this.#budget.stepMs, this.#nowMs)
+    if (executed === null) return
+    const { stepMs } = this.#budget
+    this.#streak.charge(executed, stepMs, this.#nowMs)
+    this.#filling.charge(executed, stepMs)
+    this.#load += Math.max(1, stepMs)
   }
 
   #sendResponses(leaderState: LeaderState): void {
