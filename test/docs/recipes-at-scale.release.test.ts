@@ -237,6 +237,35 @@ describe(`with ${RECORDS} records,`, () => {
     expect(await db.count(`${name}/`, { timeoutMs: 50_000 })).toBe(0)
   })
 
+  it('the batch gets past whole pages of bad invoices', async () => {
+    await fill('put key("invoices", "invoice", str(n)) {state: "open"}')
+    await db.put('invoices/invoice/good', { customer: 'ann', cents: 0, state: 'open' })
+    const ids: string[] = []
+    for (let cursor: string | null = ''; cursor !== null; ) {
+      const page: { ids: string[]; next: string | null } = await run('invoices.listOpen', { cursor })
+      ids.push(...page.ids)
+      cursor = page.next
+    }
+    expect(ids.indexOf('good')).toBe(RECORDS)
+  })
+
+  it('the search lists all names with a prefix', async () => {
+    await fill('name = str(n % 10) + str(n); put key("contacts", n) {id: n, name, upperName: name}')
+    expect(await countInPages('contacts.search', { prefix: '7' })).toBe(RECORDS / 10)
+  })
+
+  it('expired reservations become available again', async () => {
+    const hold = { item: 'tea', cart: 'last' }
+    await run('holds.addStock', { item: 'tea', units: RECORDS + 1 })
+    await fill('put key("holds", "hold", "tea", str(n)) {units: 1} ttl 10m')
+    await run('holds.reserve', { ...hold, units: 1 })
+    expect(await run('holds.available', { item: 'tea' })).toBe(0)
+    await cluster.advance(HOUR_MS)
+    expect(await db.count('holds/hold/', { timeoutMs: 50_000 })).toBe(0)
+    expect(await run('holds.available', { item: 'tea' })).toBe(RECORDS + 1)
+    expect((await db.call('holds.buy', hold)).value).toBe('not_reserved')
+  })
+
   it('the catalog is listed', async () => {
     await fill('put key("catalog", n) {id: n, name: str(n)}')
     expect(await countInPages('catalog.list', { size: 1_000 })).toBe(RECORDS)

@@ -500,6 +500,46 @@ describe('per-caller state', () => {
   })
 })
 
+it('overlapping batches pay each invoice once, and leave the bad ones open', async () => {
+  await put('invoices/credit/ann', 100)
+  for (const [id, cents] of Object.entries({ a: 'ten', b: 500, c: 30, d: 20 }))
+    await put(`invoices/invoice/${id}`, { customer: 'ann', cents, state: 'open' })
+  const ids = (await mapFrom('invoices.listOpen', {})).ids as readonly string[]
+  await concurrently(3, (n) => Promise.allSettled(ids.map((id) => run('invoices.settle', { id }, n))))
+  expect(await stored('invoices/credit/ann')).toBe(50)
+  expect(await valueFrom('invoices.listOpen', {})).toEqual({ ids: ['a', 'b'], next: null })
+})
+
+it('the search finds exactly the names with a prefix, in any case', async () => {
+  const names = ['Ann', 'Ann Lee', 'ann/b', 'Anna', 'Ann😀', 'Ano', 'Joanna', 'Émile', 'Κοσμάς']
+  await concurrently(names.length, (id) => valueFrom('contacts.save', { id, name: names[id]! }))
+  const expected = { aNN: [0, 1, 2, 3, 4], 'ann ': [1], 'ann/': [2], e: [], ΚΟΣ: [8], '': [...names.keys()] }
+  for (const [prefix, ids] of Object.entries(expected))
+    expect((await mapFrom('contacts.search', { prefix })).items, prefix).toEqual(
+      ids.map((id) => ({ id, name: names[id] })),
+    )
+})
+
+describe('reservations', () => {
+  it('never exceed the stock', async () => {
+    const item = 'tea'
+    await valueFrom('holds.addStock', { item, units: 11 })
+    const results = await concurrently(20, (n) => run('holds.reserve', { item, cart: `${n}`, units: 2 }, n))
+    expect(results.filter(({ status }) => status === 'committed')).toHaveLength(5)
+    await concurrently(40, (n) => run('holds.buy', { item, cart: `${n % 20}` }, n))
+    expect([await stored('holds/stock/tea'), await valueFrom('holds.available', { item })]).toEqual([1, 1])
+  })
+
+  it("replace a cart's hold only if they succeed", async () => {
+    await valueFrom('holds.addStock', { item: 'jam', units: 5 })
+    const results: Value[] = []
+    for (const units of [3, 4, 6, -1])
+      results.push((await run('holds.reserve', { item: 'jam', cart: 'a', units })).value)
+    expect(results).toEqual([null, null, 'unavailable', 'invalid_units'])
+    expect(await valueFrom('holds.available', { item: 'jam' })).toBe(1)
+  })
+})
+
 describe('pagination', () => {
   it('covers every key exactly once', async () => {
     const products = Array.from({ length: 20 }, (_, id) => ({ id, name: `p${id}` }))
