@@ -17,8 +17,8 @@ import type { Commands, Step } from './client-process.ts'
 import { HEADER, rowsOf, type Sample, totalOf } from './report.ts'
 import { type Period, WORKLOADS, type WorkloadName } from './workloads.ts'
 
-/** The builds alternate quickly, because a shared machine's speed varies from second to second. */
-const TURN_MS = 300
+/** The builds alternate quickly, because a shared machine's speed varies from second to second. The odd length keeps the pauses out of step with a fixed rate. */
+const TURN_MS = 317
 const NAMES = Object.keys(WORKLOADS) as WorkloadName[]
 
 const command = new Command('node scripts/launch.mjs bench/builds/main')
@@ -94,8 +94,12 @@ async function killLeader({ cluster, pausable }: Build): Promise<void> {
   await cluster.kill(leader)
 }
 
+let isInterrupted = false
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-  process.once(signal, () => stage.end().finally(() => process.exit(128 + constants.signals[signal])))
+  process.once(signal, () => {
+    isInterrupted = true
+    stage.end().finally(() => process.exit(128 + constants.signals[signal]))
+  })
 try {
   const builds: Build[] = []
   for (const name of command.args) builds.push(await start(name))
@@ -114,6 +118,9 @@ try {
     await measure(builds, name, periods, ({ client, writer }) => (hasReaders ? writer : client)('run', name))
     await inTurns(builds, ({ client }) => client('readPages', false))
   }
+} catch (error) {
+  // Errors after an interrupt are a side effect of stopping the processes.
+  if (!isInterrupted) throw error
 } finally {
   await stage.end()
 }

@@ -42,7 +42,7 @@ const STOPPING_MS = 2
 
 /**
  * A group of processes that can be paused together with their clocks. A cluster that takes turns with another one thus
- * behaves as under continuous load: no timeout expires, and no background work is done for free. Needs Linux and `cc`.
+ * behaves as under continuous load: no timeout expires, and no thread works in the meantime. Needs Linux and `cc`.
  */
 export class Pausable {
   /** The `LD_PRELOAD` of the group's processes. */

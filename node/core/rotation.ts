@@ -51,10 +51,14 @@ export function tickRotation(step: Step, phase: Leading, load: number): void {
 }
 
 /** A handoff would move a busy leader's work to a node whose code is less optimized, and whose caches are cold. */
-function extendIfBusy({ state, options }: Step, phase: Leading): boolean {
-  if (phase.load < BUSY_LOAD_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
-  phase.extensions += 1
+function extendIfBusy(step: Step, phase: Leading): boolean {
+  const { state, options } = step
+  const isBusy = phase.load >= BUSY_LOAD_PER_TICK * options.rotateTicks
   phase.load = 0
+  if (!isBusy || phase.extensions >= options.extensionsMax) return false
+  // A silent member may be cut off from this node only, and could then catch up under another leader.
+  if ([...phase.followers.values()].some(({ heardAt }) => isLongAgo(step, heardAt))) return false
+  phase.extensions += 1
   phase.since = state.tick
   return true
 }

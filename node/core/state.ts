@@ -141,7 +141,7 @@ export interface Leading {
    * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
-  /** The load since the term began or was last extended. See the event `tick`. */
+  /** The load since the term began, or since rotation was last due. See the event `tick`. */
   load: number
   /** How often the term has been extended because the leader was busy. */
   extensions: number

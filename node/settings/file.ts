@@ -14,7 +14,7 @@ import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 export function readSettingsFile(file: string): ReadonlyMap<SettingName, readonly string[]> {
   const settings = parse(file, read(file))
   if (typeof settings !== 'object' || settings === null || Array.isArray(settings)) {
-    throw usage(`${file} must hold one JSON object, such as {"rotate": "5s"}.`)
+    throw usage(`${file} must hold one JSON object, such as {"suspect": "1s"}.`)
   }
   return new Map(
     Object.entries(settings).map(([key, value]: [string, unknown]) => {

@@ -11,7 +11,7 @@ import { SETTING_NAMES, SETTINGS, type SettingName, variableOf, type WhenOmitted
 export function readFlags(args: readonly string[]) {
   const output: string[] = []
   const options = SETTING_NAMES.map((name) => [name, optionOf(name)] as const)
-  const config = new Option('--config <file>', 'a JSON file of settings, such as {"rotate": "5s"}')
+  const config = new Option('--config <file>', 'a JSON file of settings, such as {"suspect": "1s"}')
   const command = new Command('decree-server')
     .description('Runs one node of a Decree cluster.')
     .version(VERSION)

@@ -31,7 +31,13 @@ it.each(['a rotating cluster', 'a gateway'])('%s reports each failed call, and n
   await using cluster = new ProcessCluster(servers, (address) => ({
     prefix: [],
     ...(isGateway && { store: database.url() }),
-    options: [...(isGateway ? [] : ['--suspect', '3s']), '--metrics', metricsOf(address), '--log-format', 'json'],
+    options: [
+      ...(isGateway ? [] : ['--suspect', '3s', '--rotate', '5s']),
+      '--metrics',
+      metricsOf(address),
+      '--log-format',
+      'json',
+    ],
   }))
   for (const address of servers) cluster.start(address)
   await leaderOf(servers)

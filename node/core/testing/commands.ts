@@ -37,6 +37,7 @@ export class Commands {
 /** Maps the settings of the `nodes` command to core options. Durations are in ticks. */
 const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
   rotate: 'rotateTicks',
+  extensions: 'extensionsMax',
   resend: 'resendTicks',
   recent: 'recentSlotsMax',
   absent: 'absentTicks',
@@ -128,6 +129,13 @@ const COMMANDS: readonly Command[] = [
       const node = runningNodeOf(world, name)
       while (node.underWay.length > 0) world.persistOldest(node)
       node.isSlow = false
+    },
+  ],
+  // `load 1` makes every leader execute one request per tick.
+  [
+    /^load (\d+)$/,
+    (world, load) => {
+      world.load = Number(load)
     },
   ],
   // A node with a damaged row cannot serve snapshots.

@@ -48,6 +48,8 @@ export interface Node {
 export class World {
   /** The nodes that have a damaged row. */
   readonly damaged = new Set<Node>()
+  /** The number of requests that a leader executes in each tick. */
+  load = 0
   readonly options: CoreOptions
   readonly nodes: Node[]
   /** Messages in transit, in the order they were sent. */
@@ -152,7 +154,9 @@ export class World {
    * @param count the number of ticks so far, for the transcript heading "after N ticks"
    */
   tick(node: Node, count: number): void {
-    const lines = this.#capture(() => this.step(node, { type: 'tick', isDamaged: this.damaged.has(node) }))
+    const lines = this.#capture(() =>
+      this.step(node, { type: 'tick', isDamaged: this.damaged.has(node), load: this.load }),
+    )
     if (lines.length > 0) this.#printSection(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
   }
 

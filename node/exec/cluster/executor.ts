@@ -320,7 +320,9 @@ export class Executor {
 
   /** Whether the host should postpone `takeBatch`, so that queued requests can join the batch. Implies `wantsTurn`. */
   get isFilling(): boolean {
-    const batched = this.#leaderState?.layers.building.count ?? 0
+    // Expiry has a budget for each batch, so it could fall behind with fewer batches.
+    if (this.#leaderState === null || this.#leaderState.keyExpiry.isDue) return false
+    const batched = this.#leaderState.layers.building.count
     return this.wantsTurn && this.#filling.shouldWait(batched, this.#backlog.ready.length, this.#nowMs)
   }
 
