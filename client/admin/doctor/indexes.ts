@@ -39,7 +39,7 @@ export const bypassedIndexes: Rule = (view) => {
             cause === 'sum'
               ? 'The record adds 0 to the sum.'
               : 'The index does not find the record, and does not keep its values unique.',
-          remedy: 'Run `verify` with the module to list such records. Correct them, and the code that wrote them.',
+          remedy: 'Run `verify` on the module source to list such records. Correct them, and the code that wrote them.',
         }
     return [{ code: 'index-bypassed', nodes: [], ...details }]
   })
