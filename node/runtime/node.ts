@@ -15,7 +15,7 @@ import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
 import type { Request, Respond } from '../exec/index.ts'
-import { loadTimeZones } from '../exec/index.ts'
+import { failed, loadTimeZones } from '../exec/index.ts'
 import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
@@ -53,6 +53,13 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   /** Collects the node's metrics. If omitted, nothing is measured. */
   readonly observer?: Observer | undefined
   readonly onCall?: OnCall | undefined
+  /** While this returns true, only `localAdmin` can run programs. Other clients are asked to retry. */
+  readonly isDeploying?: (() => boolean) | undefined
+}
+
+const STILL_DEPLOYING = {
+  ...failed('overloaded', 'decree-client dev is still deploying its modules'),
+  retryAfterMs: 100,
 }
 
 /** How long a stopping leader waits for its last decree to be chosen and for a successor to take over. */
@@ -203,7 +210,9 @@ export class Node implements ApiHandler {
 
   submit(request: Request, respond: Respond): void {
     this.#store.noteRequest()
-    const { onCall } = this.#options
+    const { onCall, isDeploying, localAdmin } = this.#options
+    if (isDeploying?.() && 'parameters' in request.kind && request.caller?.hash !== localAdmin)
+      return respond(STILL_DEPLOYING)
     const timed = this.#calls.submitted(request, respond)
     if (onCall === undefined) this.engine.submit(request, timed)
     else this.engine.submit(...observeCall(request, timed, onCall))

@@ -10,4 +10,6 @@ export interface Extensions {
   readonly network?: Network
   /** Lets `decree-client dev` print calls. `startServer` does not offer it. */
   readonly onCall?: OnCall
+  /** Lets `decree-client dev` delay calls until its modules are deployed. `startServer` does not offer it. */
+  readonly isDeploying?: () => boolean
 }

@@ -172,6 +172,7 @@ export class ServerRun {
       }),
       observer: metrics?.observer,
       onCall: settings.onCall,
+      isDeploying: settings.isDeploying,
       onFatal: (why, error, isRemoved) => this.#onFatal(why, error, isRemoved ?? false),
     })
     this.#hasLeader = () => node.leader !== null

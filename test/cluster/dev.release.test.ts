@@ -7,7 +7,7 @@ import { beforeEach, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
-import { freeAddress } from '../../proto/testing/addresses.ts'
+import { freeAddress, freePort } from '../../proto/testing/addresses.ts'
 import { portOf } from '../../proto/transport/address.ts'
 import { killAndWait } from '../support/commands.ts'
 import { startDev } from '../support/dev.ts'
@@ -189,4 +189,73 @@ it('follows the files of a directory as they are added, renamed and deleted', as
   rmSync(join(directory, 'app/more.decree'))
   await dev.take(/is removed.*app is deployed/s)
   await expect(db.call('app.fail')).rejects.toMatchObject({ code: 'unknown_program' })
+})
+
+it('removes the modules that were renamed while it was stopped, and only warns about other modules', async () => {
+  const minimal = (name: string) => `module ${name}; export program one() { return 1; }`
+  save('blog.decree', moduleOf('blog', UNIQUE))
+  for (const name of ['old', 'unwatched', 'missing']) save(`${name}.decree`, minimal(name))
+  await using first = await startDev(directory, ['blog.decree', 'old.decree', 'unwatched.decree', 'missing.decree'])
+  await first.take(/missing is deployed/)
+  await administer(await first.take(ADDRESS)).modules.deploy(minimal('manual'))
+  await killAndWait(first.child, 'SIGINT')
+
+  for (const file of ['blog.decree', 'blog.gen.ts', 'old.gen.ts', 'missing.decree']) rmSync(join(directory, file))
+  save('old.decree', minimal('renamed'))
+  save('shop.decree', 'module {')
+  await using second = await startDev(directory, ['old.decree', 'shop.decree', 'missing.decree'])
+  const address = await second.take(ADDRESS)
+  await using db = await connect(address)
+  await db.call('blog.add', { id: 'a', n: 1 })
+  save('shop.decree', moduleOf('shop'))
+  await second.take(/no watched file declares unwatched/)
+  expect(await namesOf(administer(address).modules.list())).toEqual([
+    'manual',
+    'missing',
+    'renamed',
+    'shop',
+    'unwatched',
+  ])
+  await db.call('shop.add', { id: 'b', n: 1 })
+  expect(await db.count('user/')).toBe(2)
+})
+
+it('makes an application that starts with it wait for the first deployment', async () => {
+  const sent = `module app; key user("user", id: string): {email: string}; ${UNIQUE}
+    export program find() { return get byEmail("none"); }`
+  save('first.decree', moduleOf('first'))
+  save('app.decree', sent)
+  const port = await freePort('127.0.0.1')
+  await using dev = await startDev(directory, ['first.decree', 'app.decree', '--port', `${port}`])
+  const overHttp = async () => {
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
+    return (await fetch(`${await dev.take(/http:\S+/)}/v1/call/app.find?timeoutMs=60000`, request)).json()
+  }
+  await using db = await connect(`127.0.0.1:${port}`)
+  const live = db.liveCall('app.find')[Symbol.asyncIterator]()
+  const results = [db.call('app.find'), db.run(sent), live.next().then(({ value }) => value), overHttp()]
+  expect(await Promise.all(results)).toMatchObject(Array(4).fill({ status: 'committed' }))
+})
+
+it('restores a deleted or reverted client with its options, but never overwrites another file', async () => {
+  const client = join(directory, 'app.gen.ts')
+  const read = () => readFileSync(client, 'utf8')
+  save('app.decree', moduleOf('app'))
+  await runClient(['types', join(directory, 'app.decree'), '--out', client, '--int', 'number'])
+  const old = read()
+  save('app.decree', moduleOf('app', 'export program more() {}'))
+  await using dev = await startDev(directory, ['app.decree'])
+  await dev.take(/wrote app.gen.ts/)
+  const current = read()
+  save('app.decree', moduleOf('app', 'broken'))
+  await dev.take(/has errors/)
+  for (const content of [null, null, old]) {
+    if (content === null) rmSync(client)
+    else save('app.gen.ts', content)
+    await dev.take(/wrote app.gen.ts/)
+    expect(read()).toBe(current)
+  }
+  save('app.gen.ts', '// mine')
+  await dev.take(/is not a generated file/)
+  expect(read()).toBe('// mine')
 })

@@ -35,14 +35,22 @@ async function develop(files: readonly string[], given: DevOptions, streams: Str
   const versions: Versions = new Map()
   // Only the flag selects a cluster, because the environment may point to production.
   const isLocal = given.serverIp === undefined
-  const node = isLocal ? await (await import('./node.ts')).startDevNode(given, versions, streams) : undefined
+  const unseen = new Set(files)
+  const isDeploying = () => unseen.size > 0
+  const node = isLocal
+    ? await (await import('./node.ts')).startDevNode(given, versions, isDeploying, streams)
+    : undefined
   const signal = node === undefined ? stop : AbortSignal.any([stop, node.failed])
   try {
     const access = node?.access ?? clusterOf(given)
     if (!isLocal) streams.stdout.write(`Every save is deployed to ${access.servers.join(', ')}.\n`)
-    const options = { ...given, isLocal, waiting: { timeoutMs, signal } }
+    const options = { ...given, files, isLocal, waiting: { timeoutMs, signal } }
     const project = new Project(modulesOf({ ...access, signal }), versions, options, streams)
-    for await (const file of savedFiles(files, signal)) await project.update(file)
+    for await (const file of savedFiles(files, () => project.generatedPaths, signal)) {
+      if (files.includes(file)) await project.update(file)
+      else project.restore(file)
+      unseen.delete(file)
+    }
     node?.failed.throwIfAborted()
   } finally {
     await node?.stop()

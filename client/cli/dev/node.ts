@@ -14,9 +14,8 @@ import { probe } from '../probe.ts'
 import type { Streams } from '../shared-options.ts'
 import { parseCount } from '../usage.ts'
 import { printCalls } from './calls.ts'
-import type { Versions } from './project.ts'
+import { DIRECTORY, type Versions } from './project.ts'
 
-const DIRECTORY = '.decree'
 const HOST = '127.0.0.1'
 const NODE_PORT = '50051'
 const PORTS_TRIED = 20
@@ -26,6 +25,7 @@ const PORT_MAX = 65_535
 export async function startDevNode(
   { port = NODE_PORT, http = '8080', verbose = false },
   versions: Versions,
+  isDeploying: () => boolean,
   streams: Streams,
 ): Promise<{ readonly access: ClusterAccess; readonly failed: AbortSignal; stop(): Promise<void> }> {
   const { stdout, stderr } = streams
@@ -39,7 +39,7 @@ export async function startDevNode(
     mkdirSync(DIRECTORY, { recursive: true })
     writeFileSync(join(DIRECTORY, '.gitignore'), '*\n')
     const settings = { myIp: address, nodeIps: address, dataDir, http: web }
-    const { ended, stop } = await startEmbedded(settings, { log, onCall: printCalls(versions, streams) })
+    const { ended, stop } = await startEmbedded(settings, { log, isDeploying, onCall: printCalls(versions, streams) })
     const failure = new AbortController()
     void ended.then(() => failure.abort(new DecreeError('internal', 'the local node has stopped')))
     // This token stays valid if the developer turns on access control.

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -11,16 +12,22 @@ const POLL_MS = 75
  *
  * Unlike `fs.watch`, polling follows a path through renames, links, directories that appear later, and network mounts.
  */
-export async function* savedFiles(files: readonly string[], signal: AbortSignal): AsyncGenerator<string> {
+export async function* savedFiles(
+  files: readonly string[],
+  generated: () => readonly string[],
+  signal: AbortSignal,
+): AsyncGenerator<string> {
   const [polled, yielded] = [new Map<string, string>(), new Map<string, string>()]
   for (; !signal.aborted; await pause(POLL_MS)) {
-    for (const file of files) {
+    for (const file of [...files, ...generated()]) {
       // An error is a state like any other. The caller reports it when it reads the file.
       const state = await stateOf(file).catch(String)
       const isSettled = polled.get(file) === state
       polled.set(file, state)
       if (!isSettled || yielded.get(file) === state || signal.aborted) continue
       yielded.set(file, state)
+      // The caller restores a missing generated file, which may be deleted again before the next poll.
+      if (!files.includes(file) && !existsSync(file)) yielded.delete(file)
       yield file
     }
   }
