@@ -102,7 +102,7 @@ function toJson(this: object): unknown {
  * Converts a value to JSON types. Bytes become `{"$bytes":"<base64>"}`. Ints outside the safe integer range become
  * decimal strings.
  */
-function toJsonValue(value: unknown): unknown {
+export function toJsonValue(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString('base64') }

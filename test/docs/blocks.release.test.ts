@@ -72,11 +72,13 @@ it('the route in docs/frameworks.md streams each total, and ends its subscriptio
       options.signal.addEventListener('abort', () => console.log('unsubscribed'))
       return liveCall(name, args, options)
     }
-    const events = (await GET()).body.getReader()
-    process.stdout.write((await events.read()).value)
-    await db.call('bank.deposit', { name: 'ann', cents: 5 })
-    process.stdout.write((await events.read()).value)
-    await events.cancel()
+    for await (const chunk of (await GET()).body) {
+      const event = Buffer.from(chunk).toString()
+      if (!event.startsWith('data:')) continue
+      process.stdout.write(event)
+      if (event.includes('5')) break
+      await db.call('bank.deposit', { name: 'ann', cents: 5 })
+    }
     await db.close()`
   const reader = writeSnippet(page, { ...snippet!.block, note: '', text }, stage)
   expect(await runSnippet(reader, page, stage)).toMatchObject({
@@ -128,6 +130,10 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
     case 'python':
       // other-languages.release.test.ts runs these scripts.
       return expect(page.path).toBe('docs/other-languages.md')
+    case 'js':
+    case 'html':
+      // test/package/next.release.test.ts uses these files.
+      return expect(page.path).toBe('docs/frameworks.md')
     case 'ini':
       // object-storage.release.test.ts uses these files.
       return expect(page.path).toBe('docs/operating/object-storage.md')

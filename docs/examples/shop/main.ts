@@ -7,7 +7,7 @@ const shop = new Shop(db)
 await shop.addItem('apples', 100)
 await shop.addItem('pears', 50)
 const end = new AbortController()
-const server = serve(shop).listen(8000, () => console.log('http://localhost:8000'))
+const server = serve(shop, end.signal).listen(8000, () => console.log('http://localhost:8000'))
 
 process.once('SIGTERM', () => end.abort()).once('SIGINT', () => end.abort())
 await shop

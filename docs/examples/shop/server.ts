@@ -1,6 +1,10 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
+import { pipeline } from 'node:stream/promises'
+import type { ReadableStream } from 'node:stream/web'
+import { liveResponse } from 'decree'
 import { ShopAbort } from './shop.gen.js'
 import type { Shop } from './shop.js'
 
@@ -21,8 +25,8 @@ interface Form {
 
 const NOT_LOGGED_IN: Answer = { status: 401, body: 'please log in' }
 
-/** Serves the shop's page and the API that it calls. */
-export function serve(shop: Shop): Server {
+/** Serves the shop's page and the API that it calls. Aborting `signal` closes the streams of open pages. */
+export function serve(shop: Shop, signal?: AbortSignal): Server {
   const customerOf = async ({ headers }: IncomingMessage) => {
     const session = /(?:^|; )session=([\w-]+)/.exec(headers.cookie ?? '')?.[1]
     return session === undefined ? null : shop.customerOf(session)
@@ -66,7 +70,7 @@ export function serve(shop: Shop): Server {
 
   return createServer((request, response) => {
     const name = `${request.method} ${request.url}`
-    const done = name === 'GET /storefront' ? stream(shop, response) : answer(routes[name]?.(request), response)
+    const done = name === 'GET /storefront' ? stream(shop, response, signal) : answer(routes[name]?.(request), response)
     done.catch((error: unknown) => {
       console.error(error)
       if (response.headersSent) response.destroy()
@@ -86,15 +90,11 @@ function refusal(error: unknown): Answer {
 }
 
 /** Streams the storefront, and whether it is current or stale, while the page is open. */
-async function stream(shop: Shop, response: ServerResponse): Promise<void> {
-  const closed = new AbortController()
-  response.once('close', () => closed.abort())
-  response.writeHead(200, { 'content-type': 'text/event-stream' })
-  const send = (event: string, data: string) => response.write(`event: ${event}\ndata: ${data}\n\n`)
-  try {
-    const updates = shop.storefront({ signal: closed.signal, onStatus: (status) => send('status', status) })
-    for await (const storefront of updates) send('storefront', JSON.stringify(storefront))
-  } catch (error) {
-    if (!closed.signal.aborted) throw error
-  }
+async function stream(shop: Shop, response: ServerResponse, signal?: AbortSignal): Promise<void> {
+  const { status, headers, body } = liveResponse((options) => shop.storefront(options), { signal })
+  response.writeHead(status, Object.fromEntries(headers))
+  await pipeline(body === null ? [] : Readable.fromWeb(body as ReadableStream), response).catch((error) => {
+    // This code means that the page was closed.
+    if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE') throw error
+  })
 }
