@@ -35,7 +35,8 @@ async function check(jobs) {
   if (isWholeRelease && journal.isDirty) fail('The release check needs a commit. Commit your changes, or name a suite.')
 
   if (action !== 'status') {
-    if (spawnSync('.ci/prepare', { stdio: 'inherit' }).status !== 0) fail('The checks could not be prepared.')
+    if (spawnSync('.ci/prepare', [String(action)], { stdio: 'inherit' }).status !== 0)
+      fail('The checks could not be prepared.')
     process.stdout.write(`=== prepared after ${process.uptime().toFixed(0)} s\n`)
     process.on('exit', stopJobs)
     for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP']))

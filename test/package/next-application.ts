@@ -49,13 +49,23 @@ export async function report() {
 
 const HEADER = `import { report } from '../../report.js'\nexport const dynamic = 'force-dynamic'\n`
 
-/** Writes a Next.js application that imports all of the package's exports. It serves a report at /page and at /route. */
+export const BANK = fileIn('docs/first-module.md', 'bank.decree')
+
+/**
+ * Writes a Next.js application that imports all of the package's exports. It serves a report at /page and at /route, and
+ * the manual's live page at /total.html.
+ */
 export function writeApplication(directory: string): void {
   // Next.js would install TypeScript if it found a TypeScript file.
   const toJavaScript = (text: string) => transformSync(text, { loader: 'ts' }).code
   const files = {
     'db.js': toJavaScript(fileIn('docs/frameworks.md', 'db.ts')),
     'bank.js': toJavaScript(typeScriptOf(compileModule('module bank; export program fail() { abort "no"; }'))),
+    'bank.gen.js': toJavaScript(typeScriptOf(compileModule(BANK))),
+    'route.js': toJavaScript(fileIn('docs/frameworks.md', 'route.ts')),
+    'app/total/route.js': "export { GET } from '../../route.js'",
+    'public/follow.js': fileIn('docs/frameworks.md', 'follow.js'),
+    'public/total.html': fileIn('docs/frameworks.md', 'total.html'),
     'report.js': REPORT,
     'app/layout.js': 'export default function Layout({ children }) { return <html><body>{children}</body></html> }',
     'app/page/page.js': `${HEADER}export default async function Page() { return <pre>{JSON.stringify(await report())}</pre> }`,

@@ -55,6 +55,15 @@ export function makeProject(directory: string): void {
   writeFileSync(join(directory, 'package-lock.json'), JSON.stringify({ ...lock, ...root, packages }))
 }
 
+/** Creates a project in `directory`, and installs the built package and `packages`, without running their scripts. */
+export async function installProject(directory: string, packages: readonly string[]): Promise<void> {
+  makeProject(directory)
+  const pack = ['npm', 'pack', '--silent', '--json', '--ignore-scripts', '--pack-destination', directory]
+  const tarball = join(directory, JSON.parse(await runOrThrow(ROOT, pack))[0].filename)
+  const install = ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', '--ignore-scripts']
+  await runOrThrow(directory, [...install, tarball, ...packages])
+}
+
 /**
  * Runs a command and returns its output. Throws if the command fails. The environment variables that npm sets for
  * scripts are not passed on.
