@@ -139,6 +139,7 @@ export function postgresWatch(
   }
   return {
     prefix,
+    sharingKey: prefix,
     /** The client has been sent all changes up to this revision. */
     get revision(): number {
       return known?.ended ?? 0

@@ -19,6 +19,7 @@ async function open(options: Partial<WatchOptions> = {}) {
       node.wait(1)
       node.runPendingWork()
     }
+    expect(node.watches.brokenLiveInvariant()).toBeUndefined()
   }
   const subscribe = (id = 'q') => {
     const client = { seen: [] as unknown[], unread: [] as (() => void)[], isClosed: false }

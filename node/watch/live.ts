@@ -28,8 +28,11 @@ export type RunOutcome =
 interface Query {
   readonly program: LiveProgram
   readonly subscribers: Set<Subscriber>
-  /** A clean query is in the index, unless all its subscribers have skipped a result. */
-  state: 'clean' | 'due' | Run
+  /**
+   * A clean query waits for a change, and a due one for its turn. A paused query waits until a subscriber requests a run:
+   * the query is new, or all its streams were full. `brokenInvariant` lists the collections that belong to each state.
+   */
+  state: 'paused' | 'clean' | 'due' | Run
   startedMs: number
   /** Set if a stream has had room for a skipped result. Other queries may fill the stream again before the run starts. */
   isRequested: boolean
@@ -115,6 +118,39 @@ export class LiveQueries implements Publisher {
     }
   }
 
+  /** Returns an invariant that does not hold, if any. It visits every subscriber, so only tests call it. */
+  brokenInvariant(): string | undefined {
+    const queries = [...this.#queries.values()]
+    const queued = [this.#resting, ...this.#ready.values()].flatMap((lane) => [...lane])
+    const listed = [...queued, ...this.#volatile.keys(), ...this.#outdated.keys()]
+    const running = [...this.#runs].map(({ query }) => query)
+    const sum = (list: readonly Query[], of: (query: Query) => number) => list.reduce((all, one) => all + of(one), 0)
+    const holdsOnce = (list: readonly Query[], belongs: (state: Query['state']) => boolean) =>
+      queries.every((query) => list.filter((one) => one === query).length === Number(belongs(query.state)))
+    const bytes =
+      this.size * SUBSCRIBER_BYTES +
+      sum(queries, ({ program }) => QUERY_BYTES + program.bytes) +
+      sum([...queries, ...this.#abandoned], ({ readBytes }) => readBytes)
+    const invariants = {
+      'exactly the clean queries are indexed': queries.every((one) => this.#index.has(one) === (one.state === 'clean')),
+      'exactly the due queries are queued': holdsOnce(queued, (state) => state === 'due'),
+      'exactly the running queries have a run': holdsOnce(running, (state) => typeof state === 'object'),
+      'exactly the due and running queries are outdated': holdsOnce(
+        [...this.#outdated.keys()],
+        (state) => state !== 'clean' && state !== 'paused',
+      ),
+      'only clean queries are volatile': [...this.#volatile.keys()].every(({ state }) => state === 'clean'),
+      'the subscribers of a paused query will request a run': queries.every(
+        ({ state, subscribers }) => state !== 'paused' || [...subscribers].every(({ hasSkipped }) => hasSkipped),
+      ),
+      'every query has a subscriber': [...queries, ...listed].every(({ subscribers }) => subscribers.size > 0),
+      'no lane is empty': [...this.#ready.values()].every(({ size }) => size > 0),
+      'the subscribers are counted': this.size === sum(queries, ({ subscribers }) => subscribers.size),
+      'the memory is counted': this.#bytes === bytes,
+    }
+    return Object.entries(invariants).find(([, holds]) => !holds)?.[0]
+  }
+
   /** Adds a subscriber to `stream`, as the watch `id`. */
   subscribe(stream: SubscriberStream, id: number, program: LiveProgram): void {
     const known = this.#queries.get(program.id)
@@ -124,7 +160,7 @@ export class LiveQueries implements Publisher {
     const query: Query = known ?? {
       program,
       subscribers: new Set(),
-      state: 'clean',
+      state: 'paused',
       startedMs: Number.NEGATIVE_INFINITY,
       isRequested: false,
       retries: 0,
@@ -136,15 +172,15 @@ export class LiveQueries implements Publisher {
     this.#invalidate(query)
   }
 
-  refresh({ prefix }: Subscriber): void {
-    const query = this.#queries.get(prefix)
+  refresh({ sharingKey }: Subscriber): void {
+    const query = this.#queries.get(sharingKey)
     if (query === undefined) return
     query.isRequested = true
     this.#invalidate(query)
   }
 
   leave(subscriber: Subscriber): void {
-    const query = this.#queries.get(subscriber.prefix)
+    const query = this.#queries.get(subscriber.sharingKey)
     if (!query?.subscribers.delete(subscriber)) return
     this.size -= 1
     this.#bytes -= SUBSCRIBER_BYTES
@@ -233,7 +269,7 @@ export class LiveQueries implements Publisher {
 
   /** Ensures that a run of the query starts after this call. */
   #invalidate(query: Query): void {
-    if (query.state === 'clean') {
+    if (query.state === 'clean' || query.state === 'paused') {
       this.#index.delete(query)
       this.#markDue(query)
     } else if (query.state !== 'due') query.state.journal = null
@@ -295,7 +331,7 @@ export class LiveQueries implements Publisher {
   }
 
   #pause(query: Query): void {
-    query.state = 'clean'
+    query.state = 'paused'
     this.#outdated.delete(query)
     for (const subscriber of query.subscribers) subscriber.skip()
   }

@@ -18,6 +18,10 @@ export class ReadIndex<T extends object> {
     this.#readers.set(reader, { keys, intervals: ranges.map((range) => this.#byRange.add(range, reader)) })
   }
 
+  has(reader: T): boolean {
+    return this.#readers.has(reader)
+  }
+
   /** Returns the number of keys and ranges that it has removed. */
   delete(reader: T): number {
     const read = this.#readers.get(reader)

@@ -31,7 +31,10 @@ const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
 
 /** The part of a `Watch` that a `WatchStream` uses. */
-export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
+export interface StreamedWatch extends Pick<Watch, 'isBehind' | 'effort' | 'read'> {
+  /** Neighbouring watches with the same key usually need the same batches, which the stream then sends only once. */
+  readonly sharingKey: string
+}
 
 /** A subscription to a live query. It does not belong to the hub, and never waits for a decree. */
 export interface StreamedQuery extends StreamedWatch {
@@ -178,7 +181,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
           this.#sendParts(parts, 0)
           parts = []
         }
-        parts.push({ ids: [open.id], prefix: open.watch.prefix, batches })
+        parts.push({ ids: [open.id], sharingKey: open.watch.sharingKey, batches })
         bytes += batches.bytes + ID_BYTES * batches.count
         spent += batches.bytes
       }
@@ -251,15 +254,12 @@ export class WatchStream<W extends StreamedWatch = Watch> {
 /** A group of consecutive batches in a response, and the ids of the watches that receive those batches. */
 interface Part {
   readonly ids: number[]
-  readonly prefix: string
+  readonly sharingKey: string
   readonly batches: EncodedBatches
 }
 
-/**
- * Whether the watch might be able to reuse the batches in this `Part`. Watches on the same prefix usually need the same
- * batches, but not always, so the caller must still compare the batches.
- */
-function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
+/** Whether the watch might be able to reuse the batches in this `Part`. The caller must still compare the batches. */
+function mayShare({ ids, sharingKey, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX
-  return hasRoom && watch.prefix === prefix && id !== ids[0]
+  return hasRoom && watch.sharingKey === sharingKey && id !== ids[0]
 }

@@ -36,8 +36,8 @@ export interface Publisher {
 
 /** One subscription to a live query. It holds at most one unsent update. */
 export class Subscriber implements StreamedQuery {
-  /** The query's id. A stream sends an update only once to neighbouring subscribers with the same `prefix`. */
-  readonly prefix: string
+  /** The query's id. */
+  readonly sharingKey: string
   readonly isBehind = false
   readonly effort = 0
   readonly stream: SubscriberStream
@@ -52,7 +52,7 @@ export class Subscriber implements StreamedQuery {
   /** Adds the subscriber to `stream`, as the watch `id`. */
   constructor(publisher: Publisher, queryId: string, joinedAfter: number, stream: SubscriberStream, id: number) {
     this.#publisher = publisher
-    this.prefix = queryId
+    this.sharingKey = queryId
     this.joinedAfter = joinedAfter
     this.stream = stream
     stream.add(id, (wake) => {
@@ -63,6 +63,10 @@ export class Subscriber implements StreamedQuery {
 
   get hasUnsent(): boolean {
     return this.#unsent !== null
+  }
+
+  get hasSkipped(): boolean {
+    return this.#hasSkipped
   }
 
   /** Replaces the unsent update. Nothing is sent if the client already has the same result. */

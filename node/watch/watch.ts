@@ -30,6 +30,7 @@ export interface WatchDetail {
  */
 export class Watch {
   readonly prefix: string
+  readonly sharingKey: string
   readonly #source: WatchSource
   /** Called when `read` may be able to make progress. */
   readonly wake: () => void
@@ -74,6 +75,7 @@ export class Watch {
     unreadRevision: number,
   ) {
     this.prefix = prefix
+    this.sharingKey = prefix
     this.#source = source
     this.wake = wake
     this.#revision = after

@@ -107,6 +107,10 @@ export class Watches implements WatchService {
     return this.#hub.live.stats
   }
 
+  brokenLiveInvariant(): string | undefined {
+    return this.#hub.live.brokenInvariant()
+  }
+
   end(stream: WatchStream): void {
     for (const streams of this.#streams) streams.delete(stream)
     stream.close()

@@ -70,7 +70,13 @@ export class LiveSubscriber {
     }
     this.#later(connection, PROBE_MS, look)
     const machine = this.#random.pick(machines)
-    machine.useWatches((watches, act) => {
+    machine.useWatches((watches, actUnchecked) => {
+      const act = (run: () => void) =>
+        actUnchecked(() => {
+          run()
+          const broken = watches.brokenLiveInvariant()
+          if (broken !== undefined) throw new Failure('live queries', `${machine.name} broke an invariant: ${broken}`)
+        })
       const stream = this.#connection === connection ? this.#accept(connection, watches, act) : 'replaced'
       if (typeof stream === 'string') return this.#later(connection, PROBE_MS, () => this.connect())
       const runner = { nowMs: () => 0, submit: this.#submitterOn(machine, act) }
