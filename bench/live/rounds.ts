@@ -7,11 +7,14 @@ import type { Options } from '../options.ts'
 import type { Findings, ReportProgress } from '../report.ts'
 import { mebibytes } from '../resource-usage.ts'
 import type { Stage } from '../stage.ts'
+import { crowd } from './crowd.ts'
 import { type Deployment, deploy, RECORDS_PER_LIST } from './deployment.ts'
 
 /** The subscriptions come and go this many times. In each wave, this many of them share a new query. */
 const WAVES = 100
 const SHARING = 100
+/** The number of HTTP clients that follow one list. */
+const CROWD = 1_000
 /** Longer than the interval between a query's runs. */
 const QUIET_MS = 60
 
@@ -23,6 +26,11 @@ export async function live(stage: Stage, options: Options, say: ReportProgress):
     rows.push([what, goal, String(found)])
     say(`${what}: ${found}`)
   }
+  const { decree, bare } = await crowd(stage, Math.min(count, CROWD), 4 * rounds)
+  const ratio = `${(decree.cpuMs / bare.cpuMs).toFixed(2)} (${decree.cpuMs.toFixed(0)} ms / ${bare.cpuMs.toFixed(0)} ms)`
+  report('CPU time per update over HTTP / a bare Node.js server', '2', ratio)
+  report('additional MiB for those clients', '128', mebibytes(decree.grownBytes))
+
   // These writes use the same index as the queries, but other lists.
   const unrelated = ({ db }: Deployment, duration = seconds) =>
     rateOf(Math.max(...options.callers), duration, (n) =>

@@ -12,10 +12,16 @@ import { formatEntries, formatValue } from './value.ts'
  * Formats a watch's batch of changes as one line of JSON, without the newline. The text can be large, so it is yielded
  * in parts.
  */
-export function* batchJson({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
-  yield `{"revision":${revision},"changes":[`
-  for (const [index, change] of changes.entries()) yield `${index === 0 ? '' : ','}${changeJson(change)}`
-  yield `],"merged":${merged},"reset":${reset}}`
+export function* batchJson(batch: WholeBatch): Generator<string> {
+  const [opening, closing] = batchFrame(batch)
+  yield opening
+  for (const [index, change] of batch.changes.entries()) yield `${index === 0 ? '' : ','}${changeJson(change)}`
+  yield closing
+}
+
+/** Returns the JSON before and after a batch's changes. */
+export function batchFrame({ revision, merged, reset }: WholeBatch): readonly [string, string] {
+  return [`{"revision":${revision},"changes":[`, `],"merged":${merged},"reset":${reset}}`]
 }
 
 export function liveJson({ status, value }: EncodedLiveResult): string {

@@ -2,13 +2,14 @@ import { LIMITS } from '../limits.ts'
 import { BatchAssembler, type WholeBatch } from './parts.ts'
 
 /**
- * A single batch, or several consecutive batches merged into one. `count` is the number of original batches, and
- * `bytes` is their total size.
+ * A single batch, or several consecutive batches merged into one. `count` is the number of original batches.
+ * `bytes` and `changes` are their totals.
  */
 interface Span {
   readonly batch: WholeBatch
   readonly count: number
   readonly bytes: number
+  readonly changes: number
   readonly next: Link
 }
 
@@ -34,14 +35,16 @@ export class BatchList {
   /** Running totals over all batches ever added. */
   count = 0
   bytes = 0
+  changes = 0
 
   add(batch: WholeBatch, arrivedMs: number): void {
     const next = new Link()
-    this.end.span = { batch, count: 1, bytes: batch.bytes, next }
+    this.end.span = { batch, count: 1, bytes: batch.bytes, changes: batch.changes.length, next }
     this.end.arrivedMs = arrivedMs
     this.end = next
     this.count += 1
     this.bytes += batch.bytes
+    this.changes += batch.changes.length
   }
 }
 
@@ -50,13 +53,13 @@ export class Backlog {
   #list: BatchList
   #link: Link
   /** The number and total size of the batches that precede this reader's position in the list. */
-  #taken: { count: number; bytes: number }
+  #taken: { count: number; bytes: number; changes: number }
 
   /** Creates an empty backlog, positioned at the end of the list. */
   constructor(list: BatchList) {
     this.#list = list
     this.#link = list.end
-    this.#taken = { count: list.count, bytes: list.bytes }
+    this.#taken = { count: list.count, bytes: list.bytes, changes: list.changes }
   }
 
   get count(): number {
@@ -65,6 +68,10 @@ export class Backlog {
 
   get bytes(): number {
     return this.#list.bytes - this.#taken.bytes
+  }
+
+  get changes(): number {
+    return this.#list.changes - this.#taken.changes
   }
 
   /**
@@ -79,6 +86,7 @@ export class Backlog {
     this.#link = span.next
     this.#taken.count += span.count
     this.#taken.bytes += span.bytes
+    this.#taken.changes += span.changes
     return span.batch
   }
 
@@ -89,7 +97,11 @@ export class Backlog {
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
-    this.#taken = { count: list.count - this.count, bytes: list.bytes - this.bytes }
+    this.#taken = {
+      count: list.count - this.count,
+      bytes: list.bytes - this.bytes,
+      changes: list.changes - this.changes,
+    }
     this.#list = list
   }
 
@@ -104,7 +116,7 @@ export class Backlog {
     }
     this.#list = list
     this.#link = first
-    this.#taken = { count: 0, bytes: 0 }
+    this.#taken = { count: 0, bytes: 0, changes: 0 }
   }
 }
 
@@ -127,11 +139,12 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged
   const parts = new BatchAssembler()
-  let [link, count, bytes] = [first, 0, 0]
+  let [link, count, bytes, allChanges] = [first, 0, 0, 0]
   while (link.span !== undefined) {
     const { revision, changes, reset } = link.span.batch
     count += 1
     bytes += link.span.bytes
+    allChanges += changes.length
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
@@ -139,7 +152,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true
-    first.merged = { batch: { ...batch, merged: !batch.reset }, count, bytes, next: link }
+    first.merged = { batch: { ...batch, merged: !batch.reset }, count, bytes, changes: allChanges, next: link }
     return first.merged
   }
   return first.span

@@ -1,3 +1,4 @@
+import { memoize } from '../../lang/lru.ts'
 import type { Failed, Program, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import { LIVE_PREFIX } from '../../proto/wire/entries-format.ts'
@@ -25,6 +26,12 @@ export interface EncodedLiveResult {
   readonly value: WireValue
 }
 
+/** Returns what a query remembers of its last value to recognize a repeat: the value itself, or a digest. */
+type Fingerprint = (value: WireValue) => Uint8Array
+
+/** Copies a value out of its response, once for all the queries that receive it. */
+const sharedCopy = memoize(unshared)
+
 /** A connection's live queries. They have a separate stream, because servers up to 0.5.0 close it on seeing one. */
 export class LiveFeed {
   readonly #feed: Feed
@@ -36,7 +43,7 @@ export class LiveFeed {
   }
 
   /** Starts a query, or throws a DecreeError. The caller must `stop` the query. */
-  begin(program: Program, { signal, onStatus }: LiveOptions): LiveQuery {
+  begin(program: Program, { signal, onStatus }: LiveOptions, fingerprint: Fingerprint = (value) => value): LiveQuery {
     const cancelled = () => new DecreeError('cancelled', 'the live query was cancelled', { cause: signal?.reason })
     if (this.#closedError !== undefined) throw this.#closedError
     if (signal?.aborted) throw cancelled()
@@ -44,7 +51,7 @@ export class LiveFeed {
       throw new DecreeError('limit_exceeded', `a connection can have up to ${LIMITS.watchesMax} live queries`)
     if (programBytes(program) > LIMITS.requestBytesMax)
       throw new DecreeError('limit_exceeded', `a request must not exceed ${LIMITS.requestBytesMax} bytes`)
-    const query: LiveQuery = new LiveQuery(program, onStatus, () => {
+    const query: LiveQuery = new LiveQuery(program, onStatus, fingerprint, () => {
       forget?.()
       this.#all.delete(query)
       this.#feed.remove(id)
@@ -71,16 +78,22 @@ export class LiveQuery implements FeedConsumer {
   status: 'starting' | 'current' | DecreeError = 'starting'
   isStopped = false
   readonly #onStatus: LiveOptions['onStatus']
+  readonly #fingerprint: Fingerprint
   readonly #onStopped: () => void
   #error: unknown
-  #taken: EncodedLiveResult | undefined
+  #taken: { readonly status: string; readonly fingerprint: Uint8Array } | undefined
   #unread: EncodedLiveResult | undefined
   readonly #waiting: (() => void)[] = []
 
-  constructor(program: Program, onStatus: LiveOptions['onStatus'], onStopped: () => void) {
+  constructor(program: Program, onStatus: LiveOptions['onStatus'], fingerprint: Fingerprint, onStopped: () => void) {
     this.program = program
     this.#onStatus = onStatus
+    this.#fingerprint = fingerprint
     this.#onStopped = onStopped
+  }
+
+  get unreadValue(): WireValue | undefined {
+    return this.#unread?.value
   }
 
   /** Returns the unread result, if any. Throws if the query has failed. */
@@ -88,7 +101,7 @@ export class LiveQuery implements FeedConsumer {
     if (this.#error !== undefined) throw this.#error
     const result = this.#unread
     this.#unread = undefined
-    this.#taken = result ?? this.#taken
+    if (result !== undefined) this.#taken = { status: result.status, fingerprint: this.#fingerprint(result.value) }
     return result
   }
 
@@ -155,10 +168,11 @@ export class LiveQuery implements FeedConsumer {
     if (kind?.$case === 'failed') return this.setStatus(errorOf(kind.value))
     if ((kind?.$case !== 'committed' && kind?.$case !== 'aborted') || kind.value.value === undefined)
       return this.stop(new DecreeError('protocol_error', 'the server sent an update without a result'))
-    const [status, value] = [kind.$case, kind.value.value]
+    const [status, value] = [kind.$case, sharedCopy(kind.value.value)]
     // A new server repeats the result, and a result can change back before the application has read it.
-    const isRepeat = this.#taken?.status === status && Buffer.compare(this.#taken.value, value) === 0
-    this.#unread = isRepeat ? undefined : { status, value: unshared(value) }
+    const isRepeat =
+      this.#taken?.status === status && Buffer.compare(this.#taken.fingerprint, this.#fingerprint(value)) === 0
+    this.#unread = isRepeat ? undefined : { status, value }
     this.setStatus('current')
   }
 

@@ -28,6 +28,11 @@ export class BatchAssembler {
     return this.#bytes
   }
 
+  /** The number of buffered changes. */
+  get changes(): number {
+    return this.#changes.size
+  }
+
   /** Adds a part. Returns the complete batch if this was the last part, and undefined otherwise. */
   add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
     if (again) this.clear()
@@ -75,7 +80,7 @@ function withoutPrevious(change: KeyChange): KeyChange {
   return change.previous === undefined ? change : { ...change, previous: undefined }
 }
 
-function changeBytes({ key, value, previous }: KeyChange): number {
+export function changeBytes({ key, value, previous }: KeyChange): number {
   return CHANGE_BYTES + key.length + valueBytes(value) + (previous?.value?.length ?? 0)
 }
 

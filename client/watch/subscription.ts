@@ -72,6 +72,11 @@ export class Subscription implements FeedConsumer {
     this.#deliversEmptyFirstBatch = deliversEmptyFirstBatch
   }
 
+  /** The size of the batch that is still arriving. */
+  get incomplete(): Pick<BatchAssembler, 'bytes' | 'changes'> {
+    return this.#parts
+  }
+
   /** Starts watching for changes after the given revision. */
   start(after: number): void {
     this.after = after

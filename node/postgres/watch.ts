@@ -1,3 +1,4 @@
+import { memoize } from '../../lang/lru.ts'
 import { maxKey } from '../../lang/keys.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
@@ -164,13 +165,28 @@ export function postgresWatch(
       chunk = null
       // Prefetch another chunk while the caller sends this one.
       if (!isReading && !isClosed) readChunk()
-      return next === null ? 'idle' : new EncodedBatches([next])
+      return next === null ? 'idle' : encodeOnce(next)
     },
   } satisfies StreamedWatch & Record<string, unknown>
 }
 
 function batchOf(revision: number, rows: readonly Row[]): Batch {
-  return { revision, changes: rows.map(changeOf) }
+  return { revision, changes: changesOf(rows) }
+}
+
+const changesOf = memoize((rows: readonly Row[]) => rows.map(changeOf))
+const encodingsOf = memoize((_changes: Batch['changes']) => new Map<string, EncodedBatches>())
+
+/**
+ * Watches that have shared a read also share its encoding, which a stream then sends only once. A client may combine
+ * such watches, which is safe because the read has given them the same horizon.
+ */
+function encodeOnce(batch: Batch): EncodedBatches {
+  const { changes, ...fields } = batch
+  const key = JSON.stringify(fields)
+  const encoded = encodingsOf(changes).get(key) ?? new EncodedBatches([batch])
+  encodingsOf(changes).set(key, encoded)
+  return encoded
 }
 
 /** Encodes a row as a `KeyChange` message. */

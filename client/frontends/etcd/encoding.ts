@@ -1,4 +1,4 @@
-import { RangeResponse } from '../../../proto/gen/etcd.ts'
+import { type Event, RangeResponse, WatchResponse } from '../../../proto/gen/etcd.ts'
 import { WireWriter } from '../../../proto/wire/writer.ts'
 import type { Codec } from './call.ts'
 
@@ -17,8 +17,36 @@ class ResponseWriter extends WireWriter {
 
 let writer = new ResponseWriter()
 
+type Encode<Encoded> = (type: Codec<unknown>, response: unknown) => Encoded
+
+/** Makes `encode` reuse its result if the streams of a crowd send equal watch responses one after another. */
+function sharingEvents<Encoded>(encode: Encode<Encoded>): Encode<Encoded> {
+  const latest = new WeakMap<Event, { readonly response: WatchResponse; readonly encoded: Encoded }>()
+  return (type, message) => {
+    const response = message as WatchResponse
+    const first = type === WatchResponse ? response.events[0] : undefined
+    if (first === undefined) return encode(type, message)
+    const known = latest.get(first)
+    if (known !== undefined && areEqual(known.response, response)) return known.encoded
+    const encoded = encode(type, response)
+    latest.set(first, { response, encoded })
+    return encoded
+  }
+}
+
+/** Compares two responses that contain events. Their other fields are constant. */
+function areEqual(a: WatchResponse, b: WatchResponse): boolean {
+  const isAlike = a.watchId === b.watchId && a.header?.revision === b.header?.revision && a.fragment === b.fragment
+  return isAlike && a.events.length === b.events.length && a.events.every((event, n) => event === b.events[n])
+}
+
+/** Encodes a response of a JSON stream. Clients read the stream line by line. */
+export const encodeLine = sharingEvents((type, response) =>
+  Buffer.from(`${JSON.stringify({ result: type.toJSON(response) })}\n`),
+)
+
 /** Encodes a response. The message is the concatenation of the returned parts. */
-export function encodeResponse(type: Codec<unknown>, response: unknown): readonly Uint8Array[] {
+export const encodeResponse = sharingEvents((type, response): readonly Uint8Array[] => {
   const parts = type === RangeResponse ? splitRange(response as RangeResponse) : [response]
   return parts.map((part) => {
     // An encoder that threw has left an incomplete message behind.
@@ -28,7 +56,7 @@ export function encodeResponse(type: Codec<unknown>, response: unknown): readonl
     if (bytes.length > KEPT_BYTES_MAX) writer = new ResponseWriter()
     return bytes
   })
-}
+})
 
 /** Splits a response into messages that protobuf merges again when they are concatenated. */
 function splitRange(response: RangeResponse): readonly RangeResponse[] {

@@ -3,7 +3,8 @@ import { status } from '@grpc/grpc-js'
 import { DecreeError } from '../../errors.ts'
 import { headerNow } from './call.ts'
 import { VERSION } from './cluster.ts'
-import { etcdError } from './errors.ts'
+import { encodeLine } from './encoding.ts'
+import { etcdError, tooManyRequests } from './errors.ts'
 import type { Exchange } from './exchange.ts'
 import { parseRequests } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
@@ -88,16 +89,17 @@ export async function serveJson(exchange: Exchange, port: Port): Promise<void> {
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
     isStream = method.respond === undefined
     if (needsLeader) leadership.check()
+    // A lease must be renewable however many clients are waiting.
+    const isLong = method.waits || (isStream && path !== '/lease/keepalive')
+    if (isLong && exchange.occupy?.() === false) throw tooManyRequests('streams over HTTP/1.1')
     if (method.respond !== undefined) {
       await requests.return()
       const reserve = method.waits ? undefined : exchange.reserve
       return reply(200, method.responseType.toJSON(await method.respond({ ...call, reserve }, first)))
     }
     exchange.respond(200, JSON_TYPE)
-    await exchange.write('')
-    // End each streamed response with a newline, because clients read the stream line by line.
-    const send = (result: unknown) =>
-      exchange.write(`${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
+    await exchange.write(Buffer.alloc(0))
+    const send = (result: unknown) => exchange.write(encodeLine(method.responseType, result))
     const all = async function* () {
       yield first
       yield* requests

@@ -8,6 +8,7 @@ import { HEADER_LIST_BYTES_MAX } from '../../../proto/transport/http2/hpack.ts'
 import { limitLogger } from '../shared/limit-log.ts'
 import type { CallNode } from '../shared/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../shared/options.ts'
+import { streamsMaxOf } from '../shared/rejection.ts'
 import { renewIdentity } from '../shared/renew-identity.ts'
 import { SessionPool } from '../shared/session-pool.ts'
 import { acceptCalls, detectProtocol, type Http2Call } from './connection.ts'
@@ -43,10 +44,11 @@ export async function serveEtcd(
   /** Each open socket, with its HTTP/2 connection or its latest HTTP/1.1 response. Null before the first request. */
   const open = new Map<Socket, Http2Connection | ServerResponse | null>()
   const json = createHttpServer({ keepAliveTimeout: LIMITS.idleMs, maxHeaderSize: HEADER_LIST_BYTES_MAX })
+  const places = { left: streamsMaxOf(connectionsMax) }
   json.on('request', (request, response) => {
     open.set(request.socket.setTimeout(0), response)
     void serveJson(
-      http1Exchange(request, response, () => !server.listening),
+      http1Exchange(request, response, () => !server.listening, places),
       port,
     )
   })

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { limits } from '../../../lang/limits.ts'
+import { memoize } from '../../../lang/lru.ts'
 import type { KeyChange, WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import {
   type Event,
@@ -122,7 +123,7 @@ export class EtcdWatch implements FeedConsumer {
     this.progressed(batch.revision)
     const events = batch.changes
       .toSorted((one, other) => one.revision - other.revision)
-      .map(eventOf)
+      .map(part.also.length > 0 ? sharedEventOf : eventOf)
       .filter(({ type }) => !this.#request.filters.includes(type === EventType.PUT ? Filter.NOPUT : Filter.NODELETE))
     if (events.length > 0) this.#send(events, batch.revision)
   }
@@ -246,6 +247,9 @@ function eventOf(change: KeyChange): Event {
   const nothing = { createRevision: 0n, version: 0n, value: Buffer.alloc(0), lease: 0n }
   return { type: EventType.DELETE, kv: { ...nothing, key: bytesOf(key), modRevision: BigInt(revision) }, prevKv }
 }
+
+/** Watches that receive the same change share its event, which lets `sharingEvents` recognize equal responses. */
+const sharedEventOf = memoize(eventOf)
 
 /** Status names as Go prints them. etcd's Go client matches on this exact text. */
 const STATUS_NAMES: { readonly [code: number]: string } = {

@@ -11,6 +11,7 @@ import Fastify, {
 import { limitLogger } from '../shared/limit-log.ts'
 import type { CallNode } from '../shared/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../shared/options.ts'
+import { streamsMaxOf } from '../shared/rejection.ts'
 import { SessionPool } from '../shared/session-pool.ts'
 import { addBackupRoute } from './backup.ts'
 import { tokenOf } from './calls.ts'
@@ -38,6 +39,7 @@ import { fromFastifyError, JSON_REQUIRED_MESSAGE, rejectConnection, violationErr
 import type { AddRoutes } from './schema-types.ts'
 import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
 import { addStatusRoute, STATUS, TOP } from './status.ts'
+import { EventStreams } from './streams.ts'
 import { addTokenRoutes } from './tokens.ts'
 import { addTopRoute } from './top.ts'
 import { addWatchRoute } from './watch.ts'
@@ -178,7 +180,9 @@ export async function createApp(
       done()
     })
     const reject = rejectUnsupportedMethods(api)
-    const context = { limits, log }
+    const onStreamLimit = limitLogger(log, 'rejected or closed an event stream')
+    const streams = new EventStreams(limits, streamsMaxOf(options.connectionsMax), onStreamLimit)
+    const context = { limits, log, streams }
     await api.register(async (own) => {
       checkQueries(own)
       for (const add of ROUTES) add(own.withTypeProvider(), sessions, context)

@@ -38,7 +38,7 @@ function isEventStream(response: ServerResponse): boolean {
 }
 
 /** Resolves when the response is complete or the client has disconnected. */
-export function untilClosed(response: ServerResponse): Promise<void> {
+function untilClosed(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     if (response.closed) resolve()
     else response.once('close', resolve)

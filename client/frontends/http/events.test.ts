@@ -1,65 +1,43 @@
 import { expect, test } from 'vitest'
-import { DecreeError } from '../../errors.ts'
+import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { batchJson } from '../../json/response.ts'
+import { encodeProgram } from '../../program/program.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
-import { eventsOf } from './events.ts'
+import { batchEvent, resultEvent } from './events.ts'
 
-const HEARTBEAT_MS = 20
+const large = (letter: string) => encodeProgram('', { v: letter.repeat(40_000) }).parameters[0]!.value!
 
-function batch(revision: number, ...keys: string[]): WholeBatch {
-  const changes = keys.map((key) => ({
-    key,
-    revision,
-    version: 0,
-    value: undefined,
-    expiresMs: 0,
-    created: 0,
-    owner: '',
-  }))
-  return { revision, changes, merged: false, reset: false, bytes: 0 }
+function change(fields: Partial<KeyChange> = {}): KeyChange {
+  return { key: 'k', revision: 1, version: 0, value: large('a'), expiresMs: 0, created: 0, owner: '', ...fields }
 }
 
-/** Returns the event-stream text for a watch that produces these batches and errors in order. */
-async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Promise<string> {
-  const left = [...steps]
-  const next = async () => {
-    const step = left.shift()
-    if (step instanceof Error) throw step
-    return step
-  }
-  const first = next()
-  first.catch(() => undefined)
-  let text = ''
-  for await (const chunk of eventsOf(first, next, HEARTBEAT_MS)) text += chunk
-  return text
+function batch(fields: Partial<WholeBatch> = {}): WholeBatch {
+  return { revision: 1, changes: [change()], merged: false, reset: false, bytes: 40_000, ...fields }
 }
 
-const changed = (revision: number) =>
-  `id: ${revision}\ndata: {"revision":${revision},"changes":[{"key":"a","value":null,"version":0,"revision":${revision}}],"merged":false,"reset":false}\n\n`
-
-test('an empty first batch sends only the starting revision', async () => {
-  expect(await textOf(batch(7), batch(8, 'a'), undefined)).toBe(`:\n\nid: 7\n\n${changed(8)}`)
-  expect(await textOf(batch(8, 'a'), undefined)).toBe(`:\n\n${changed(8)}`)
+test('equal results share one buffer, and different results do not', () => {
+  const event = resultEvent({ status: 'committed', value: large('a') })
+  expect(event).toBeInstanceOf(Buffer)
+  expect(resultEvent({ status: 'committed', value: large('a') })).toBe(event)
+  expect(String(resultEvent({ status: 'aborted', value: large('a') }))).toContain('aborted')
+  expect(String(resultEvent({ status: 'committed', value: large('b') }))).toContain('bbb')
 })
 
-test('an error is sent as the last event, unless the client has disconnected', async () => {
-  const text = await textOf(
-    batch(8, 'a'),
-    new DecreeError('not_allowed', 'the access token is not valid: it was revoked', { subject: 'token' }),
-  )
-  const [, data = ''] = /^:\n\nid: 8\n.*\n\nevent: problem\ndata: (.*)\n\n$/.exec(text) ?? []
-  expect(JSON.parse(data)).toMatchObject({ status: 401, code: 'not_allowed' })
-  expect(await textOf(new DecreeError('cancelled', 'the watch was cancelled'))).toBe(':\n\n')
+test('equal batches share one buffer', () => {
+  const [chunk] = batchEvent(batch())
+  expect(chunk).toBeInstanceOf(Buffer)
+  expect(batchEvent(batch()).next().value).toBe(chunk)
 })
 
-test('heartbeats are sent while the watch is idle, but only while the client is reading', async () => {
-  let resolve = (_batch: WholeBatch | undefined) => {}
-  const next = () =>
-    new Promise<WholeBatch | undefined>((taken) => {
-      resolve = taken
-    })
-  const events = eventsOf(next(), next, HEARTBEAT_MS)
-  for (let n = 0; n < 3; n += 1) expect(await events.next()).toMatchObject({ value: ':\n\n' })
-  resolve(batch(8, 'a'))
-  expect(await events.next()).toMatchObject({ value: changed(8) })
-  await events.return(undefined)
+test('a batch never receives the text of a similar batch', () => {
+  const values = [{ value: large('b') }, { value: undefined }]
+  const previous = [{}, ...values].map((fields) => ({ previous: change(fields) }))
+  const changes = [{ key: 'l' }, { revision: 2 }, { version: 1 }, ...values, ...previous].map(change)
+  const batches = [
+    ...[0, 1, 2, 3, 6].map((length) => batch({ changes: Array.from({ length }, () => change()) })),
+    ...[{ revision: 2 }, { merged: true }, { reset: true }].map(batch),
+    ...changes.map((one) => batch({ changes: [one] })),
+  ]
+  for (const one of batches)
+    expect([...batchEvent(one)].join('')).toBe(`id: ${one.revision}\ndata: ${[...batchJson(one)].join('')}\n\n`)
 })

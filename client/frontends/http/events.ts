@@ -1,19 +1,28 @@
-import { Readable } from 'node:stream'
-import type { FastifyReply } from 'fastify'
-import { DecreeError } from '../../errors.ts'
-import { batchJson, joinIntoChunks } from '../../json/response.ts'
-import { LATE, repeatedlyWithin } from '../../session/deadline.ts'
-import type { WholeBatch } from '../../watch/parts.ts'
+import { createHash, hash } from 'node:crypto'
+import { Lru, memoize } from '../../../lang/lru.ts'
+import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import type { DecreeError } from '../../errors.ts'
+import { batchFrame, changeJson, liveJson } from '../../json/response.ts'
+import type { EncodedLiveResult } from '../../watch/live-query.ts'
+import { changeBytes, type WholeBatch } from '../../watch/parts.ts'
 import { problemOf } from './problem.ts'
 
-/**
- * Streams `chunks` to the client as server-sent events. The next chunk is taken from `chunks` only after the client has
- * accepted the previous one.
- */
-export function sendEvents(reply: FastifyReply, chunks: AsyncIterable<string>): FastifyReply {
-  // Tell proxies such as nginx not to buffer the response, because buffering would delay events.
-  reply.type('text/event-stream').header('x-accel-buffering', 'no')
-  return reply.send(Readable.from(chunks, { objectMode: false }))
+/** A server-sent event, or a part of one. */
+export type Chunk = string | Buffer
+
+/** Memory that a stream keeps alive. If several streams name the same owner, only the largest size counts. */
+export type Holding = readonly [owner: unknown, bytes: number]
+
+/** Produces the events of one stream. */
+export interface EventSource {
+  /**
+   * Resolves with undefined at the end, and must settle when the client disconnects. It may wait only between events,
+   * because heartbeats are sent meanwhile. A failure of the first call becomes an HTTP error status.
+   */
+  next(): Promise<Chunk | undefined>
+  held(): readonly Holding[]
+  /** Releases the source's memory. `next` then fails with `error`, if there is one. */
+  stop(error?: DecreeError): void
 }
 
 /** Formats an error as an event. The type `problem` ends a failed stream. */
@@ -27,45 +36,67 @@ export function problemEvent(error: unknown, type: 'problem' | 'stale' = 'proble
  */
 export const COMMENT = ':\n\n'
 
-/** Resolves with the watch's next batch of changes, or with undefined once the watch has ended. */
-type NextBatch = () => Promise<WholeBatch | undefined>
+/** Formatting less data than this is about as fast as finding it in the cache. */
+const CACHED_BYTES_MIN = 512
+const CACHE_BYTES = 32 * 2 ** 20
+const CACHE_ENTRY_BYTES = 500
+/** A batch is formatted in groups of changes of about this size. */
+const GROUP_BYTES = 64 * 1024
 
 /**
- * Formats a watch as chunks of server-sent events. Each batch is read only after the client has accepted the previous
- * one. If the watch fails, the last event describes the error.
- *
- * After `heartbeatMs` of inactivity, yields `COMMENT`, so that proxies and the client do not consider the connection
- * dead.
+ * The recent chunks of all access tokens. A key is a digest of everything in its chunk, so a stream can only find what
+ * the node has sent to that stream.
  */
-export async function* eventsOf(
-  first: ReturnType<NextBatch>,
-  next: NextBatch,
-  heartbeatMs: number,
-): AsyncGenerator<string> {
-  yield COMMENT
-  try {
-    for (let pending = first, isFirst = true; ; pending = next(), isFirst = false) {
-      const within = repeatedlyWithin(pending)
-      let batch = await within(heartbeatMs)
-      while (batch === LATE) {
-        yield COMMENT
-        batch = await within(heartbeatMs)
-      }
-      if (batch === undefined) return
-      // If the first batch is empty, send only an `id` line. It fires no event in the client, but sets the revision
-      // from which the client resumes after a disconnect.
-      if (isFirst && batch.changes.length === 0 && !batch.reset) yield `id: ${batch.revision}\n\n`
-      else yield* joinIntoChunks(eventOf(batch))
-    }
-  } catch (error) {
-    if (error instanceof DecreeError && error.code === 'cancelled') return
-    yield problemEvent(error)
+const CACHE = new Lru<Buffer>(CACHE_BYTES)
+
+function cached(key: string, format: () => string): Buffer {
+  const chunk = CACHE.get(key) ?? Buffer.from(format())
+  // The cache would ignore a larger chunk, for which sharing matters most.
+  CACHE.add(key, chunk, Math.min(CACHE_ENTRY_BYTES + chunk.buffer.byteLength, CACHE_BYTES / 2))
+  return chunk
+}
+
+export const digestOf = memoize((value: Uint8Array) => hash('sha256', value, 'buffer'))
+
+export function resultEvent(result: EncodedLiveResult): Chunk {
+  const format = () => `data: ${liveJson(result)}\n\n`
+  if (result.value.length < CACHED_BYTES_MIN) return format()
+  return cached(`${result.status} ${digestOf(result.value).toString('base64')}`, format)
+}
+
+/** Formats a watch's batch as one event. */
+export function* batchEvent(batch: WholeBatch): Generator<Chunk, undefined> {
+  const [opening, closing] = batchFrame(batch)
+  const isSmall = batch.bytes < CACHED_BYTES_MIN
+  const groups = isSmall ? [batch.changes] : groupsOf(batch.changes)
+  for (const group of groups) {
+    const before = group === groups[0] ? `id: ${batch.revision}\ndata: ${opening}` : ','
+    const after = group === groups.at(-1) ? `${closing}\n\n` : ''
+    const format = () => before + group.map(changeJson).join() + after
+    yield isSmall ? format() : cached(before + digestOfGroup(group) + after, format)
   }
 }
 
-function* eventOf(batch: WholeBatch): Generator<string> {
-  yield `id: ${batch.revision}\n`
-  yield 'data: '
-  yield* batchJson(batch)
-  yield '\n\n'
-}
+const groupsOf = memoize((changes: readonly KeyChange[]): readonly (readonly KeyChange[])[] => {
+  const groups: KeyChange[][] = [[]]
+  let bytes = 0
+  for (const change of changes) {
+    if (bytes >= GROUP_BYTES) {
+      groups.push([])
+      bytes = 0
+    }
+    groups.at(-1)?.push(change)
+    bytes += changeBytes(change)
+  }
+  return groups
+})
+
+/** Must cover every field that `changeJson` formats. */
+const digestOfGroup = memoize((changes: readonly KeyChange[]) => {
+  const digest = createHash('sha256')
+  for (const { key, version, revision, value, previous } of changes) {
+    digest.update(JSON.stringify([key, version, revision, value?.length, previous && [previous.value?.length]]))
+    for (const bytes of [value, previous?.value]) if (bytes !== undefined) digest.update(bytes)
+  }
+  return digest.digest('base64')
+})

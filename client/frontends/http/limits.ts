@@ -39,6 +39,8 @@ export const LIMITS = {
   watchOpenMs: 2_000,
   /** The interval at which an idle watch sends an event-stream comment as a heartbeat. */
   heartbeatMs: 10_000,
+  /** The total memory for the arguments and unsent data of event streams. It is half of the thread's heap limit. */
+  streamBytesMax: 256 * 1024 * 1024,
   /** The default page size when listing entries. */
   listEntries: 100,
   /** The maximum page size when listing entries. */

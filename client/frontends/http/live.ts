@@ -1,14 +1,14 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { Program } from '../../../proto/gen/decree/v1/store.ts'
-import { liveJson } from '../../json/response.ts'
 import { callText } from '../../program/named.ts'
 import { encodeProgram } from '../../program/program.ts'
-import { LATE, repeatedlyWithin, within } from '../../session/deadline.ts'
-import type { EncodedLiveResult, LiveQuery } from '../../watch/live-query.ts'
+import { within } from '../../session/deadline.ts'
+import { programBytes } from '../../watch/feed.ts'
+import type { LiveQuery } from '../../watch/live-query.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
-import { disconnectSignal, untilClosed } from './connections.ts'
-import { COMMENT, problemEvent, sendEvents } from './events.ts'
+import { disconnectSignal } from './connections.ts'
+import { COMMENT, digestOf, type EventSource, problemEvent, resultEvent } from './events.ts'
 import { BODY, CALL } from './programs.ts'
 import type { Api, HttpContext } from './schema-types.ts'
 import { optionalFields, responses, TEXT } from './schemas.ts'
@@ -20,20 +20,14 @@ const EVENTS = {
 } as const
 
 /** Adds the routes for live queries. */
-export function addLiveRoutes(app: Api, sessions: SessionPool, { limits }: HttpContext): void {
-  const serve = async (request: Pick<FastifyRequest, 'headers'>, reply: FastifyReply, program: Program) => {
-    await sessions.with(tokenOf(request), async ({ watches }) => {
-      const query = watches.live.begin(program, { signal: disconnectSignal(reply) })
-      try {
-        // Until the event stream is open, a failure can still have an HTTP error status.
-        await within(limits.watchOpenMs, query.settled())
-        sendEvents(reply, eventsOf(query, query.take(), limits.heartbeatMs))
-        await untilClosed(reply.raw)
-      } finally {
-        query.stop()
-      }
-    })
-    return reply
+export function addLiveRoutes(app: Api, sessions: SessionPool, { limits, streams }: HttpContext): void {
+  const serve = async (request: Pick<FastifyRequest, 'headers' | 'body'>, reply: FastifyReply, program: Program) => {
+    // The parsed arguments can be much larger than their encoding, and would live as long as the stream.
+    request.body = undefined
+    const options = { signal: disconnectSignal(reply) }
+    await sessions.withStream(tokenOf(request), ({ watches }) =>
+      streams.serve(reply, () => eventsOf(watches.live.begin(program, options, digestOf), limits.watchOpenMs)),
+    )
   }
   const common = { querystring: optionalFields({}), response: responses({ 200: EVENTS }, ['422']) }
 
@@ -48,29 +42,34 @@ export function addLiveRoutes(app: Api, sessions: SessionPool, { limits }: HttpC
   )
 }
 
-async function* eventsOf(
-  query: LiveQuery,
-  first: EncodedLiveResult | undefined,
-  heartbeatMs: number,
-): AsyncGenerator<string> {
-  yield first === undefined ? COMMENT : resultEvent(first)
+function eventsOf(query: LiveQuery, openMs: number): EventSource {
+  const ownBytes = programBytes(query.program)
+  let isOpen = false
   let isStale = false
-  try {
-    for (let result = query.take(); !query.isStopped; result = query.take()) {
-      if (result !== undefined) yield resultEvent(result)
-      else if (isStale !== (typeof query.status === 'object')) {
-        isStale = !isStale
-        yield isStale ? problemEvent(query.status, 'stale') : 'event: current\ndata: {}\n\n'
-      } else {
-        const changedWithin = repeatedlyWithin(query.changed())
-        while ((await changedWithin(heartbeatMs)) === LATE) yield COMMENT
-      }
-    }
-  } catch (error) {
-    yield problemEvent(error)
+  const take = () => {
+    const result = query.take()
+    return result && resultEvent(result)
   }
-}
-
-function resultEvent(result: EncodedLiveResult): string {
-  return `data: ${liveJson(result)}\n\n`
+  return {
+    async next() {
+      if (!isOpen) {
+        isOpen = true
+        await within(openMs, query.settled())
+        return take() ?? COMMENT
+      }
+      while (query.unreadValue === undefined && !query.isStopped) {
+        if (isStale !== (typeof query.status === 'object')) {
+          isStale = !isStale
+          return isStale ? problemEvent(query.status, 'stale') : 'event: current\ndata: {}\n\n'
+        }
+        await query.changed()
+      }
+      return take()
+    },
+    held: () => [
+      [query, ownBytes],
+      [query.unreadValue, query.unreadValue?.length ?? 0],
+    ],
+    stop: (error) => query.stop(error),
+  }
 }

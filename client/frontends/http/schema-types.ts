@@ -10,6 +10,7 @@ import type { Parsed } from '../../json/value.ts'
 import type { ServingLog } from '../shared/options.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import type { HttpLimits } from './limits.ts'
+import type { EventStreams } from './streams.ts'
 
 /** A Fastify instance that infers request types from route schemas. */
 export type Api = FastifyInstance<
@@ -58,10 +59,11 @@ type RequiredNames<Properties, Schema> =
       [Name in keyof Properties]: Properties[Name] extends { readonly default: unknown } ? Name : never
     }[keyof Properties]
 
-/** The limits and the logger that the HTTP routes share. */
+/** What the HTTP routes share. */
 export interface HttpContext {
   readonly limits: HttpLimits
   readonly log: ServingLog
+  readonly streams: EventStreams
 }
 
 /** Adds routes to the API. The route handlers use `sessions` to call the cluster. */

@@ -6,12 +6,12 @@ import { onAbort } from '../../session/cancellation.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import { disconnectSignal } from './connections.ts'
-import { COMMENT, problemEvent, sendEvents } from './events.ts'
-import type { Api } from './schema-types.ts'
+import { COMMENT, problemEvent } from './events.ts'
+import type { Api, HttpContext } from './schema-types.ts'
 import { responses } from './schemas.ts'
 
 /** Adds the route that streams node activity once per second. */
-export function addTopRoute(app: Api, sessions: SessionPool): void {
+export function addTopRoute(app: Api, sessions: SessionPool, { streams }: HttpContext): void {
   /** One poller per access token, shared by all clients that use that token. */
   const all = new Map<string, ReturnType<typeof createSharedPoller>>()
   const schema = {
@@ -25,9 +25,16 @@ export function addTopRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/top', { schema, exposeHeadRoute: false }, async (request, reply) => {
     const token = tokenOf(request)
     const access = await sessions.accessOf(token)
-    const follow = all.get(token) ?? createSharedPoller(sessions, token, access, () => all.delete(token))
-    all.set(token, follow)
-    return sendEvents(reply, eventsOf(follow, disconnectSignal(reply)))
+    await streams.serve(reply, () => {
+      const follow = all.get(token) ?? createSharedPoller(sessions, token, access, () => all.delete(token))
+      all.set(token, follow)
+      const events = eventsOf(follow, disconnectSignal(reply))
+      return {
+        next: async () => (await events.next()).value,
+        held: () => [],
+        stop: () => void events.return(undefined),
+      }
+    })
   })
 }
 

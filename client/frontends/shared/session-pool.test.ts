@@ -10,7 +10,7 @@ test("the etcd port does not repeat a slow request under another member's addres
   const greeting = new Metadata()
   greeting.set(HEADERS.members, encodeMembers({ version: 1, addresses: servers }))
   const callNode = vi.fn((call) => new ServedThreadCall(call).sendMetadata(greeting))
-  const pool = new SessionPool({ servers, tls: null }, callNode, { isEtcd: true })
+  const pool = new SessionPool({ servers, tls: null, connectionsMax: 1 }, callNode, { isEtcd: true })
   onTestFinished(() => pool.close())
   const read = pool.with('', ({ session }) => readRows(session, { ranges: [] }, { timeoutMs: 400 }))
   await expect(read).rejects.toMatchObject({ outcome: 'none' })

@@ -12,6 +12,7 @@ import { Admission, type ClusterTlsOptions } from './admission.ts'
 import { type CallNode, nodeChannel, withoutMembers } from './node-channel.ts'
 import type { ServingOptions } from './options.ts'
 import { Outage } from './outage.ts'
+import { overloaded } from './rejection.ts'
 
 /** A pooled connection to the cluster. Requests that carry the same access token share its session and watches. */
 export interface PooledSession {
@@ -25,12 +26,12 @@ export interface PooledSession {
 /** The pool closes a connection that has been idle for this many ms. */
 const IDLE_MS = 60_000
 /**
- * The maximum number of pooled connections. A full pool makes room by closing the connection that has been idle
+ * The maximum number of pooled connections without streams. A full pool closes the connection that has been idle
  * longest.
  */
 const SESSIONS_MAX = 100
-/** The retry delay that we suggest to a client when the pool is full and no connection is idle, in ms. */
-const POOL_FULL_RETRY_MS = 1_000
+/** The maximum number of pooled connections with streams. */
+const STREAMING_SESSIONS_MAX = 2_000
 
 interface PoolEntry {
   readonly pooled: Promise<PooledSession>
@@ -48,6 +49,9 @@ export class SessionPool {
   readonly admission: Admission
   readonly #outage = new Outage()
   readonly #entries = new Map<string, PoolEntry>()
+  /** The number of open streams of each token that has any. */
+  readonly #streams = new Map<string, number>()
+  readonly #streamingMax: number
   readonly #timer: NodeJS.Timeout
 
   /**
@@ -57,13 +61,16 @@ export class SessionPool {
    * claim those privileges. An etcd pool therefore talks only to the local node, which forwards requests to the leader.
    */
   constructor(
-    { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
+    { servers, tls, connectionsMax }: Pick<ServingOptions, 'servers' | 'tls' | 'connectionsMax'>,
     callNode: CallNode | null = null,
     { isEtcd = false } = {},
   ) {
     this.#servers = servers
     this.#callNode = callNode
     this.#isEtcd = isEtcd
+    // During a failover, each session can open a socket to every other node. Those must not exhaust the descriptors.
+    const affordable = Math.floor(connectionsMax / (isEtcd ? 1 : Math.max(1, servers.length - 1)))
+    this.#streamingMax = Math.min(STREAMING_SESSIONS_MAX, Math.max(SESSIONS_MAX, affordable))
     this.#tlsOptions = {
       tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_OPTION_NAMES)),
       isTlsOptional: tls?.isOptional ?? false,
@@ -78,7 +85,27 @@ export class SessionPool {
    * `DecreeError` if no node is reachable or the token is invalid.
    */
   async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
-    const known = this.#entries.get(token) ?? (await this.#validateAndConnect(token))
+    if (!this.#entries.has(token)) await this.#validate(token)
+    return await this.#use(token, act)
+  }
+
+  /** Like `with`, for a request that can stay open indefinitely. It takes no connection away from ordinary requests. */
+  async withStream<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
+    if (!this.#entries.has(token)) await this.#validate(token)
+    if (!this.#streams.has(token) && this.#streams.size >= this.#streamingMax)
+      throw overloaded(`streams with ${this.#streamingMax} other access tokens are open at this node`)
+    this.#countStreams(token, 1)
+    return this.#use(token, act).finally(() => this.#countStreams(token, -1))
+  }
+
+  #countStreams(token: string, added: number): void {
+    const count = (this.#streams.get(token) ?? 0) + added
+    if (count > 0) this.#streams.set(token, count)
+    else this.#streams.delete(token)
+  }
+
+  async #use<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
+    const known = this.#entries.get(token) ?? this.#connect(token)
     known.uses += 1
     try {
       return await act(await known.pooled)
@@ -95,13 +122,13 @@ export class SessionPool {
   /**
    * Calls `act` with the pooled connection for `token`, but fails fast during an outage. If the cluster has been
    * leaderless for longer than the request's timeout (`timeoutMs`), this method throws `unreachable` instead of
-   * waiting.
+   * waiting. A request with an infinite timeout counts as a stream.
    */
   async run<T>(token: string, timeoutMs: number, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     this.#outage.check(timeoutMs)
     const startMs = performance.now()
     try {
-      return await this.with(token, act)
+      return await (Number.isFinite(timeoutMs) ? this.with(token, act) : this.withStream(token, act))
     } catch (error) {
       if (error instanceof DecreeError && error.code === 'timeout') {
         void this.#outage.onCallTimeout(startMs, () => this.admission.isLeaderless(token))
@@ -136,12 +163,10 @@ export class SessionPool {
     this.admission.close()
   }
 
-  async #validateAndConnect(token: string): Promise<PoolEntry> {
+  async #validate(token: string): Promise<void> {
     // The node also checks the token when we connect. The early check keeps a flood of different invalid tokens out of
     // the pool, and protects `admit`, which the etcd port does not use.
     if (token !== '' || !this.#isEtcd) await this.admission.check(token)
-    // A concurrent request with the same token may have connected first.
-    return this.#entries.get(token) ?? this.#connect(token)
   }
 
   /**
@@ -159,7 +184,9 @@ export class SessionPool {
   }
 
   #connect(token: string): PoolEntry {
-    if (this.#entries.size >= SESSIONS_MAX) this.#closeOldest()
+    const isFull = this.#entries.size - this.#streams.size >= SESSIONS_MAX
+    if (isFull && !this.#closeOldest() && !this.#streams.has(token))
+      throw overloaded(`requests with ${SESSIONS_MAX} other access tokens are in progress at this node`)
     const known: PoolEntry = { pooled: this.#open(token), uses: 0, usedMs: performance.now() }
     this.#entries.set(token, known)
     // Forget a failed connection, so that the next request tries again.
@@ -192,12 +219,12 @@ export class SessionPool {
     for (const [token, { uses, usedMs }] of this.#entries) if (uses === 0 && usedMs < beforeMs) this.#forget(token)
   }
 
-  #closeOldest(): void {
+  /** Returns false if no connection is idle. */
+  #closeOldest(): boolean {
     const idle = [...this.#entries].filter(([, { uses }]) => uses === 0)
     const [oldest] = idle.sort(([, a], [, b]) => a.usedMs - b.usedMs)
-    if (oldest !== undefined) return this.#forget(oldest[0])
-    const message = `requests with ${SESSIONS_MAX} other access tokens are in progress at this node`
-    throw new DecreeError('overloaded', message, { retryAfterMs: POOL_FULL_RETRY_MS })
+    if (oldest !== undefined) this.#forget(oldest[0])
+    return oldest !== undefined
   }
 
   /** Removes the connection for `token` from the pool and ends its watches. Requests in progress can still finish. */
