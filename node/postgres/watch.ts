@@ -1,5 +1,5 @@
-import { memoize } from '../../lang/lru.ts'
 import { maxKey } from '../../lang/keys.ts'
+import { memoize } from '../../lang/lru.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { FIRST_USER_KEY, prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -134,6 +134,15 @@ it('merges changes for a client that reads slowly', async () => {
   expect(follower.events.length).toBeLessThan(count)
   expect(unread).toBeLessThan(1_000_000)
   follower.end()
+})
+
+it('keeps a tenth of the connections free of streams', async () => {
+  const { app, stop } = await startHttpNode({ connectionsMax: 10 })
+  onTestFinished(stop)
+  const url = await app.listen({ host: '127.0.0.1', port: 0 })
+  await Promise.all(Array.from({ length: 9 }, () => WatchClient.open('', {}, url)))
+  const { response } = await WatchClient.open('', {}, url)
+  expect([response.statusCode, response.headers.connection]).toEqual([503, 'close'])
 })
 
 it('rejects invalid watch requests', async () => {

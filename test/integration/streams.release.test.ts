@@ -56,7 +56,9 @@ it('reserves connections on the etcd port too', async () => {
 })
 
 it('counts tokens with streams separately, keeps their results apart, and ends a revoked stream', async () => {
-  const { app, base } = await start()
+  const { http: app, stop } = await startWithFrontends({}, 1_000)
+  onTestFinished(stop)
+  const base = `${await app.listen({ host: '127.0.0.1', port: 0 })}/v1`
   const add = async (payload: object, token?: string) => {
     const headers = token ? { authorization: `Bearer ${token}` } : {}
     return (await app.inject({ method: 'POST', url: '/v1/tokens', payload, headers })).json().secret as string

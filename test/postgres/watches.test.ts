@@ -23,7 +23,10 @@ async function watchAll({ watches }: PostgresEngine, prefixes: readonly string[]
   }) as Parameters<typeof watches.begin>[0]
   for (const [id, prefix] of prefixes.entries()) watches.begin(stream, id + 1, prefix, 0)
   const whole = () => responses.flatMap(({ batches }) => batches.filter(({ more }) => !more))
-  await waitFor('the first batches', () => whole().length === prefixes.length)
+  await waitFor(
+    'the first batches',
+    () => whole().flatMap(({ watch, also }) => [watch, ...also]).length === prefixes.length,
+  )
   responses.length = 0
   return responses
 }
@@ -46,6 +49,14 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     const first = await waitFor('progress', () => responses.find(({ revision }) => revision >= written.revision))
     const changes = responses.slice(0, responses.indexOf(first) + 1).flatMap(({ batches }) => batches)
     expect(changes.flatMap(({ changes }) => changes.map(({ key }) => key)).sort()).toEqual(rooms.toSorted())
+  })
+
+  test('watches of the same prefix receive one copy of a change', async () => {
+    const { db, engine } = await open('crowd')
+    const responses = await watchAll(engine, ['k', 'k', 'k'])
+    await db.put('k', 1)
+    const batch = await waitFor('the change', () => responses.flatMap(({ batches }) => batches)[0])
+    expect([batch.watch, ...batch.also].sort()).toEqual([1, 2, 3])
   })
 
   test("a quiet watch does not reload after other keys' tombstones are dropped", async () => {

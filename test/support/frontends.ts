@@ -9,11 +9,11 @@ import { connect } from './patience.ts'
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 
 /** Starts a node in this process, with the HTTP and etcd APIs enabled. Also connects a client to the node. */
-export async function startWithFrontends(settings: { readonly historyTime?: string } = {}) {
+export async function startWithFrontends(settings: { readonly historyTime?: string } = {}, connectionsMax = 99) {
   const [address = '', etcdAddress = ''] = await freeAddresses(2)
   const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent', ...settings })
   const db = await connect(address)
-  const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax: 99, version: '1' }
+  const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax, version: '1' }
   const leaderlessMs = new Int32Array(1)
   const etcdWarnings: object[] = []
   const log = { ...SILENT, warn: (fields: object) => etcdWarnings.push(fields) }

@@ -68,8 +68,8 @@ export class SessionPool {
     this.#servers = servers
     this.#callNode = callNode
     this.#isEtcd = isEtcd
-    // During a failover, each session can open a socket to every other node. Those must not exhaust the descriptors.
-    const affordable = Math.floor(connectionsMax / (isEtcd ? 1 : Math.max(1, servers.length - 1)))
+    // Each session of the HTTP port can open a socket to every other node. Those must not exhaust the descriptors.
+    const affordable = isEtcd ? STREAMING_SESSIONS_MAX : Math.floor(connectionsMax / (servers.length - 1))
     this.#streamingMax = Math.min(STREAMING_SESSIONS_MAX, Math.max(SESSIONS_MAX, affordable))
     this.#tlsOptions = {
       tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_OPTION_NAMES)),
