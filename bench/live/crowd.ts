@@ -31,7 +31,7 @@ function listOf(edition: number) {
 /** Sends each version of a list to many HTTP clients: from a single node, and then from a bare Node.js server. */
 export async function crowd(stage: Pick<Stage, 'withCleanup'>, clients: number, updates: number) {
   const [node = '', http = '', bareAddress = ''] = await freeAddresses(3)
-  const nodes = new ProcessCluster([node], () => ({ options: ['--http', http] }))
+  const nodes = new ProcessCluster([node], () => ({ prefix: [], options: ['--http', http] }))
   await stage.withCleanup(Promise.resolve(nodes), () => nodes.stop())
   nodes.start(node)
   const connecting = connect({ servers: node, timeoutMs: TIMEOUT_MS, callTimeoutMs: TIMEOUT_MS })

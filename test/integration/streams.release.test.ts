@@ -1,8 +1,13 @@
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
+import { get } from 'node:https'
 import type { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import type { HttpLimits } from '../../client/frontends/http/limits.ts'
+import { TestAuthority } from '../support/certificates.ts'
 import { base64, startWithFrontends } from '../support/frontends.ts'
 import { startHttpNode } from '../support/http-node.ts'
 import { waitFor } from '../support/wait.ts'
@@ -123,4 +128,28 @@ it('counts the arguments of a stream, but not the data that it has sent', async 
   await put('k', 'new')
   for (const client of idle) await client.receives('new')
   for (const client of kept) await client.receives('[false,true]')
+})
+
+it('sends a large event over TLS, with the headers for other origins and for proxies', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-streams-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const authority = await TestAuthority.create(directory, 'ca')
+  const files = await authority.certify('node', { type: 'node', hosts: ['localhost'] })
+  const origin = 'https://localhost:3000'
+  const { app, stop } = await startHttpNode({
+    tls: { files, isOptional: false, certifiesClients: false },
+    origins: [origin],
+  })
+  onTestFinished(stop)
+  const base = await app.listen({ host: '127.0.0.1', port: 0 })
+  await app.inject({ method: 'POST', url: '/v1/run', payload: { program: 'put "k" $v;', parameters: { v: LARGE } } })
+  const sent = get(`${base}/v1/watch?after=0`, { rejectUnauthorized: false, headers: { origin } })
+  const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  expect(response.headers).toMatchObject({ 'access-control-allow-origin': origin, 'x-accel-buffering': 'no' })
+  let text = ''
+  for await (const chunk of response) {
+    text += chunk
+    if (text.includes('"reset":true')) break
+  }
+  expect(text.includes(`"${LARGE}"`)).toBe(true)
 })
