@@ -82,6 +82,8 @@ async function measure(
     })
     // The server's exit closes the streams. An earlier failure makes `untilReceived` time out.
     sent.on('error', () => {}).end(JSON.stringify({ program: 'return get "list";' }))
+    const [{ statusCode }] = await once(sent, 'response')
+    if (statusCode !== 200) throw new Error(`stream ${n} was rejected with status ${statusCode}`)
   }
   await untilReceived(1)
   for (let n = 0; n < WARM_UP_UPDATES + updates; n += 1) {

@@ -16,3 +16,13 @@ test("the etcd port does not repeat a slow request under another member's addres
   await expect(read).rejects.toMatchObject({ outcome: 'none' })
   expect(callNode).toHaveBeenCalledOnce()
 })
+
+test('only concurrent requests with the same token share its check', async () => {
+  const pool = new SessionPool({ servers: ['127.0.0.1:1'], tls: null, connectionsMax: 1 })
+  onTestFinished(() => pool.close())
+  const check = vi.spyOn(pool.admission, 'check').mockResolvedValue()
+  const admit = (token: string) => new Promise((done) => pool.admit(token, done))
+  await Promise.all(['a', 'a', 'b'].map(admit))
+  await admit('a')
+  expect(check.mock.calls.flat()).toEqual(['a', 'b', 'a'])
+})

@@ -52,6 +52,7 @@ export class SessionPool {
   /** The number of open streams of each token that has any. */
   readonly #streams = new Map<string, number>()
   readonly #streamingMax: number
+  readonly #checks = new Map<string, Promise<void>>()
   readonly #timer: NodeJS.Timeout
 
   /**
@@ -152,7 +153,7 @@ export class SessionPool {
    */
   admit(token: string, done: (error?: Error) => void): void {
     if (this.#entries.has(token)) done()
-    else this.admission.check(token).then(() => done(), done)
+    else this.#validate(token).then(() => done(), done)
   }
 
   close(): void {
@@ -166,7 +167,11 @@ export class SessionPool {
   async #validate(token: string): Promise<void> {
     // The node also checks the token when we connect. The early check keeps a flood of different invalid tokens out of
     // the pool, and protects `admit`, which the etcd port does not use.
-    if (token !== '' || !this.#isEtcd) await this.admission.check(token)
+    if (token === '' && this.#isEtcd) return
+    // Concurrent requests share a check. Otherwise the checks of a reconnecting crowd would queue up and time out.
+    const check = this.#checks.get(token) ?? this.admission.check(token).finally(() => this.#checks.delete(token))
+    this.#checks.set(token, check)
+    await check
   }
 
   /**
