@@ -10,7 +10,7 @@ import { waitFor } from '../../test/support/wait.ts'
 import type { Stage } from '../stage.ts'
 
 const TIMEOUT_MS = 120_000
-const WARM_UP_UPDATES = 3
+const WARM_UP_UPDATES = 10
 
 /** Writes the body of each PUT to all the other requests. */
 const BARE_SERVER = `
@@ -82,6 +82,8 @@ async function measure(
     })
     // The server's exit closes the streams. An earlier failure makes `untilReceived` time out.
     sent.on('error', () => {}).end(JSON.stringify({ program: 'return get "list";' }))
+    // Connect in groups, which fit into the listen backlog.
+    if (n % 100 !== 0) continue
     const [{ statusCode }] = await once(sent, 'response')
     if (statusCode !== 200) throw new Error(`stream ${n} was rejected with status ${statusCode}`)
   }
