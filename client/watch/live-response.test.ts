@@ -33,7 +33,7 @@ it('streams results with headers that prevent buffering, and closes without an e
   expect(response.headers.get('cache-control')).toContain('no-transform')
   await db.put('n', 1)
   const { next } = await open(response)
-  expect([await next(), await next()].sort()).toEqual(['data: {"status":"committed","value":1}\n\n', status('current')])
+  expect([await next(), await next()]).toEqual(['data: {"status":"committed","value":1}\n\n', status('current')])
   const end = next()
   stop.abort()
   expect(await end).toBeUndefined()

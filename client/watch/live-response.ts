@@ -69,13 +69,17 @@ async function* eventsOf(subscribe: Subscribe, stop: AbortController, signal?: A
   if (signal?.aborted) return
   let status = 'stale'
   let isStatusDue = false
+  let hasResult = false
   let wake = (): void => {}
-  const onStatus = (latest = status): void => {
-    status = latest
+  const sendStatus = (): void => {
     isStatusDue = true
     wake()
   }
-  const heartbeat = setInterval(onStatus, HEARTBEAT_MS)
+  const onStatus = (latest: string): void => {
+    status = latest
+    if (hasResult) sendStatus()
+  }
+  const heartbeat = setInterval(sendStatus, HEARTBEAT_MS)
   const forget = signal && onAbort(signal, () => stop.abort())
   onAbort(stop.signal, () => {
     clearInterval(heartbeat)
@@ -96,13 +100,16 @@ async function* eventsOf(subscribe: Subscribe, stop: AbortController, signal?: A
       while (!isSettled) {
         if (isStatusDue) {
           isStatusDue = false
-          yield `event: status\ndata: ${status}\n\n`
+          // A page that has reconnected still shows its old result.
+          yield `event: status\ndata: ${hasResult ? status : 'stale'}\n\n`
         } else await new Promise<void>((resolve) => (wake = resolve))
         if (stop.signal.aborted) return
       }
       const { done, value } = await next
       if (done) return
       yield `data: ${JSON.stringify(value ?? null, replaceNonJson)}\n\n`
+      isStatusDue ||= !hasResult && status === 'current'
+      hasResult = true
     }
   } finally {
     stop.abort()

@@ -9,6 +9,8 @@ import { COMMENT, type EventSource, type Holding, problemEvent } from './events.
 import type { HttpLimits } from './limits.ts'
 
 const MEMORY_CHECK_MS = 50
+/** Even a fast reader blocks its stream briefly. */
+const STALLED_MS = 1_000
 /** TLS keeps an encrypted copy of each write until the client has read it. */
 const TLS_WRITE_BYTES = 32 * 1024
 
@@ -48,7 +50,7 @@ export class EventStreams {
   }
 
   /**
-   * Closes the streams that do not fit into the limit. Small streams are kept first, and blocked ones last. Otherwise
+   * Closes the streams that do not fit into the limit. Small streams are kept first, and stalled ones last. Otherwise
    * older streams have priority, so that clients that reconnect cannot keep a large listing from ever completing.
    */
   #limitMemory(): void {
@@ -59,7 +61,7 @@ export class EventStreams {
     const ranked = [...this.#open].map((stream) => {
       const held = stream.held()
       const bytes = held.reduce((sum, [, size]) => sum + size, 0)
-      return { stream, held, bytes, rank: bytes <= smallBytes ? 0 : stream.isBlocked ? 2 : 1 }
+      return { stream, held, bytes, rank: bytes <= smallBytes ? 0 : stream.isStalled ? 2 : 1 }
     })
     const counted = new Map<unknown, number>()
     let leftBytes = streamBytesMax
@@ -85,6 +87,7 @@ class EventStream {
   readonly #source: EventSource
   readonly #disconnected: AbortSignal
   #sending: Buffer | undefined
+  #sendingSinceMs = 0
   #resume = (): void => {}
 
   constructor(reply: FastifyReply, source: EventSource) {
@@ -96,6 +99,10 @@ class EventStream {
 
   get isBlocked(): boolean {
     return this.#sending !== undefined
+  }
+
+  get isStalled(): boolean {
+    return this.isBlocked && performance.now() - this.#sendingSinceMs > STALLED_MS
   }
 
   held(): readonly Holding[] {
@@ -132,6 +139,7 @@ class EventStream {
     const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : chunk
     const step = 'encrypted' in this.#response.req.socket ? TLS_WRITE_BYTES : bytes.length
     this.#sending = bytes
+    this.#sendingSinceMs = performance.now()
     for (let at = 0; at < bytes.length && !this.#disconnected.aborted; at += step) {
       if (this.#response.write(bytes.subarray(at, at + step))) continue
       await new Promise<void>((resolve) => {

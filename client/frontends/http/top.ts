@@ -26,8 +26,12 @@ export function addTopRoute(app: Api, sessions: SessionPool, { streams }: HttpCo
     const token = tokenOf(request)
     const access = await sessions.accessOf(token)
     await streams.serve(reply, () => {
-      const follow = all.get(token) ?? createSharedPoller(sessions, token, access, () => all.delete(token))
-      all.set(token, follow)
+      // A poller is removed after its last client, so it must not be created before it has one.
+      const follow = (signal: AbortSignal) => {
+        const poller = all.get(token) ?? createSharedPoller(sessions, token, access, () => all.delete(token))
+        all.set(token, poller)
+        return poller(signal)
+      }
       const events = eventsOf(follow, disconnectSignal(reply))
       return {
         next: async () => (await events.next()).value,
