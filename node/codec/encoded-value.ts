@@ -179,7 +179,7 @@ export function readInPlace(reader: WireReader, end: number): Value {
 const SHARED_BYTES_MAX = 1_024
 
 /**
- * Returns a variant of `readTrusted` for reading many long-lived values from one buffer.
+ * Returns a variant of `readTrusted` for reading many long-lived values from the fields of one message.
  *
  * Small lists and maps share a single copy of that buffer, and other values are copied separately. No value is left
  * in Node's buffer pool, where it could keep a much larger block of memory alive.
@@ -193,7 +193,7 @@ export function longLivedValueReader(): ReadValue {
     if (end - start > SHARED_BYTES_MAX)
       return new EncodedValue(asBuffer(new Uint8Array(reader.source.subarray(start, end))))
     copy ??= asBuffer(new Uint8Array(reader.source))
-    return new EncodedValue(copy.subarray(start, end))
+    return new EncodedValue(copy, start, end)
   }
 }
 

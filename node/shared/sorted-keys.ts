@@ -67,12 +67,12 @@ export class SortedKeys {
     if (chunk.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS))
   }
 
-  /** Whether the place exists, and `key` lies strictly between the keys around it. */
+  /** True only if the place exists, and `key` lies strictly between the keys around it. */
   #belongsAt(at: number, index: number, key: string): boolean {
     const before = this.#chunks[at]?.[index - 1]
-    if (before === undefined || compareKeys(before, key) >= 0) return false
+    if (before === undefined || before >= key) return false
     const after = this.#chunks[at]?.[index] ?? this.#chunks[at + 1]?.[0]
-    return after === undefined || compareKeys(key, after) < 0
+    return (after === undefined || key < after) && sortsByCodeUnit(key)
   }
 
   /** Does nothing if the key is not there. */

@@ -12,7 +12,7 @@ const CHECKSUM_BYTES = 4
 /** Each block repeats the keys' common prefix twice, so even the longest keys must share a block. */
 const SPLIT_ITEMS_MIN = 16
 /** The memory of a changed block is a multiple of this size, so that most insertions need no allocation. */
-const GROWTH_BYTES = 128
+const GROWTH_BYTES = 256
 
 export interface Item {
   readonly key: Uint8Array
@@ -108,9 +108,13 @@ function skipSharing(block: Buffer, from: number, shared: number): number {
   return at
 }
 
-export function seek(block: Buffer, key: Uint8Array): Place {
-  let at = 0
-  let shared = 0
+/**
+ * Finds a key's place. To resume a search, pass an offset `from` before which all items are less than `key`, and the
+ * number of leading bytes that the last of those items shares with `key`.
+ */
+export function seek(block: Buffer, key: Uint8Array, from = 0, sharedBefore = 0): Place {
+  let shared = sharedBefore
+  let at = skipSharing(block, from, shared)
   for (; at < block.length; at = skipSharing(block, endOf(block, at), shared)) {
     // The previous item is less than `key`, and first differs from it at index `shared`. An item that repeats that
     // byte is also less than `key`, and an item that changes an earlier byte is greater.
@@ -122,6 +126,33 @@ export function seek(block: Buffer, key: Uint8Array): Place {
     shared = common
   }
   return { at, shared, checksum: undefined }
+}
+
+/** Resumes each search at the previous key's place if possible, because loads and checkpoints go in key order. */
+export class Seeker {
+  /** A longer key cannot be stored, and is not remembered. */
+  readonly #key = new Uint8Array(2 ** 12)
+  #length = 0
+  #place: Place | undefined
+
+  /** Call this before searching another block, and when the bytes before the latest place have changed. */
+  reset(): void {
+    this.#place = undefined
+  }
+
+  seek(block: Buffer, key: Uint8Array): Place {
+    const previous = this.#key
+    const end = Math.min(this.#length, key.length)
+    let common = 0
+    while (common < end && previous[common] === key[common]) common += 1
+    const isLess = common < end ? (key[common] as number) < (previous[common] as number) : key.length < this.#length
+    const start = isLess ? undefined : this.#place
+    const place = seek(block, key, start?.at, Math.min(common, start?.shared ?? 0))
+    this.#length = Math.min(key.length, previous.length)
+    for (let index = common; index < this.#length; index += 1) previous[index] = key[index] as number
+    this.#place = key.length > previous.length ? undefined : place
+    return place
+  }
 }
 
 /** Changes the checksum of an existing item in place. */

@@ -84,3 +84,24 @@ it('encodes a block in the same way, whatever the order of the changes', () => {
     }),
   )
 })
+
+it('resumes searches correctly in ascending runs, across changes, splits and snapshots', () => {
+  const RUN = fc.tuple(fc.constantFrom('entries' as const, 'sessions' as const), CHANGES, KEY)
+  fc.assert(
+    fc.property(fc.array(RUN, { minLength: 4 }), (runs) => {
+      const [manifest, model] = [new Manifest(), new Map<string, number | undefined>()]
+      for (const [table, changes, probe] of runs) {
+        const check = (key: string) => expect(manifest.get(table, bytesOf(key))).toBe(model.get(table + key))
+        const sorted = changes.toSorted(([a], [b]) => (a < b ? -1 : 1))
+        for (const [n, [key, checksum]] of sorted.entries()) {
+          manifest.set(table, bytesOf(key), checksum)
+          model.set(table + key, checksum)
+          if (n % 7 === 3) check(probe)
+          if (n % 29 === 5) manifest.snapshot()
+        }
+        for (const [key] of [...sorted, ...changes]) check(key)
+      }
+    }),
+    { numRuns: 30 },
+  )
+})

@@ -4,6 +4,7 @@ import {
   forEachChecksum,
   type Item,
   itemsOf,
+  Seeker,
   seek,
   setChecksum,
   split,
@@ -18,8 +19,6 @@ import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './chec
  * every insertion moves part of it. But smaller blocks take more memory, and prolong garbage collections.
  */
 const BLOCK_BYTES_MAX = 1_900
-/** Sorts after every key that has one character per byte. */
-const AFTER_ALL = '\u0100'
 const NOTHING = Buffer.alloc(0)
 
 /** The key of `Manifest.summary` in the table `state`, which shares no page with the blocks or the entries. */
@@ -37,10 +36,20 @@ interface Block {
 /** The keys and checksums of one table, as blocks in key order. */
 export type Listing = readonly Block[]
 
+/** Whether the block exists, and its lowest key is at most `key`. */
+function beginsBy(listing: Listing, index: number, key: Uint8Array): boolean {
+  if (index >= listing.length) return false
+  const { low } = listing[index] as Block
+  const end = Math.min(low.length, key.length)
+  let at = 0
+  while (at < end && low.charCodeAt(at) === key[at]) at += 1
+  return at < end ? low.charCodeAt(at) < (key[at] as number) : low.length <= key.length
+}
+
 /** Finds the key's block. The block at index `guess` is tried first. */
 export function blockIndexOf(listing: Listing, key: Uint8Array, guess = listing.length - 1): number {
+  if (beginsBy(listing, guess, key) && !beginsBy(listing, guess + 1, key)) return guess
   const text = latin1Of(key)
-  if ((listing[guess]?.low ?? AFTER_ALL) <= text && text < (listing[guess + 1]?.low ?? AFTER_ALL)) return guess
   // `partitionPoint` has so many callers that V8 does not inline its callback.
   let index = 0
   for (let step = 1 << (31 - Math.clz32(listing.length)); step > 0; step >>= 1)
@@ -76,8 +85,11 @@ export class Manifest {
   #shared = new Set<Table>()
   /** The blocks that have changed since `takeChanges`. A later element replaces an earlier one with the same `low`. */
   readonly #changed = new Set<Block>()
-  /** The block of the previous `set`. A checkpoint writes in key order, so the next key is often in the same block. */
+  /** The block of the previous `get` or `set`, and its index. The next key is often in the same block. */
+  #lastBlock: Block | undefined
   #lastIndex = 0
+  /** Stays valid across `set`, which changes nothing before the place that it has just found, unless it splits the block. */
+  readonly #seeker = new Seeker()
   #sum = 0
   #generation = 0
 
@@ -115,14 +127,28 @@ export class Manifest {
     return { ...this.#blocks }
   }
 
+  /** The checksum of the key's row, or undefined if there is no such row. */
+  get(table: Table, key: Uint8Array): number | undefined {
+    return this.#seeker.seek(this.#moveTo(table, key).items, key).checksum
+  }
+
+  /** Returns the key's block, and prepares `#seeker` for it. */
+  #moveTo(table: Table, key: Uint8Array): Block {
+    const blocks = this.#blocks[table]
+    this.#lastIndex = blockIndexOf(blocks, key, this.#lastIndex)
+    const block = blocks[this.#lastIndex] as Block
+    if (block !== this.#lastBlock) this.#seeker.reset()
+    this.#lastBlock = block
+    return block
+  }
+
   /** Records a row's checksum, or its deletion if `checksum` is undefined. */
   set(table: Table, key: Uint8Array, checksum: number | undefined): void {
     if (this.#shared.delete(table)) this.#blocks[table] = [...this.#blocks[table]]
     const blocks = this.#blocks[table]
-    const index = blockIndexOf(blocks, key, this.#lastIndex)
-    this.#lastIndex = index
-    const old = blocks[index] as Block
-    const place = seek(old.items, key)
+    const old = this.#moveTo(table, key)
+    const index = this.#lastIndex
+    const place = this.#seeker.seek(old.items, key)
     if (place.checksum === checksum) return
     if (place.checksum !== undefined) this.#count(table, place.checksum, -1)
     if (checksum !== undefined) this.#count(table, checksum, 1)
@@ -138,6 +164,7 @@ export class Manifest {
     if (block.items.length === 0 && index > 0) blocks.splice(index, 1)
     const halves = block.items.length > BLOCK_BYTES_MAX ? split(block.items, isAppended ? place.at : undefined) : null
     if (halves === null || halves.separator.length >= LIMITS.rowKeyBytesMax) return
+    this.#seeker.reset()
     block.items = halves.first
     const second = { table, low: latin1Of(halves.separator), generation, items: halves.second }
     blocks.splice(index + 1, 0, second)

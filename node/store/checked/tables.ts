@@ -111,7 +111,7 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
-    const checksum = checksumIn(this.#manifest.of(table), key)
+    const checksum = this.#manifest.get(table, key)
     return checksum === undefined ? undefined : this.#read(table, { key, checksum }, this.#file)
   }
 
@@ -175,7 +175,7 @@ export class CheckedTables implements Tables, Integrity {
   /** Handles a failed read. The reader may have been a snapshot that damage to another row has invalidated. */
   #findAgain(table: Table, item: Item): Uint8Array | null {
     const { key, checksum } = item
-    if (checksumIn(this.#manifest.of(table), key) !== checksum) {
+    if (this.#manifest.get(table, key) !== checksum) {
       throw new StoreError('corrupt', `a snapshot of ${this.place} is damaged; try again.`)
     }
     const value = matching(table, item, this.#file.get(table, key))
@@ -190,7 +190,7 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   isCopy(table: Table, key: Uint8Array, value: Uint8Array): boolean {
-    return checksumIn(this.#manifest.of(table), key) === checksumOf(table, key, value)
+    return this.#manifest.get(table, key) === checksumOf(table, key, value)
   }
 
   /** Schedules the replacement of a damaged row whose content is known. */
@@ -238,7 +238,7 @@ export class CheckedTables implements Tables, Integrity {
         // The block may change in place between two steps.
         for (const { key } of itemsOf(Buffer.from(block.items), NOTHING)) {
           // Look up the checksum again, because the row may have changed since the previous step.
-          const checksum = checksumIn(this.#manifest.of(table), key)
+          const checksum = this.#manifest.get(table, key)
           const value =
             checksum === undefined ? null : this.#find(table, { key, checksum }, this.#file, this.#unwritten)
           yield LOOKUP_BYTES + key.length + (value?.length ?? 0)
@@ -268,7 +268,7 @@ export class CheckedTables implements Tables, Integrity {
   /** Records a change in the manifest, and returns it in its stored form. */
   #list(change: RowChange): FileChange {
     const { table, key, value } = change
-    if (this.#damaged.size > 0) this.#damaged.delete(checksumIn(this.#manifest.of(table), key) ?? -1)
+    if (this.#damaged.size > 0) this.#damaged.delete(this.#manifest.get(table, key) ?? -1)
     const row = value === null ? null : sealedRow(table, key, value)
     this.#manifest.set(table, key, row === null ? undefined : storedChecksum(row.value))
     return row ?? change

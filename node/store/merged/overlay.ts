@@ -1,4 +1,5 @@
 import type { ScanRange } from '../../../lang/index.ts'
+import { compareKeys } from '../../../lang/values.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { SortedKeys } from '../../shared/sorted-keys.ts'
 
@@ -168,12 +169,17 @@ class Generation<T> {
    * `hide`.
    */
   inOrder(): Frozen<T>['inOrder'] {
-    const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])
-    return this.#withStored(rows)
+    return this.#interleaved(this.#living.toArray(), this.#dead.toArray())
   }
 
-  *#withStored(rows: Iterable<Keyed<T>>): Frozen<T>['inOrder'] {
-    for (const [key, value] of rows) yield { key, value, isStored: this.#isDead(value) && this.stored.has(key) }
+  *#interleaved(living: readonly string[], dead: readonly string[]): Frozen<T>['inOrder'] {
+    const rowOf = (key: string, isStored = false) => ({ key, value: this.rows.get(key) as T, isStored })
+    let next = 0
+    for (const key of dead) {
+      while (next < living.length && compareKeys(living[next] as string, key) < 0) yield rowOf(living[next++] as string)
+      yield rowOf(key, this.stored.has(key))
+    }
+    while (next < living.length) yield rowOf(living[next++] as string)
   }
 
   #keys(areDead: boolean): SortedKeys {

@@ -58,6 +58,7 @@ export class Tombstones {
    * @param slot The slot in which the key was modified.
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
+    if (value === null && this.size === 0) return null
     const isHeld = unlessDamaged(
       () => this.get(key) !== undefined,
       () => true,
