@@ -22,10 +22,7 @@ export async function startClient<Commands extends AnyCommands>(
 ): Promise<Client<Commands>> {
   const child = fork(script, [JSON.stringify(target)], { env: { ...process.env, LD_PRELOAD: group?.library } })
   group?.pids.add(runningPid(child.pid))
-  await stage.withCleanup(Promise.resolve(child), () => {
-    group?.pids.delete(runningPid(child.pid))
-    return killAndWait(child)
-  })
+  await stage.withCleanup(Promise.resolve(child), killAndWait)
   const died = once(child, 'exit').then(() => Promise.reject(new Error('A client exited unexpectedly.')))
   const answer = async () => (await Promise.race([once(child, 'message'), died]))[0].answer
   await answer()

@@ -90,7 +90,6 @@ async function killLeader({ cluster, pausable }: Build): Promise<void> {
   pausable.resume()
   const leader = await leaderOf(cluster.addresses)
   await pausable.pause()
-  pausable.pids.delete(cluster.pid(leader) ?? 0)
   await cluster.kill(leader)
 }
 

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -37,9 +37,6 @@ int gettimeofday(struct timeval *result, void *zone) {
 }
 `
 
-/** Threads stop shortly after the signal. Hiding that time too could make their clocks run backwards. */
-const STOPPING_MS = 2
-
 /**
  * A group of processes that can be paused together with their clocks. A cluster that takes turns with another one thus
  * behaves as under continuous load: no timeout expires, and no thread works in the meantime. Needs Linux and `cc`.
@@ -62,8 +59,10 @@ export class Pausable {
 
   async pause(): Promise<void> {
     if (this.#pausedAtNs !== null) return
-    for (const pid of this.pids) process.kill(pid, 'SIGSTOP')
-    await delay(STOPPING_MS)
+    for (const pid of this.#living()) process.kill(pid, 'SIGSTOP')
+    // A process stops only after its current sync. Hiding that time could make its other threads' clocks run backwards.
+    do await delay(1)
+    while (this.#living().some((pid) => !/^State:\s+[TZ]/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))))
     this.#pausedAtNs = process.hrtime.bigint()
   }
 
@@ -72,6 +71,11 @@ export class Pausable {
     this.#offsetNs += process.hrtime.bigint() - this.#pausedAtNs
     this.#pausedAtNs = null
     writeFileSync(this.#offsetFile, BigInt64Array.of(this.#offsetNs), { flag: 'r+' })
-    for (const pid of this.pids) process.kill(pid, 'SIGCONT')
+    for (const pid of this.#living()) process.kill(pid, 'SIGCONT')
+  }
+
+  /** The owner of a process reports its exit. */
+  #living(): readonly number[] {
+    return [...this.pids].filter((pid) => existsSync(`/proc/${pid}`))
   }
 }

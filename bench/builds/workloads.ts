@@ -27,7 +27,7 @@ export const WORKLOADS = {
   'write-beside-pages': { data: 'desk', callers: 1, step: 50, periods: [['warm', 'count', 50, 500]] },
   tpcc: { data: 'tpcc', callers: 32, step: 1_000, periods: APPLICATION_PERIODS },
   light: { data: 'tpcc', callers: 32, step: 50, rate: 20, periods: [['20 per second', 'count', 50, 650]] },
-  reads: onKeys(256, 5_000),
+  reads: onKeys(256, 20_000),
   scans: onKeys(64, 1_000),
   writes: onKeys(256, 5_000),
   'single-writer': onKeys(1, 200),
