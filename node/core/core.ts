@@ -159,7 +159,7 @@ function handleEvent(step: Step, event: Event): void {
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY
       state.isDamaged = event.isDamaged === true
       if (state.phase.type === 'leading') tickLeader(step, state.phase)
-      if (state.phase.type === 'leading') tickRotation(step, state.phase, event.load ?? 0)
+      if (state.phase.type === 'leading') tickRotation(step, state.phase, event.load)
       if (state.phase.type === 'leading') tickRounds(step, state.phase)
       else tickElection(step)
       tickCollecting(step)

@@ -1,5 +1,5 @@
 import type { Message } from './messages.ts'
-import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from './types.ts'
+import type { Accepted, Ballot, Config, Decree, Load, Marks, NodeId, SyncMark } from './types.ts'
 
 /** An input to the consensus state machine (`Core`). */
 export type Event =
@@ -7,9 +7,9 @@ export type Event =
   /**
    * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
    * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, see `State`. `load` is the
-   * number of requests executed since the previous tick, where a slow request counts as several.
+   * work since the previous tick.
    */
-  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean; readonly load?: number }
+  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean; readonly load?: Load }
   /** A damaged row has prevented this node from sending a snapshot chunk to `node`. */
   | { readonly type: 'unserved'; readonly node: NodeId }
   /**

@@ -18,6 +18,7 @@ export {
   type DecreeHeader,
   type DurableState,
   isMemberOf,
+  type Load,
   type Marks,
   type Member,
   type MemberChange,

@@ -2,7 +2,7 @@ import { isLeaving } from './membership.ts'
 import { backoffFactor } from './roles.ts'
 import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
-import type { NodeId } from './types.ts'
+import type { Load, NodeId } from './types.ts'
 
 /** A member counts as caught up if its last known lag is at most this many slots. */
 export const LAG_SLOTS_MAX = 8
@@ -33,9 +33,10 @@ const BUSY_LOAD_PER_TICK = 0.1
  * Drives leader rotation on each tick. Starts a handoff when one is due, and abandons the handoff if the successor does
  * not take over in time.
  */
-export function tickRotation(step: Step, phase: Leading, load: number): void {
+export function tickRotation(step: Step, phase: Leading, load?: Load): void {
   const { state, options } = step
-  phase.load += load
+  if (load !== undefined)
+    phase.load = { requests: phase.load.requests + load.requests, parses: phase.load.parses + load.parses }
   if (phase.stage === 'completing') return handOffIfFarBehind(step, phase)
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
@@ -53,9 +54,11 @@ export function tickRotation(step: Step, phase: Leading, load: number): void {
 /** A handoff would move a busy leader's work to a node whose code is less optimized, and whose caches are cold. */
 function extendIfBusy(step: Step, phase: Leading): boolean {
   const { state, options } = step
-  const isBusy = phase.load >= BUSY_LOAD_PER_TICK * options.rotateTicks
-  phase.load = 0
-  if (!isBusy || phase.extensions >= options.extensionsMax) return false
+  const { requests, parses } = phase.load
+  phase.load = { requests: 0, parses: 0 }
+  if (requests < BUSY_LOAD_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
+  // Only a leader parses programs, which can take seconds. Let the other members do that now rather than at a failover.
+  if (parses > 0) return false
   // A silent member may be cut off from this node only, and could then catch up under another leader.
   if ([...phase.followers.values()].some(({ heardAt }) => isLongAgo(step, heardAt))) return false
   phase.extensions += 1

@@ -1,7 +1,7 @@
 import type { Role } from './effects.ts'
 import type { Message } from './messages.ts'
 import type { CoreOptions } from './options.ts'
-import type { Accepted, Ballot, Config, Decree, DurableState, Marks, NodeId, SyncMark } from './types.ts'
+import type { Accepted, Ballot, Config, Decree, DurableState, Load, Marks, NodeId, SyncMark } from './types.ts'
 
 /** The complete state of a core. It is plain data, so that tests can copy it. */
 export interface State {
@@ -141,8 +141,8 @@ export interface Leading {
    * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
-  /** The load since the term began, or since rotation was last due. See the event `tick`. */
-  load: number
+  /** The load since the term began, or since rotation was last due. */
+  load: Load
   /** How often the term has been extended because the leader was busy. */
   extensions: number
   stage: 'completing' | 'reproposing' | 'established'

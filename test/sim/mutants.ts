@@ -132,7 +132,12 @@ export const MUTANTS: readonly Mutant[] = [
     ' || phase.extensions >= options.extensionsMax',
     '',
   ),
-  mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'phase.load = 0', 'phase.load += 0'),
+  mutant(
+    'busy: earlier load extends an idle term',
+    'node/core/rotation.ts',
+    'requests: 0, parses: 0',
+    'requests, parses: 0',
+  ),
   mutant(
     'busy: a full batch waits for more requests',
     'node/exec/cluster/executor.ts',

@@ -131,11 +131,11 @@ const COMMANDS: readonly Command[] = [
       node.isSlow = false
     },
   ],
-  // `load 1` makes every leader execute one request per tick.
+  // `load 1` makes every leader execute one request per tick. With `parsing`, its programs are new.
   [
-    /^load (\d+)$/,
-    (world, load) => {
-      world.load = Number(load)
+    /^load (\d+)( parsing)?$/,
+    (world, requests, parsing) => {
+      world.load = { requests: Number(requests), parses: parsing ? 1 : 0 }
     },
   ],
   // A node with a damaged row cannot serve snapshots.

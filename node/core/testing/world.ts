@@ -48,8 +48,8 @@ export interface Node {
 export class World {
   /** The nodes that have a damaged row. */
   readonly damaged = new Set<Node>()
-  /** The number of requests that a leader executes in each tick. */
-  load = 0
+  /** A leader's work in each tick. */
+  load = { requests: 0, parses: 0 }
   readonly options: CoreOptions
   readonly nodes: Node[]
   /** Messages in transit, in the order they were sent. */

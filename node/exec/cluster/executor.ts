@@ -1,6 +1,7 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../../lang/index.ts'
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import { TimeBudget } from '../../../proto/util/time-budget.ts'
+import type { Load } from '../../core/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
 import { type AdminRequest, administer } from '../admin/administer.ts'
 import { LOST_TOKENS, latestTokens } from '../admission/access.ts'
@@ -79,7 +80,7 @@ export class Executor {
   #mode: Mode = { type: 'follower', leader: null }
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
-  #load = 0
+  #load: Load = { requests: 0, parses: 0 }
   #isDraining = false
   #isWatched = false
   readonly #expiry = new SessionExpiry()
@@ -261,6 +262,7 @@ export class Executor {
    */
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
+    this.#load.parses += 1
     for (const work of this.#preparation.parsed(outcome)) this.#backlog.ready.push(work)
     if (outcome !== null && this.#leaderState !== null) this.#drain(this.#leaderState)
   }
@@ -326,10 +328,10 @@ export class Executor {
     return this.wantsTurn && this.#filling.shouldWait(batched, this.#backlog.ready.length, this.#nowMs)
   }
 
-  /** Returns the load since the previous call. Each executed request counts as 1, or as its duration in ms if greater. */
-  takeLoad(): number {
+  /** Returns the load since the previous call. */
+  takeLoad(): Load {
     const load = this.#load
-    this.#load = 0
+    this.#load = { requests: 0, parses: 0 }
     return load
   }
 
@@ -585,7 +587,7 @@ export class Executor {
     const { stepMs } = this.#budget
     this.#streak.charge(executed, stepMs, this.#nowMs)
     this.#filling.charge(executed, stepMs)
-    this.#load += Math.max(1, stepMs)
+    this.#load.requests += Math.max(1, stepMs)
   }
 
   #sendResponses(leaderState: LeaderState): void {
