@@ -77,8 +77,10 @@ it('counts tokens with streams separately, keeps their results apart, and ends a
   expect((await open(`${base}/run`, write, ops)).status).toBe(200)
   for (const [n, stream] of streams.entries()) await stream.receives(`["t${n}","vvv`)
   expect((await open(`${base}/live`, body, await add({ name: 'other', read: ['l'] }, ops))).status).toBe(403)
-  await app.inject({ method: 'DELETE', url: '/v1/tokens/t0', headers: { authorization: `Bearer ${ops}` } })
-  await streams[0]!.receives('event: problem\ndata: {"status":401')
+  const watch = await open(`${base}/watch?prefix=k`, undefined, await add({ name: 'watcher', read: ['k'] }, ops))
+  for (const name of ['t0', 'watcher'])
+    await app.inject({ method: 'DELETE', url: `/v1/tokens/${name}`, headers: { authorization: `Bearer ${ops}` } })
+  for (const revoked of [streams[0]!, watch]) await revoked.receives('event: problem\ndata: {"status":401')
 })
 
 it('lets slow readers skip results, and counts their shared memory once', async () => {
