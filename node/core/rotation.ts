@@ -55,7 +55,7 @@ export function tickRotation(step: Step, phase: Leading, load?: Load): void {
 function extendIfBusy(step: Step, phase: Leading): boolean {
   const { state, options } = step
   const { requests, parses } = phase.load
-  phase.load = { requests: 0, parses: 0 }
+  phase.load = { requests: 0, parses }
   if (requests < BUSY_LOAD_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
   // Only a leader parses programs, which can take seconds. Let the other members do that now rather than at a failover.
   if (parses > 0) return false

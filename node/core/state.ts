@@ -141,7 +141,7 @@ export interface Leading {
    * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
-  /** The load since the term began, or since rotation was last due. */
+  /** The requests since rotation was last due, and the parses of the whole term, because a handoff can be delayed. */
   load: Load
   /** How often the term has been extended because the leader was busy. */
   extensions: number

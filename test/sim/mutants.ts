@@ -132,12 +132,7 @@ export const MUTANTS: readonly Mutant[] = [
     ' || phase.extensions >= options.extensionsMax',
     '',
   ),
-  mutant(
-    'busy: earlier load extends an idle term',
-    'node/core/rotation.ts',
-    'requests: 0, parses: 0',
-    'requests, parses: 0',
-  ),
+  mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'requests: 0, parses', 'requests, parses'),
   mutant(
     'busy: a full batch waits for more requests',
     'node/exec/cluster/executor.ts',
