@@ -10,7 +10,7 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
-import { checksumIn, Manifest, SUMMARY_KEY, summaryOf } from './manifest.ts'
+import { Manifest, SUMMARY_KEY, summaryOf } from './manifest.ts'
 
 export interface LoadedManifest {
   readonly manifest: Manifest
@@ -59,7 +59,7 @@ export function* loadManifest(place: string, rowsOf: (table: FileTable) => Itera
       }
     }
     // The key may have been written or deleted since its bit flipped. Unless it has a newer row, its content is unknown.
-    for (const key of flipped.filter((each) => checksumIn(manifest.of(table), each) === undefined)) {
+    for (const key of flipped.filter((each) => manifest.get(table, each) === undefined)) {
       const unknown = sealedRow(table, key, table === 'expiries' ? new Uint8Array() : UNKNOWN_ROW)
       manifest.set(table, key, storedChecksum(unknown.value))
       changes.push(unknown)

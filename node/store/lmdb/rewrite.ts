@@ -1,6 +1,6 @@
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
-import { blockIndexOf, checksumIn, type Manifest } from '../checked/manifest.ts'
+import { blockIndexOf, type Manifest } from '../checked/manifest.ts'
 import { forEachTable, latin1Of, type Row, TABLES, type Table } from '../tables.ts'
 import { installCopy, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy } from './conversion.ts'
@@ -84,5 +84,5 @@ function* sortedRows(pages: PageFile, manifest: Manifest, sources: Sources): Gen
 
 /** Whether the row is intact, and is the version that the manifest lists. */
 function isListed(manifest: Manifest, table: Table, { key, value }: Row): boolean {
-  return checksumIn(manifest.of(table), key) === storedChecksum(value) && verifyChecksum(table, key, value) !== null
+  return manifest.get(table, key) === storedChecksum(value) && verifyChecksum(table, key, value) !== null
 }

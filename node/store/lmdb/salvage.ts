@@ -11,7 +11,7 @@ import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { checksumOf, type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
 import { isReadable } from '../checked/compare-rows.ts'
 import { loadManifest } from '../checked/loading.ts'
-import { checksumIn, itemsIn, Manifest } from '../checked/manifest.ts'
+import { itemsIn, Manifest } from '../checked/manifest.ts'
 import { throwIfLocked } from '../directory/lock.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import { decodeChunk } from '../format/chunk.ts'
@@ -126,7 +126,7 @@ export class Salvage {
       const manifest = runToCompletion(Manifest.load(pages.rows('manifest')))
       let count = 0
       for (const { key, value } of pages.rows('entries')) {
-        if (checksumIn(manifest.of('entries'), key) !== storedChecksum(value)) return { manifest, isWhole: false }
+        if (manifest.get('entries', key) !== storedChecksum(value)) return { manifest, isWhole: false }
         count += 1
       }
       return { manifest, isWhole: count > 0 && count === manifest.counts.entries && !this.#get('state', STATE_KEY) }
@@ -152,7 +152,7 @@ export class Salvage {
         const row = verifyChecksum('entries', key, value) ?? verifyChecksum('deletedEntries', key, value)
         if (row === null || !isReadable('entries', row)) continue
         const entry = decodeEntryMetadata(row)
-        const listed = checksumIn(manifest.of('entries'), key) ?? checksumIn(manifest.of('deletedEntries'), key)
+        const listed = manifest.get('entries', key) ?? manifest.get('deletedEntries', key)
         const isCurrent = listed === undefined ? !isWhole : listed === storedChecksum(value)
         if (isCurrent || entry.slot > listedThrough) this.#merge(textOf(key), entry, position)
       }
@@ -165,8 +165,7 @@ export class Salvage {
     let isCopying = state.sync !== null
     // The stored decree belongs to `mark` only if both rows are current.
     const stored = this.#get('state', STATE_KEY) && this.#get('journal', ACCEPTED_KEY)
-    const isListed =
-      stored && checksumIn(manifest.of('journal'), ACCEPTED_KEY) === checksumOf('journal', ACCEPTED_KEY, stored)
+    const isListed = stored && manifest.get('journal', ACCEPTED_KEY) === checksumOf('journal', ACCEPTED_KEY, stored)
     let accepted =
       mark && stored && isListed
         ? decodeAccepted(mark, decodeDecree(WireDecree.decode(stored), 'accepted decree'))
