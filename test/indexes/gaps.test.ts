@@ -108,7 +108,7 @@ it('a half-built index is reported to writers and by every deployment, until it 
     expect((await db.modules.deploy(source)).unusedIndexes).toMatchObject([
       { name: `${name}.byEmail`, state: 'building' },
     ])
-  expect(warnings.at(-1)).toContain('rejects some duplicates')
+  expect(warnings.at(-1)).toMatch(/byEmail \(user\/\*: email\), .* rejects some duplicates/)
   await db.modules.removeIndex('byEmail')
   expect(await db.modules.deploy(plain)).not.toHaveProperty('unusedIndexes')
 })

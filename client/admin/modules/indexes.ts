@@ -261,11 +261,13 @@ export async function listIndexesIfSupported(send: Send, { timeoutMs, signal }: 
   }
 }
 
-export function describeUnused({ name, isUnique, state }: StoredIndex): string {
+export function describeUnused({ name, description, isUnique, state }: StoredIndex): string {
   const effect = {
     ready: isUnique ? 'still rejects duplicates' : 'is still maintained',
     building: isUnique ? 'is partly built, and rejects some duplicates' : 'is partly built, and still maintained',
     removing: 'is only partly removed',
   }[state]
-  return `no deployed module declares the index ${name}, but it ${effect}; to remove it, run decree-client indexes remove ${name}`
+  // A changed index shares its name with its replacement, so the message includes the definition.
+  const index = `${name} (${escapeInvisible(description)})`
+  return `no deployed module declares the index ${index}, but it ${effect}; to remove it, run decree-client indexes remove ${name}`
 }
