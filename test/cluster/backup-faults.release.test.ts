@@ -222,6 +222,8 @@ it(
             await trial.write()
             cluster.start(leader)
           }
+          // The first write can precede the recording, which then combines it with the later expiry of its holds.
+          await trial.expectRecording()
           await trial.expectRecording()
           await trial.stop()
           expect.soft(await trial.restore(truths.at(-1)!, false), `${name}: the last write`).toBe(true)
