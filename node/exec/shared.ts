@@ -1,7 +1,7 @@
 // The part of the executor that does not depend on consensus. The PostgreSQL engine imports only this file.
 export { loadTimeZones } from '../../lang/index.ts'
 export type { AdminRequest } from './admin/administer.ts'
-export { manageModules } from './admin/manage-modules.ts'
+export { manageModules, sessionOfChange } from './admin/manage-modules.ts'
 export { changeTokens } from './admin/manage-tokens.ts'
 export {
   checkNotRestoring,

@@ -11,6 +11,7 @@ import {
   type Respond,
   type RestoreChunk,
   restoreChunk,
+  sessionOfChange,
   type TokenRequest,
   undoRestore,
 } from '../exec/shared.ts'
@@ -46,6 +47,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   const addsIndex = request.type === 'index' && request.action === 'add'
   return {
     keys: [],
+    session: sessionOfChange(request),
     // A scan looks one row ahead.
     pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
     syntax: ({ layers }) =>

@@ -48,6 +48,8 @@ export interface BatchResult {
 export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
+  /** The session in which the task looks for the result of an earlier attempt. */
+  readonly session?: string | undefined
   /**
    * Whether the task restores a backup. If true, the task may write entries with any revision, and the batch fetches
    * any saved restore progress before the task runs.

@@ -18,7 +18,7 @@ const PREDICTED_ROWS_MAX = 1_000
 /** Returns what a batch should fetch in its first round trip. */
 export function initialFetchSet(
   works: readonly Work[],
-  tasks: readonly { readonly keys: readonly string[] }[],
+  tasks: readonly { readonly keys: readonly string[]; readonly session?: string | undefined }[],
   stored: StoredPrograms,
 ): FetchSet {
   const wanted = new FetchSet()
@@ -27,7 +27,10 @@ export function initialFetchSet(
   // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key
   // only costs an extra round trip.
   const untilMs = performance.now() + PREDICTION_MS_MAX
-  for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
+  for (const { keys, session } of tasks) {
+    for (const key of keys) wanted.keys.add(key)
+    if (session !== undefined) wanted.sessions.add(session)
+  }
   for (const work of works) {
     const { session, kind, claim, caller } = work.request
     const program = expectedProgram(work, stored)

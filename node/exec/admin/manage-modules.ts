@@ -77,7 +77,7 @@ export function manageModules(
 }
 
 /** Returns the session that records the request's result for retries. Clients up to 0.6.0 send no id. */
-function sessionOfChange(request: ModuleRequest): string | undefined {
+export function sessionOfChange(request: ModuleRequest): string | undefined {
   const id = 'requestId' in request ? request.requestId : undefined
   return id === undefined ? undefined : sessionName('execute', `admin ${id}`)
 }
