@@ -284,9 +284,10 @@ describe('client member', () => {
         status: 0,
         stdout: `${third} is not a member any more; the cluster of 2 tolerates no failure\n`,
       })
-      // The prompt and the progress messages on stderr stay on one line, which is erased at the end.
+      // Any progress messages stay on one line, which is erased at the end. A quick removal shows none.
       expect(yes.stderr).not.toContain('\n')
-      expect(yes.stderr.startsWith(question) && yes.stderr.endsWith('\r\u001b[K')).toBe(true)
+      const [prompt, ...updates] = yes.stderr.split('\r\u001b[K')
+      expect([prompt, updates.at(-1) ?? '']).toEqual([question, ''])
 
       const only = `Without ${second}, ${first} is the only member, and has the only copy of the data.`
       expect(await member(cluster, 'remove', second, '--json')).toMatchObject({
