@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { LanguageError, type ParseJob, type Program, ProgramCache, parseShape } from './index.ts'
+import { limits } from './limits.ts'
 import { errorOf } from './testing/errors.ts'
 import { differentStatements } from './testing/large.ts'
 import { Memory } from './testing/memory.ts'
@@ -79,6 +80,25 @@ describe('an invalid shape', () => {
       expect(() => cache.compile(`put "${name}" nobody;`)).toThrow('"nobody" is never assigned')
     }
     expect(cache.stats).toMatchObject({ misses: 1, shapeHits: 2, shapes: 0 })
+  })
+
+  test('keeps the details of an exceeded limit', () => {
+    const cache = new ProgramCache(2 ** 24)
+    const keys = Array.from({ length: limits.declaredKeysMax + 1 }, (_, n) => `key k${n}("k${n}"): int;`).join('')
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const error = errorOf(() => cache.compile(`module m; ${keys} export program f() {}`))
+      expect(error).toMatchObject({ limit: { name: 'declaredKeysMax' } })
+    }
+    expect(cache.stats.misses).toBe(1)
+  })
+
+  test('does not block a module that other strings make valid', () => {
+    const cache = new ProgramCache(2 ** 20)
+    const union = (second: string) => `module m; export program f(x: "a" | "${second}") { ${large('y')} }`
+    expect(() => cache.compile(union('a'))).toThrow('declared twice')
+    const job = jobOf(cache.prepare(union('b')))
+    expect(cache.finish(union('b'), job, parseShape(job)).name).toBe('m.f')
+    expect(() => cache.prepare(union('a'))).toThrow('declared twice')
   })
 
   test('uses only a small share of the cache and never evicts valid programs', () => {

@@ -1,4 +1,4 @@
-import { type Shape, shapeOfTree } from './compile/shape.ts'
+import { type Shape, type ShapeFactory, shapeFactoryOf } from './compile/shape.ts'
 import { withSourcePositions } from './diagnostics/blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
@@ -82,7 +82,7 @@ export class ProgramCache {
     return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
       const { shape, tokens, nesting } = scanned
-      const isNew = this.#shapes.get(shape) === undefined && this.#errors.get(shape) === undefined
+      const isNew = this.#shapes.get(shape) === undefined && this.#lookUpError(text, shape) === undefined
       const preparsed = isNew ? PREPARSED.get(shape) : undefined
       if (preparsed !== undefined) return this.#compileScanned(text, scanned, JSON.parse(preparsed))
       const mayInline = isNew && nesting <= INLINE_NESTING_MAX && !LONG_NAME.test(shape)
@@ -119,31 +119,45 @@ export class ProgramCache {
     const known = this.#shapes.get(scanned.shape)
     if (known !== undefined) {
       this.#shapeHits += 1
-      return this.#bind(text, known, scanned)
+      return this.#bind(text, known, known.shapeFor(scanned.literals), scanned)
     }
-    const fault = this.#errors.get(scanned.shape)
+    const fault = this.#lookUpError(text, scanned.shape)
     if (fault !== undefined) {
       this.#shapeHits += 1
-      throw Object.assign(new TokenError(fault.code, fault.message, fault.at), { alsoAt: fault.alsoAt })
+      throw Object.assign(new TokenError(fault.code, fault.message, fault.at, fault.limit), { alsoAt: fault.alsoAt })
     }
     this.#misses += 1
-    return this.#bind(text, this.#addShape(scanned.shape, outcome), scanned)
+    const [added, shape] = this.#addShape(text, scanned, outcome)
+    return this.#bind(text, added, shape, scanned)
+  }
+
+  #lookUpError(text: string, shape: string): CachedError | undefined {
+    const fault = this.#errors.get(shape)
+    return fault?.onlyText === null || fault?.onlyText === text ? fault : undefined
   }
 
   /** Compiles and caches a new shape. If the shape is invalid, caches the TokenError and rethrows it. */
-  #addShape(key: string, outcome = parseShape({ type: 'parse', shape: key })): CachedShape {
+  #addShape(
+    text: string,
+    { shape: key, literals }: Scanned,
+    outcome = parseShape({ type: 'parse', shape: key }),
+  ): readonly [CachedShape, Shape] {
+    const isModule = outcome.type === 'tree' && outcome.tree.type === 'module'
     try {
-      const known: CachedShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
-      const bytesPerUnit = known.shape.entry === undefined ? SHAPE_BYTES_PER_UNIT : MODULE_BYTES_PER_UNIT
-      this.#shapes.add(key, known, SHAPE_BYTES + key.length * bytesPerUnit)
-      return known
+      const known: CachedShape = { key, shapeFor: shapeFactoryOf(treeOf(outcome)), lastText: null }
+      const shape = known.shapeFor(literals)
+      this.#shapes.add(key, known, SHAPE_BYTES + key.length * (isModule ? MODULE_BYTES_PER_UNIT : SHAPE_BYTES_PER_UNIT))
+      return [known, shape]
     } catch (error) {
-      if (error instanceof TokenError) {
-        const { code, message, at, alsoAt } = error
-        this.#errors.add(key, { code, message, at, alsoAt }, CACHED_ERROR_BYTES + key.length + 2 * message.length)
-      }
+      if (error instanceof TokenError) this.#addError(key, error, isModule ? text : null)
       throw error
     }
+  }
+
+  #addError(key: string, { code, message, at, alsoAt, limit }: TokenError, onlyText: string | null): void {
+    const bytes = CACHED_ERROR_BYTES + key.length + 2 * (message.length + (onlyText?.length ?? 0))
+    this.#errors.delete(key)
+    this.#errors.add(key, { code, message, at, alsoAt, limit, onlyText }, bytes)
   }
 
   /**
@@ -152,9 +166,9 @@ export class ProgramCache {
    * Most program texts are sent only once, so a text is not cached until it is repeated. Modules are cached on first
    * use.
    */
-  #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
-    const program = new BoundProgram(text, known.key, known.shape, literals)
-    if (known.shape.withLiterals !== undefined) this.#texts.add(text, program, moduleProgramBytes(program))
+  #bind(text: string, known: CachedShape, shape: Shape, { literals }: Scanned): Program {
+    const program = new BoundProgram(text, known.key, shape, literals)
+    if (shape.dependsOnLiterals) this.#texts.add(text, program, moduleProgramBytes(program))
     else if (known.lastText === text || program.name !== undefined)
       this.#texts.add(text, program, TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT)
     else if (text.length <= 2 * known.key.length + LAST_TEXT_UNITS) known.lastText = text
@@ -170,13 +184,18 @@ export function moduleProgramBytes({ shapeKey, text }: Program): number {
 interface CachedShape {
   /** The shape's cache key. All programs with this shape share this string instance, so it is hashed only once. */
   readonly key: string
-  readonly shape: Shape
+  readonly shapeFor: ShapeFactory
   /** The last program text with this shape, kept to detect repeats. Very long texts are not recorded. */
   lastText: string | null
 }
 
-/** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
-type CachedError = Pick<TokenError, 'code' | 'message' | 'at' | 'alsoAt'>
+interface CachedError extends Pick<TokenError, 'code' | 'message' | 'at' | 'alsoAt' | 'limit'> {
+  /**
+   * Null if the error applies to every text with the shape. A module's checks can depend on its literals, so their
+   * errors apply only to the text that caused them.
+   */
+  readonly onlyText: string | null
+}
 
 // Parsing blocks the event loop, which delays the leader's heartbeats. Followers suspect a failure after 150 ms without
 // a heartbeat. The limits below keep a `prepare` call to about 50 ms, even before the parser has warmed up.
@@ -224,7 +243,7 @@ const SHAPE_BYTES_PER_UNIT = 96
  */
 const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 
-/** The estimated memory usage of a cached error, excluding its shape key and message. */
+/** The estimated memory usage of a cached error, excluding its shape key, message and text. */
 const CACHED_ERROR_BYTES = 256
 
 /**

@@ -1,6 +1,6 @@
 import { bind } from './compile/bind.ts'
 import { ABORTED } from './compile/calls.ts'
-import { type Shape, shapeOfTree } from './compile/shape.ts'
+import { type Shape, shapeFactoryOf } from './compile/shape.ts'
 import { languageError, tokenLines, tokenPosition, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
 import { exceeded, type LanguageError, TokenError } from './errors.ts'
@@ -60,14 +60,11 @@ export function compile(text: string): Program {
   return withSourcePositions(text, true, () => {
     const { shape, literals } = scanProgram(text)
     const tree = treeOf(parseShape({ type: 'parse', shape }))
-    return new BoundProgram(text, shape, shapeOfTree(tree), literals)
+    return new BoundProgram(text, shape, shapeFactoryOf(tree)(literals), literals)
   })
 }
 
-/**
- * A runnable program. It combines compiled code (a `Shape`) with the literal values from one source text. The compiled
- * code itself does not depend on those values.
- */
+/** A runnable program. It combines compiled code (a `Shape`) with the literal values from one source text. */
 export class BoundProgram implements Program {
   readonly text: string
   readonly name: string | undefined
@@ -88,8 +85,7 @@ export class BoundProgram implements Program {
   /**
    * Binds the literals from `text` to the compiled code. Throws a TokenError if a literal is invalid where it is used.
    */
-  constructor(text: string, shapeKey: string, shape: Shape, literals: readonly Value[]) {
-    const compiled = shape.withLiterals?.(literals) ?? shape
+  constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
     const { facts } = compiled
     bind(facts, literals)
     this.name = compiled.entry?.name

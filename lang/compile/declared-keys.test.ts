@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { compileModule, limits } from '../index.ts'
+import { compileModule, limits, ProgramCache } from '../index.ts'
 import { Memory } from '../testing/memory.ts'
 import { completionOf } from '../tools/completion.ts'
 import { explain } from '../tools/explain.ts'
@@ -64,6 +64,19 @@ test.each([
   ['export key k("k"): int;', 'all keys are exported'],
 ])('rejects %s', (text, message) => {
   expect(() => compileModule(HEAD + text)).toThrow(message)
+})
+
+test.each([
+  ['key k("NAME", n: int): int;', 'scan k(1)', 'k("NAME", n: int) is a single key'],
+  ['key k(n: int, "NAME"): int;', 'scan k()', 'this prefix of k(n: int, "NAME")'],
+  ['key k("k", n: int): {"NAME": int}; index i of k("NAME");', 'scan i(1, 2)', 'i("NAME") takes at most'],
+  ['key k("k", n: int): {r: {"NAME": int}}; index i of k(r);', '1', 'r has the type {"NAME": int}'],
+])('an error from the cache quotes the strings of its own text: %s', (declarations, expression, message) => {
+  const cache = new ProgramCache(2 ** 20)
+  const text = `module m; ${declarations} export program f() { return ${expression}; }`
+  for (const name of ['a-b', 'a-b', 'c-d', 'c-d'])
+    expect(() => cache.compile(text.replaceAll('NAME', name))).toThrow(message.replace('NAME', name))
+  expect(cache.stats).toMatchObject({ misses: 2, shapes: 0 })
 })
 
 test('a module can declare keys up to the limit', () => {

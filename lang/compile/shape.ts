@@ -1,4 +1,4 @@
-import type { Tree } from '../ast.ts'
+import type { ModuleNode, Tree } from '../ast.ts'
 import { EntryPoint } from '../module/entry.ts'
 import { ResolvedModule } from '../module/resolve.ts'
 import type { Frame } from '../runtime/frame.ts'
@@ -15,22 +15,32 @@ export interface Shape {
   readonly perform: (frame: Frame) => void
   /** The module's entry point. Absent if the source text is not a module. */
   readonly entry?: EntryPoint
-  /** Present if a type contains a string literal. Only the shape that this function returns may then be run. */
-  readonly withLiterals?: (literals: readonly Value[]) => Shape
+  /** Whether a module's declarations contain a string literal. Other texts then cannot share the code. */
+  readonly dependsOnLiterals?: boolean
 }
 
-/** Checks and compiles a syntax tree. Throws a TokenError if a static check fails. */
-export function shapeOfTree(tree: Tree): Shape {
-  if (tree.type === 'module') {
-    const module = new ResolvedModule(tree)
-    const withLiterals = (literals: readonly Value[]) => shapeOfModule(new ResolvedModule(tree, literals))
-    return { ...shapeOfModule(module), ...(module.hasLiterals && { withLiterals }) }
-  }
+/** Returns the code for a text with these literals. Throws a TokenError if the text is an invalid module. */
+export type ShapeFactory = (literals: readonly Value[]) => Shape
+
+/**
+ * Checks and compiles a plain program immediately, and throws a TokenError if it is invalid. A module is checked and
+ * compiled when the factory is called, because the checks and their messages need the strings in its declarations.
+ */
+export function shapeFactoryOf(tree: Tree): ShapeFactory {
+  if (tree.type === 'module') return moduleFactory(tree)
   const facts = check(tree)
-  return { facts, perform: compileBlock(tree.body, facts) }
+  const shape = { facts, perform: compileBlock(tree.body, facts) }
+  return () => shape
 }
 
-function shapeOfModule(module: ResolvedModule): Shape {
-  const entry = new EntryPoint(module)
-  return { facts: entry.facts, perform: entry.perform, entry }
+function moduleFactory(tree: ModuleNode): ShapeFactory {
+  let shared: Shape | undefined
+  return (literals) => {
+    if (shared !== undefined) return shared
+    const module = new ResolvedModule(tree, literals)
+    const entry = new EntryPoint(module)
+    const shape = { facts: entry.facts, perform: entry.perform, entry, dependsOnLiterals: module.hasLiterals }
+    if (!shape.dependsOnLiterals) shared = shape
+    return shape
+  }
 }

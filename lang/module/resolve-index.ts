@@ -7,15 +7,8 @@ import { limits } from '../limits.ts'
 import { required } from './conform.ts'
 import { formatType } from './signature.ts'
 
-/**
- * Looks up an index's key and columns, and throws a TokenError if they are invalid. If `lacksLiterals` is true, quoted
- * names are unknown, so the checks that depend on them are omitted.
- */
-export function resolveIndex(
-  node: IndexDeclaration,
-  keys: ReadonlyMap<string, DeclaredKey>,
-  lacksLiterals: boolean,
-): DeclaredIndex {
+/** Looks up an index's key and columns, and throws a TokenError if they are invalid. */
+export function resolveIndex(node: IndexDeclaration, keys: ReadonlyMap<string, DeclaredKey>): DeclaredIndex {
   const { of, ...rest } = node
   const { name, at } = node
   const key = keys.get(of.name)
@@ -25,7 +18,7 @@ export function resolveIndex(
   const columns = node.columns.map(({ name, at }): IndexColumn => {
     const parameter = key.parameters.find((each) => each.name === name)
     if (parameter !== undefined) return { ...parameter, at, part: key.parts.indexOf(parameter), isList: false }
-    const declared = fields.find((each) => each.name === name)?.type ?? (lacksLiterals ? STRING : undefined)
+    const declared = fields.find((each) => each.name === name)?.type
     if (declared === undefined) {
       const near = suggestion(
         name,
@@ -42,7 +35,7 @@ export function resolveIndex(
   const [, secondList] = columns.filter(({ isList }) => isList)
   if (secondList !== undefined) throw syntaxError('an index can contain only one list', secondList.at)
   const index = { ...rest, key, columns }
-  if (!lacksLiterals) checkCounters(index, fields)
+  checkCounters(index, fields)
   const bytes = Buffer.byteLength(definitionOf(index))
   if (bytes > limits.indexDefinitionBytesMax)
     throw exceeded('indexDefinitionBytesMax', `the definition of ${name}, ${bytes} bytes,`, bytes, at)
@@ -66,7 +59,6 @@ function checkCounters({ isUnique, key, columns, count, sum, at }: DeclaredIndex
 }
 
 const SCALARS: readonly Type['kind'][] = ['string', 'union', 'int', 'float', 'bool', 'bytes']
-const STRING: Type = { kind: 'string' }
 
 function syntaxError(sentence: string, at: number): TokenError {
   return new TokenError('syntax_error', sentence, at)

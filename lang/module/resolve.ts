@@ -46,7 +46,7 @@ export class ResolvedModule {
   readonly programs: readonly Declaration[]
   /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
-  readonly #literals: readonly Value[] | undefined
+  readonly #literals: readonly Value[]
   readonly #declared: ReadonlyMap<string, TypeDeclaration>
   /** The named types that each declaration mentions, by its token index. */
   readonly #mentions = new Map<number, Set<TypeDeclaration>>()
@@ -56,8 +56,8 @@ export class ResolvedModule {
   /** The number of fields that extensions have copied. */
   #inherited = 0
 
-  /** Throws a TokenError if a type is invalid. Without `literals`, omits the checks that depend on their values. */
-  constructor({ name, at, types, keys, indexes, programs }: ModuleNode, literals?: readonly Value[]) {
+  /** Throws a TokenError if a type is invalid. */
+  constructor({ name, at, types, keys, indexes, programs }: ModuleNode, literals: readonly Value[]) {
     this.name = name
     this.at = at
     this.#literals = literals
@@ -115,7 +115,7 @@ export class ResolvedModule {
     const columns = node.columns.map(named)
     const counters = { ...(node.count && { count: node.count.map(named) }), ...(node.sum && { sum: named(node.sum) }) }
     checkDistinct(columns, 'column')
-    return resolveIndex({ ...node, columns, ...counters }, this.keys, this.hasLiterals && this.#literals === undefined)
+    return resolveIndex({ ...node, columns, ...counters }, this.keys)
   }
 
   #program(node: DeclarationNode): Declaration {
@@ -143,8 +143,7 @@ export class ResolvedModule {
           at,
         )
       const [type, earlier] = [this.#type(node.declared, 0), variables.get(name)]
-      const isComparable = this.#literals !== undefined || !this.hasLiterals
-      if (earlier !== undefined && isComparable && formatType(earlier) !== formatType(type))
+      if (earlier !== undefined && formatType(earlier) !== formatType(type))
         throw syntaxError(`${abbreviate(name)} already has the type ${abbreviate(formatType(earlier))}`, at)
       variables.set(name, type)
     }
@@ -244,7 +243,7 @@ export class ResolvedModule {
 
   #text({ slot }: Literal): string {
     this.hasLiterals = true
-    return String(this.#literals?.[slot] ?? slot)
+    return String(this.#literals[slot])
   }
 }
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { shapeOfTree } from '../../lang/compile/shape.ts'
+import { shapeFactoryOf } from '../../lang/compile/shape.ts'
 import { LanguageError, type LanguageErrorCode, TokenError } from '../../lang/errors.ts'
 import { scan } from '../../lang/parse/scan.ts'
 import { BoundProgram, type Program } from '../../lang/program.ts'
@@ -25,7 +25,7 @@ export type ProductionOutcome =
 /** Compiles a syntax tree directly, bypassing the parser. */
 export function compileTree({ program, literals, tokens }: LaidOut): Program {
   // With one token per line, an error's line number identifies its token.
-  return new BoundProgram(render(tokens, null), '', shapeOfTree(program), literals)
+  return new BoundProgram(render(tokens, null), '', shapeFactoryOf(program)(literals), literals)
 }
 
 export function runProduction(
