@@ -45,7 +45,8 @@ it('does not confuse cached programs whose types differ only in their strings', 
   expect(() => call('"a" | "a"')).toThrow('declared twice')
   expect(call('"a" | "b"').value).toBe('a')
   expect(() => call('"c" | "b"')).toThrow('must be "c" | "b"')
-  expect(cache.stats.misses).toBe(1)
+  // The cache does not keep the syntax tree of the invalid module. The two valid ones share theirs.
+  expect(cache.stats).toMatchObject({ misses: 2, shapeHits: 1 })
 })
 
 it('keeps type as the name of a variable and a function', () => {
