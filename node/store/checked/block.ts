@@ -11,8 +11,6 @@ const LENGTHS_BYTES = 3
 const CHECKSUM_BYTES = 4
 /** Each block repeats the keys' common prefix twice, so even the longest keys must share a block. */
 const SPLIT_ITEMS_MIN = 16
-/** The memory of a changed block is a multiple of this size, so that most insertions need no allocation. */
-const GROWTH_BYTES = 256
 
 export interface Item {
   readonly key: Uint8Array
@@ -46,29 +44,8 @@ function writeHead(block: Buffer, at: number, shared: number, length: number, ke
   return next
 }
 
-/** Replaces the bytes from `start` to `end` with `size` arbitrary bytes. The result may reuse the block's memory. */
-function withSpace(block: Buffer, start: number, end: number, size: number): Buffer {
-  const length = block.length - (end - start) + size
-  const capacity = Math.ceil(length / GROWTH_BYTES) * GROWTH_BYTES
-  const { buffer } = block
-  if (buffer.byteLength === capacity) {
-    const resized = Buffer.from(buffer, 0, length)
-    const larger = length > block.length ? resized : block
-    if (end < block.length) larger.copyWithin(start + size, end, block.length)
-    return resized
-  }
-  const moved = Buffer.allocUnsafeSlow(capacity).subarray(0, length)
-  block.copy(moved, 0, 0, start)
-  block.copy(moved, start + size, end)
-  return moved
-}
-
-/** Copies bytes into a separate allocation. Every block has one, because it is long-lived and grows in place. */
-export function unpooled(bytes: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length)
-  copy.set(bytes)
-  return copy
-}
+/** Replaces a block's bytes from `start` to `end` with `size` arbitrary bytes, and returns the resulting block. */
+export type Splice = (start: number, end: number, size: number) => Buffer
 
 /** The number of leading bytes that the item has in common with `key`, which must begin with the omitted bytes. */
 function commonAt(block: Buffer, at: number, key: Uint8Array): number {
@@ -130,8 +107,7 @@ export function seek(block: Buffer, key: Uint8Array, from = 0, sharedBefore = 0)
 
 /** Resumes each search at the previous key's place if possible, because loads and checkpoints go in key order. */
 export class Seeker {
-  /** A longer key cannot be stored, and is not remembered. */
-  readonly #key = new Uint8Array(2 ** 12)
+  #key = new Uint8Array()
   #length = 0
   #place: Place | undefined
 
@@ -148,9 +124,10 @@ export class Seeker {
     const isLess = common < end ? (key[common] as number) < (previous[common] as number) : key.length < this.#length
     const start = isLess ? undefined : this.#place
     const place = seek(block, key, start?.at, Math.min(common, start?.shared ?? 0))
-    this.#length = Math.min(key.length, previous.length)
-    for (let index = common; index < this.#length; index += 1) previous[index] = key[index] as number
-    this.#place = key.length > previous.length ? undefined : place
+    if (key.length > previous.length) this.#key = new Uint8Array(key)
+    else for (let index = common; index < key.length; index += 1) previous[index] = key[index] as number
+    this.#length = key.length
+    this.#place = place
     return place
   }
 }
@@ -161,7 +138,13 @@ export function setChecksum(block: Buffer, { at }: Place, checksum: number): voi
 }
 
 /** Inserts a key that the block does not list. The result replaces `block`, which becomes invalid. */
-export function withItem(block: Buffer, { at, shared }: Place, key: Uint8Array, checksum: number): Buffer {
+export function withItem(
+  block: Buffer,
+  { at, shared }: Place,
+  key: Uint8Array,
+  checksum: number,
+  splice: Splice,
+): Buffer {
   const size = LENGTHS_BYTES + key.length - shared + CHECKSUM_BYTES
   let end = at
   if (at < block.length) {
@@ -170,13 +153,13 @@ export function withItem(block: Buffer, { at, shared }: Place, key: Uint8Array, 
     end += common - sharedAt(block, at)
     writeHead(block, end, common, sharedAt(block, at) + restAt(block, at), key, common)
   }
-  const grown = withSpace(block, at, end, size)
+  const grown = splice(at, end, size)
   grown.writeUInt32LE(checksum, writeHead(grown, at, shared, key.length, key, key.length))
   return grown
 }
 
 /** Removes a key that the block lists. The result replaces `block`, which becomes invalid. */
-export function withoutItem(block: Buffer, { at, shared }: Place, key: Uint8Array): Buffer {
+export function withoutItem(block: Buffer, { at, shared }: Place, key: Uint8Array, splice: Splice): Buffer {
   let end = endOf(block, at)
   if (end < block.length && sharedAt(block, end) > shared) {
     // The next item takes over the bytes that it shared only with the removed key.
@@ -185,17 +168,17 @@ export function withoutItem(block: Buffer, { at, shared }: Place, key: Uint8Arra
     end -= omitted - shared
     writeHead(block, end, shared, length, key, omitted)
   }
-  return withSpace(block, at, end, 0)
+  return splice(at, end, 0)
 }
 
 /**
  * Splits a block before its middle item, or before the item at `offset`. `separator` is the shortest key that is greater
- * than all keys in `first`, and not greater than any key in `second`. Returns null if the block has too few items.
+ * than all keys in the first half, and not greater than any key in `second`. Returns null if the block has too few items.
  */
 export function split(
   block: Buffer,
   offset?: number,
-): { readonly first: Buffer; readonly second: Buffer; readonly separator: Uint8Array } | null {
+): { readonly firstBytes: number; readonly second: Buffer; readonly separator: Uint8Array } | null {
   const offsets: number[] = []
   for (let at = 0; at < block.length; at = endOf(block, at)) offsets.push(at)
   if (offsets.length < SPLIT_ITEMS_MIN) return null
@@ -204,20 +187,28 @@ export function split(
   // No key is longer than its block.
   const key = Buffer.allocUnsafe(block.length)
   for (const each of offsets) if (each <= at) completeKey(block, each, key)
-  const second = Buffer.allocUnsafeSlow(block.length - at + shared)
+  const second = Buffer.allocUnsafe(block.length - at + shared)
   block.copy(second, writeHead(second, 0, 0, length, key, shared), at + LENGTHS_BYTES)
-  return { first: unpooled(block.subarray(0, at)), second, separator: key.subarray(0, shared + 1) }
+  return { firstBytes: at, second, separator: key.subarray(0, shared + 1) }
 }
 
-/** Yields the items that are not less than `from`, in order. */
+/** Yields the items of a block, or of the part of a block that begins at the place of `from`. */
 export function* itemsOf(block: Buffer, from: Uint8Array): Generator<Item> {
   let key = from
-  for (let { at } = seek(block, from); at < block.length; at = endOf(block, at)) {
+  for (let at = 0; at < block.length; at = endOf(block, at)) {
     key = keyAt(block, at, key)
     yield { key, checksum: checksumAt(block, at) }
   }
 }
 
-export function forEachChecksum(block: Buffer, visit: (checksum: number) => void): void {
-  for (let at = 0; at < block.length; at = endOf(block, at)) visit(checksumAt(block, at))
+/** The number of items before the offset `end`, and the sum of their checksums as a 32-bit integer. */
+export function totalsOf(block: Buffer, end = block.length): { readonly count: number; readonly sum: number } {
+  let count = 0
+  let sum = 0
+  for (let at = endOf(block, 0); at <= end; at = endOf(block, at)) {
+    count += 1
+    sum = (sum + block.readInt32LE(at - CHECKSUM_BYTES)) | 0
+    if (at === end) break
+  }
+  return { count, sum }
 }

@@ -1,6 +1,16 @@
 import { StoreError } from '../errors.ts'
 import { readState, STATE_KEY } from '../format/node-state.ts'
-import { forEachTable, isUnknownRow, type Pausable, pauseCounter, type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
+import {
+  forEachTable,
+  isUnknownRow,
+  type Pausable,
+  pauseCounter,
+  type Row,
+  TABLES,
+  type Table,
+  UNKNOWN_ROW,
+} from '../tables.ts'
+import type { Item } from './block.ts'
 import {
   type FileChange,
   type FileTable,
@@ -11,38 +21,68 @@ import {
   verifyChecksum,
 } from './checksum.ts'
 import { Manifest, SUMMARY_KEY, summaryOf } from './manifest.ts'
+import { reconcile } from './reconcile.ts'
 
 export interface LoadedManifest {
   readonly manifest: Manifest
-  /** Changes that the next commit must include. Empty unless the manifest was built from the rows. */
+  /** Changes that the next commit must include. Empty unless the manifest was built or repaired. */
   readonly changes: readonly FileChange[]
   /** Whether the file had no manifest, so that nothing confirms that its rows are complete. */
   readonly isNew: boolean
 }
 
+type RowsOf = (table: FileTable) => Iterable<Row>
+
 /**
- * Loads the manifest of a file whose stored rows `rowsOf` supplies. A damaged manifest is rebuilt from the rows, which
- * must then match the stored summary.
+ * Loads the manifest of a file whose stored rows `rowsOf` supplies. Damaged blocks are rebuilt from their rows, and the
+ * result must match the stored summary. Pass `blocks` if the table `manifest` has already been read.
  *
  * Throws a StoreError `newer_format`, or `corrupt` if it is impossible to establish which rows should exist.
  */
-export function* loadManifest(place: string, rowsOf: (table: FileTable) => Iterable<Row>): Pausable<LoadedManifest> {
+export function* loadManifest(place: string, rowsOf: RowsOf, blocks?: Manifest): Pausable<LoadedManifest> {
   const stored = (key: Buffer) => [...rowsOf('state')].find((row) => key.equals(row.key))?.value ?? new Uint8Array()
   const state = verifyChecksum('state', STATE_KEY, stored(STATE_KEY))
-  // Reject a newer format before interpreting its manifest.
+  // Reject a newer format before relying on its manifest.
   readState({ get: () => state ?? undefined }, place)
   const summaryBytes = verifyChecksum('state', SUMMARY_KEY, stored(SUMMARY_KEY))
   const summary = summaryBytes === null ? null : Buffer.from(summaryBytes).toString()
-  const listed = yield* Manifest.load(rowsOf('manifest'))
+  const listed = blocks ?? (yield* Manifest.load(rowsOf('manifest')))
   // After a downgrade, an earlier release changes the rows without updating the manifest.
   const isNew = predatesManifest(stored(STATE_KEY)) || (summary === null && listed.counts.state === 0)
   if (!isNew && listed.summary === summary) return { manifest: listed, changes: [], isNew }
 
+  const stateRows = state === null ? [] : [sealedRow('state', STATE_KEY, state)]
+  if (isNew) {
+    const { manifest, changes } = yield* buildManifest(rowsOf)
+    return { manifest, changes: [...changes, ...stateRows], isNew }
+  }
+  const expected = summary ?? (resembles(stored(SUMMARY_KEY), listed.summaryRow.value) ? listed.summary : null)
+  if (!(yield* reconcile(listed, (table) => intactRows(table, rowsOf), expected)))
+    throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
+  return { manifest: listed, changes: [...listed.skipped.map(blockDeletion), listed.summaryRow, ...stateRows], isNew }
+}
+
+/** Whether a damaged row still has either the content or the checksum of `intact`. */
+function resembles(damaged: Uint8Array, intact: Uint8Array): boolean {
+  const hasSameContent = Buffer.compare(damaged.subarray(0, -4), intact.subarray(0, -4)) === 0
+  return hasSameContent || storedChecksum(damaged) === storedChecksum(intact)
+}
+
+function blockDeletion(key: Uint8Array): FileChange {
+  return { table: 'manifest', key: Buffer.from(key), value: null }
+}
+
+function* intactRows(table: Table, rowsOf: RowsOf): Generator<Item> {
+  for (const { key, value: sealed } of rowsOf(table)) {
+    const value = table === 'state' && !STATE_KEY.equals(key) ? null : verifyChecksum(table, key, sealed)
+    if (value !== null) yield { key, checksum: listedChecksum(table, key, value, sealed) }
+  }
+}
+
+/** Builds the first manifest of a file. */
+function* buildManifest(rowsOf: RowsOf): Pausable<Omit<LoadedManifest, 'isNew'>> {
   const manifest = new Manifest()
-  const changes = Array.from(
-    rowsOf('manifest'),
-    ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
-  )
+  const changes = Array.from(rowsOf('manifest'), ({ key }) => blockDeletion(key))
   const isPauseDue = pauseCounter()
   for (const table of TABLES) {
     const flipped: Uint8Array[] = []
@@ -50,7 +90,6 @@ export function* loadManifest(place: string, rowsOf: (table: FileTable) => Itera
       if (isPauseDue(sealed)) yield
       if (table === 'state' && !STATE_KEY.equals(key)) continue
       const value = verifyChecksum(table, key, sealed)
-      if (value === null && !isNew) continue
       const original = value === null ? originalKey(table, key, sealed) : null
       if (original === null) manifest.set(table, key, listedChecksum(table, key, value, sealed))
       else {
@@ -65,18 +104,14 @@ export function* loadManifest(place: string, rowsOf: (table: FileTable) => Itera
       changes.push(unknown)
     }
   }
-  if (!isNew && manifest.summary !== (summary ?? listed.summary)) {
-    throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
-  }
-  if (state !== null) changes.push(sealedRow('state', STATE_KEY, state))
-  return { manifest, changes, isNew }
+  return { manifest, changes }
 }
 
 /** Throws a StoreError `corrupt` unless the file contains exactly the rows of its stored manifest, all of them intact. */
 export function* verifyRows(
   place: string,
   { manifest, changes, isNew }: LoadedManifest,
-  rowsOf: (table: FileTable) => Iterable<Row>,
+  rowsOf: RowsOf,
 ): Pausable<void> {
   const counts = { ...forEachTable(() => 0) }
   const isPauseDue = pauseCounter()

@@ -1,8 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { Random } from '../../../test/support/random.ts'
+import { SEED } from '../../../test/support/rounds.ts'
 import { runToCompletion } from '../tables.ts'
 import { seek, withItem, withoutItem } from './block.ts'
-import { checksumIn, itemsIn, type Listing, Manifest } from './manifest.ts'
+import type { ListingSnapshot } from './listing.ts'
+import { Manifest } from './manifest.ts'
 
 /** Keys from a small alphabet, so that many are prefixes of others. The padding makes blocks split. */
 const KEY = fc
@@ -15,8 +18,8 @@ const CHANGES = fc.array(fc.tuple(KEY, fc.option(fc.nat(2 ** 32 - 1), { nil: und
 
 const bytesOf = (key: string): Buffer => Buffer.from(key, 'hex')
 
-function list(listing: Listing, from = '', to = '', isReverse = false) {
-  return Array.from(itemsIn(listing, bytesOf(from), bytesOf(to), isReverse), ({ key, checksum }) => [
+function list(listing: ListingSnapshot, from = '', to = '', isReverse = false) {
+  return Array.from(listing.items(bytesOf(from), bytesOf(to), isReverse), ({ key, checksum }) => [
     Buffer.from(key).toString('hex'),
     checksum,
   ])
@@ -32,12 +35,12 @@ it('behaves like a sorted map, in snapshots and after being stored', () => {
       for (const changes of commits) {
         const [snapshot, before] = [manifest.snapshot(), sorted()]
         for (const [key, checksum] of changes) {
-          expect(checksumIn(manifest.of('entries'), bytesOf(key))).toBe(model.get(key))
+          expect(manifest.get('entries', bytesOf(key))).toBe(model.get(key))
           manifest.set('entries', bytesOf(key), checksum)
           if (checksum === undefined) model.delete(key)
           else model.set(key, checksum)
         }
-        expect(list(snapshot.entries)).toEqual(before)
+        expect(list(snapshot.listings.entries)).toEqual(before)
         for (const { key, value } of manifest.takeChanges().filter(({ table }) => table === 'manifest')) {
           if (value === null) stored.delete(Buffer.from(key).toString('hex'))
           else stored.set(Buffer.from(key).toString('hex'), value)
@@ -64,18 +67,20 @@ it.each([
   const manifest = new Manifest()
   for (let n = 0; n < 1_000; n += 1)
     manifest.set('entries', Buffer.from(`${'a'.repeat(common)}${(n * 617) % 1_000}${'z'.repeat(distinct)}`), n)
-  const blocks = manifest.of('entries')
+  const blocks = [...manifest.of('entries').blocks()]
   const bytes = blocks.reduce((sum, { low, items }) => sum + low.length + items.length, 0)
   expect(blocks.length).toBeLessThan(130)
   expect(bytes / 1_000).toBeLessThan(distinct + common / 4 + 16)
 })
 
 it('encodes a block in the same way, whatever the order of the changes', () => {
+  const splicing = (block: Buffer) => (start: number, end: number, size: number) =>
+    Buffer.concat([block.subarray(0, start), Buffer.alloc(size), block.subarray(end)])
   const changed = (block: Buffer, [key, checksum]: readonly [string, number | undefined]): Buffer => {
     const bytes = bytesOf(key)
     const place = seek(block, bytes)
-    const rest = place.checksum === undefined ? block : withoutItem(block, place, bytes)
-    return checksum === undefined ? rest : withItem(rest, seek(rest, bytes), bytes, checksum)
+    const rest = place.checksum === undefined ? block : withoutItem(block, place, bytes, splicing(block))
+    return checksum === undefined ? rest : withItem(rest, seek(rest, bytes), bytes, checksum, splicing(rest))
   }
   fc.assert(
     fc.property(CHANGES, (changes) => {
@@ -104,4 +109,61 @@ it('resumes searches correctly in ascending runs, across changes, splits and sna
     }),
     { numRuns: 30 },
   )
+})
+
+/** A key that is long enough for a few thousand to fill several pages of the directory. */
+const longKey = (n: number): Buffer => Buffer.from(String(100_000 + n).padEnd(200, '.'))
+const numbersIn = (items: Iterable<{ key: Uint8Array; checksum: number }>): string =>
+  Array.from(items, ({ key, checksum }) => [Number.parseInt(String(key), 10) - 100_000, checksum]).join(' ')
+
+it('keeps overlapping snapshots intact while the directory grows and shrinks', () => {
+  const [manifest, model, random] = [new Manifest(), new Map<number, number>(), new Random(SEED)]
+  const open = new Map<ReturnType<Manifest['snapshot']>, string>()
+  const stored = new Map<string, { key: Uint8Array; value: Uint8Array }>()
+  for (let round = 0; round < 30; round += 1) {
+    const [first, isDeleting] = [random.below(10_000), round % 4 === 3]
+    for (let step = 0; step < 3_000; step += 1) {
+      const n = isDeleting ? first + step : random.below(12_000)
+      manifest.set('entries', longKey(n), isDeleting ? undefined : round)
+      if (isDeleting) model.delete(n)
+      else model.set(n, round)
+    }
+    for (const [snapshot, expected] of [...open].filter(() => random.chance(0.3))) {
+      expect(numbersIn(snapshot.listings.entries.items())).toBe(expected)
+      snapshot.release()
+      open.delete(snapshot)
+    }
+    const sorted = [...model].sort(([a], [b]) => a - b)
+    open.set(manifest.snapshot(), sorted.join(' '))
+    const range = sorted.filter(([n]) => n >= first && n < first + 4_000).reverse()
+    expect(numbersIn(manifest.of('entries').items(longKey(first), longKey(first + 4_000), true))).toBe(range.join(' '))
+    for (const { key, value } of manifest.takeChanges().slice(1))
+      if (value === null) stored.delete(String(key))
+      else stored.set(String(key), { key, value })
+  }
+  expect(stored.size).toBeGreaterThan(512)
+  const loaded = runToCompletion(Manifest.load(stored.values())).of('entries')
+  expect(numbersIn(loaded.items())).toBe([...open.values()].at(-1))
+  const rankOf = runToCompletion(loaded.ranking())
+  expect([...loaded.items()].every(({ key }, rank) => rankOf(key) === rank)).toBe(true)
+})
+
+it('keeps only the blocks that a snapshot can read, and returns their memory afterwards', () => {
+  const manifest = new Manifest()
+  const write = (checksum: number | undefined) => {
+    for (let n = 0; n < 50_000; n += 1) manifest.set('entries', longKey(n), checksum)
+  }
+  write(0)
+  const [{ bytes }, backup] = [manifest.arena, manifest.snapshot()]
+  for (let round = 1; round <= 4; round += 1) {
+    const { release } = manifest.snapshot()
+    write(round)
+    release()
+  }
+  manifest.arena.reclaim(Number.POSITIVE_INFINITY)
+  expect(manifest.arena.bytes).toBeLessThan(2 * bytes)
+  backup.release()
+  write(undefined)
+  manifest.arena.reclaim(Number.POSITIVE_INFINITY)
+  expect(manifest.arena.bytes).toBeLessThan(bytes / 3)
 })

@@ -23,7 +23,7 @@ import {
   verifyChecksum,
 } from './checksum.ts'
 import type { LoadedManifest } from './loading.ts'
-import { checksumIn, itemsIn, type Manifest, rowOfBlock } from './manifest.ts'
+import { type Manifest, rowOfBlock } from './manifest.ts'
 
 /** Reads stored rows, including their checksums. */
 export interface RowReader {
@@ -36,6 +36,8 @@ export interface RowFile extends RowReader {
   readonly place: string
   bytes(): TableBytes
   snapshot(): RowReader & { release(): void }
+  /** A hint that a scan has reached this key, and will probably continue. */
+  readAhead?(table: FileTable, key: Uint8Array): void
   /** Like `Tables.commit`. Fails with a StoreError `corrupt` if the file must be mended first. */
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void
   /**
@@ -57,6 +59,8 @@ type ScrubPass = 'routine' | 'afterDamage' | 'foundMore'
 const NOTHING = new Uint8Array()
 /** The work of looking up a row, expressed as a number of bytes to read. */
 const LOOKUP_BYTES = 64
+/** A scan calls `RowFile.readAhead` whenever it has read this much. */
+const READ_AHEAD_STEP_BYTES = 16 * 1024
 
 /**
  * Tables that never return wrong data, on top of a file that may. The manifest alone decides which keys exist. The file
@@ -116,7 +120,7 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   count(table: Table): number {
-    return this.#manifest.counts[table]
+    return this.#manifest.of(table).count
   }
 
   bytes(): TableBytes {
@@ -126,32 +130,45 @@ export class CheckedTables implements Tables, Integrity {
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
     const start = Buffer.compare(from, prefix) > 0 ? from : prefix
     const end = prefix.length === 0 ? NOTHING : prefixUpperBound(prefix)
-    return this.#rows(table, itemsIn(this.#manifest.of(table), start, end), this.#file)
+    return this.#rows(table, this.#manifest.of(table).items(start, end), this.#file)
   }
 
   scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
     const bound = prefix.length === 0 ? to : prefixUpperBound(prefix)
     const end = to.length === 0 || Buffer.compare(bound, to) < 0 ? bound : to
-    return this.#rows(table, itemsIn(this.#manifest.of(table), prefix, end, true), this.#file)
+    return this.#rows(table, this.#manifest.of(table).items(prefix, end, true), this.#file)
   }
 
   snapshot(): Snapshot {
-    const [listings, reader, unwritten] = [this.#manifest.snapshot(), this.#file.snapshot(), this.#unwritten]
+    const [{ listings, release }, reader, unwritten] = [
+      this.#manifest.snapshot(),
+      this.#file.snapshot(),
+      this.#unwritten,
+    ]
     return {
       get: (table, key) => {
-        const checksum = checksumIn(listings[table], key)
+        const checksum = listings[table].get(key)
         return checksum === undefined ? undefined : Buffer.from(this.#read(table, { key, checksum }, reader, unwritten))
       },
       rows: (table, after) => {
         const from = after.length === 0 ? after : Buffer.concat([after, Buffer.of(0)])
-        return this.#rows(table, itemsIn(listings[table], from, NOTHING), reader, unwritten)
+        return this.#rows(table, listings[table].items(from), reader, unwritten)
       },
-      release: () => reader.release(),
+      release: () => {
+        reader.release()
+        release()
+      },
     }
   }
 
   *#rows(table: Table, items: Iterable<Item>, reader: RowReader, unwritten = this.#unwritten): Iterable<Row> {
-    const read = (item: Item): Uint8Array => this.#read(table, item, reader, unwritten)
+    let bytes = 0
+    const read = (item: Item): Uint8Array => {
+      const value = this.#read(table, item, reader, unwritten)
+      bytes = (bytes % READ_AHEAD_STEP_BYTES) + LOOKUP_BYTES + value.length
+      if (bytes >= READ_AHEAD_STEP_BYTES) this.#file.readAhead?.(table, item.key)
+      return value
+    }
     for (const item of items) yield new LazyRow(item, read)
   }
 
@@ -209,6 +226,7 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   scrub(bytesMax: number): void {
+    this.#manifest.arena.reclaim()
     for (let bytes = 0; bytes < bytesMax && !this.#isBusy; ) {
       const pass = this.#scrubbing
       const step = pass.next()
@@ -231,12 +249,9 @@ export class CheckedTables implements Tables, Integrity {
     }
     verify(this.#manifest.summaryRow)
     for (const table of TABLES) {
-      for (let index = 0; ; index += 1) {
-        const block = this.#manifest.of(table)[index]
-        if (block === undefined) break
-        if (block.items.length > 0) verify(rowOfBlock(block))
-        // The block may change in place between two steps.
-        for (const { key } of itemsOf(Buffer.from(block.items), NOTHING)) {
+      for (const block of this.#manifest.of(table).blocks()) {
+        verify(rowOfBlock(table, block))
+        for (const { key } of itemsOf(block.items, NOTHING)) {
           // Look up the checksum again, because the row may have changed since the previous step.
           const checksum = this.#manifest.get(table, key)
           const value =

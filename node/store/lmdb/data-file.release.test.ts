@@ -8,6 +8,7 @@ import { rounds } from '../../../test/support/rounds.ts'
 import { appendChecksum } from '../checked/checksum.ts'
 import { encodeEntry } from '../format/rows.ts'
 import { openLmdbStore, type Store, TooManySnapshotsError, unlessDamaged } from '../index.ts'
+import { runToCompletion } from '../tables.ts'
 import { accepted, decree, marks, merge, type PatchParts } from '../testing/conformance.ts'
 import {
   changeFile,
@@ -21,6 +22,7 @@ import {
 } from '../testing/damage.ts'
 import { PageFile } from './pages.ts'
 import { Salvage } from './salvage.ts'
+import { checkStructure } from './structure.ts'
 import { LmdbTables } from './tables.ts'
 
 const KEYS = Array.from({ length: 400 }, (_, n) => `key-${1000 + n}`)
@@ -212,11 +214,9 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (size) => {
       )
       held?.release()
       const descriptor = openSync(join(directory, 'data.mdb'), 'r')
-      const steps = new PageFile(descriptor).verify()
-      let step = steps.next()
-      while (step.done !== true) step = steps.next()
+      const { fault } = runToCompletion(checkStructure(new PageFile(descriptor)))
       closeSync(descriptor)
-      expect(step.value).toBeNull()
+      expect(fault).toBeNull()
     }
   })
 

@@ -1,14 +1,12 @@
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { nextTurn } from '../../../proto/util/timers.ts'
-import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
-import { CheckedTables, type RowFile } from '../checked/tables.ts'
+import { CheckedTables, type RowFile, type RowReader } from '../checked/tables.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
-import { runInTurns, type TableBytes } from '../tables.ts'
+import type { Pausable, Row, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
@@ -18,7 +16,10 @@ import { openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
 import type { DataFileEvents } from './progress.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { rewrite } from './rewrite.ts'
+import { inSteps } from './steps.ts'
+import { checkAndLoad, checkStructure } from './structure.ts'
 import type { LmdbSnapshot, LmdbTables } from './tables.ts'
 
 /** The file that `trustOnce` has described, until the next file is opened. */
@@ -56,12 +57,12 @@ export async function openDataFile(
   let file: DataFile | undefined
   try {
     const known = verified && { manifest: verified, changes: [], isNew: false }
-    const wasRewritten = known === null && (await mendAtStartup(directory, crashes.isLooping, events))
+    const { blocks, wasRewritten } = known === null ? await checkAtStartup(directory, crashes.isLooping, events) : {}
     const lmdb = await crashes.write(() =>
       known === null ? openLmdbTables(directory, events.onCompaction, events.onConversion) : openTables(directory),
     )
     file = new DataFile(lmdb, crashes, events)
-    const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor)))
+    const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor), blocks))
     const tables = new CheckedTables(file, loaded, failed, wasRewritten)
     // The commit fails, which has the file mended.
     file.onDamagedHeader = () => tables.commit([], (failure) => failure !== null && failed(failure))
@@ -72,41 +73,55 @@ export async function openDataFile(
   }
 }
 
-async function manifestOf(directory: string, pages: PageFile): Promise<LoadedManifest> {
-  try {
-    return await runInTurns(
-      loadManifest(directory, (table) => pages.rows(table)),
-      EVENT_LOOP,
-    )
-  } catch (thrown) {
-    throw unreadable(`a record in ${directory}`, thrown)
+function manifestOf(
+  directory: string,
+  pages: PageFile,
+  blocks?: Manifest,
+  orphans: readonly number[] = [],
+): Promise<LoadedManifest> {
+  function* rowsOf(table: FileTable): Iterable<Row> {
+    yield* pages.rows(table)
+    // An outdated state would make the node forget its votes.
+    if (table !== 'state') yield* pages.rowsAmong(table, orphans)
   }
+  for (const row of pages.rowsAmong('manifest', orphans)) blocks?.loadRow(row)
+  return reading(`a record in ${directory}`, loadManifest(directory, rowsOf, blocks))
 }
 
-/** Rewrites the file if it is damaged, or if it seems to make lmdb crash. Returns whether the file was rewritten. */
-async function mendAtStartup(
+function reading<T>(what: string, work: Pausable<T>): Promise<T> {
+  return inSteps(work).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
+}
+
+/**
+ * Checks the file, and rewrites it if it is damaged or seems to make lmdb crash. `blocks` is the content of the resulting
+ * file's table `manifest`, if known.
+ */
+async function checkAtStartup(
   directory: string,
   isCrashing: boolean,
   events: Partial<DataFileEvents>,
-): Promise<boolean> {
+): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean }> {
   // Without a log, the file is new or belongs to another application.
-  if (!readdirSync(directory).some(isSegmentFile)) return false
+  if (!readdirSync(directory).some(isSegmentFile)) return {}
   const path = join(directory, DATA_FILE)
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
-    const fault = await pages.inSteps(pages.verify(!(await fillPageCache(path, pages))))
-    if (fault === null && !isCrashing) return false
+    const { fault, orphans, blocks } = await reading(path, checkAndLoad(pages))
+    if (fault === null && !isCrashing) return { blocks }
     try {
-      const { manifest, isNew } = await manifestOf(directory, pages)
+      // Orphans are normally current. But if the free list is damaged too, they include outdated pages.
+      const { manifest, isNew } = await manifestOf(directory, pages, blocks, orphans).catch((thrown: unknown) =>
+        orphans.length > 0 ? manifestOf(directory, pages) : Promise.reject(thrown),
+      )
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       await rewrite(directory, pages, manifest, [])
-      return true
+      return { blocks: manifest, wasRewritten: true }
     } catch (thrown) {
       if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
       events.onRewriteSkipped?.(thrown)
-      return false
+      return {}
     }
   } finally {
     closeSync(descriptor)
@@ -123,22 +138,6 @@ function unmendable(message: string, thrown: unknown): StoreError {
     `${message}${more}`,
     thrown,
   )
-}
-
-/**
- * Reads the file sequentially, because the check visits the pages in random order. Returns false if a sector is
- * unreadable.
- */
-async function fillPageCache(path: string, pages: PageFile): Promise<boolean> {
-  try {
-    for (const { isReadable } of pages.chunks()) {
-      if (!isReadable) return false
-      await nextTurn()
-    }
-    return true
-  } catch (thrown) {
-    throw unreadable(path, thrown)
-  }
 }
 
 /** The open data file. If its structure is damaged, it is replaced while reads continue. */
@@ -158,6 +157,7 @@ export class DataFile implements RowFile {
   #rewritten = new WeakSet<FileChange>()
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
+  readonly #readAhead = new ReadAhead(() => new PageFile(this.descriptor, this.lmdb.pageBytes))
   /** The header as lmdb last wrote it, or null during a commit. */
   #header: Buffer | null
 
@@ -181,7 +181,18 @@ export class DataFile implements RowFile {
   }
 
   get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
-    return this.#crashes.read(() => this.lmdb.get(table, key))
+    return this.#get(this.lmdb, table, key)
+  }
+
+  #get(reader: RowReader, table: FileTable, key: Uint8Array): Uint8Array | undefined {
+    this.#readAhead.beforeLookup(table, key)
+    const value = this.#crashes.read(() => reader.get(table, key))
+    this.#readAhead.afterLookup(value?.length ?? 0)
+    return value
+  }
+
+  readAhead(table: FileTable, key: Uint8Array): void {
+    this.#readAhead.scanning(table, key)
   }
 
   /** A node measures its store every second, so this also checks the header of an idle file. */
@@ -198,7 +209,7 @@ export class DataFile implements RowFile {
 
   snapshot(): LmdbSnapshot {
     const snapshot = this.lmdb.snapshot()
-    return { ...snapshot, get: (table, key) => this.#crashes.read(() => snapshot.get(table, key)) }
+    return { ...snapshot, get: (table, key) => this.#get(snapshot, table, key) }
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
@@ -217,7 +228,7 @@ export class DataFile implements RowFile {
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = this.#headerFault() ?? (await pages.inSteps(pages.verify()))
+      const fault = this.#headerFault() ?? (await inSteps(checkStructure(pages))).fault
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true

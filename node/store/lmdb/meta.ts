@@ -30,7 +30,7 @@ const MAGIC = 0xbeefc0de
 const VERSION = 2
 
 /** The root page number that denotes an empty tree. */
-export const NO_PAGE = 2n ** 64n - 1n
+const NO_PAGE = 2n ** 64n - 1n
 /** Number of meta pages at the start of the file. */
 export const META_PAGES = 2
 
@@ -56,7 +56,7 @@ export function checkMetaPages(descriptor: number): string | null {
   if (second === null) return UNREADABLE
   if (!areConsistent(first, second)) return DAMAGED
   const newest = first.commit > second.commit ? first : second
-  // `PageFile.verify` checks the last page more closely. The stored size of the mapping is irrelevant, because the lmdb
+  // `checkStructure` checks the last page more closely. The stored size of the mapping is irrelevant, because the lmdb
   // package always overrides it.
   if ((newest.lastPage + 1n) * BigInt(pageBytes) > MAP_BYTES_MAX) return DAMAGED
   for (const root of newest.roots) {
@@ -149,8 +149,13 @@ export function metaAt(descriptor: number, position: number) {
  * Reads exactly `length` bytes at `position`. Returns null if the file is too short, or if a sector is unreadable. In
  * the second case, also calls `onBadSector`.
  */
-export function read(descriptor: number, position: number, length: number, onBadSector?: () => void): Buffer | null {
-  const bytes = Buffer.allocUnsafe(length)
+export function read(
+  descriptor: number,
+  position: number,
+  length: number,
+  onBadSector?: () => void,
+  bytes: Buffer = Buffer.allocUnsafe(length),
+): Buffer | null {
   try {
     // A read stops short before a bad sector, and only the next read reports the error.
     for (let done = 0; done < length; ) {

@@ -146,6 +146,8 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
       // an internal promise that we cannot catch. On a full disk, that promise would reject and crash the process.
       eventTurnBatching: false,
       noSync,
+      // Otherwise a lookup reads hundreds of pages around each one that it needs. lmdb's types omit this option.
+      ...{ noReadAhead: true },
       ...BINARY,
     })
   } catch (thrown) {

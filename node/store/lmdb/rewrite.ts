@@ -1,19 +1,26 @@
 import { nextTurn } from '../../../proto/util/timers.ts'
+import { NumberColumn } from '../../shared/number-column.ts'
 import { type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
-import { blockIndexOf, type Manifest } from '../checked/manifest.ts'
-import { forEachTable, latin1Of, type Row, TABLES, type Table } from '../tables.ts'
+import type { Manifest } from '../checked/manifest.ts'
+import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
 import { installCopy, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy } from './conversion.ts'
 import { writeCopy } from './opening.ts'
 import type { PageFile } from './pages.ts'
+import { inSteps } from './steps.ts'
 
-/** The amount of data to search or copy in one turn of the event loop, which takes a few milliseconds. */
+/** The amount of data to copy in one turn of the event loop, which takes a few milliseconds. */
 const BYTES_PER_TURN = 128 * 1024
 
 const UNRELIABLE = 'The disk does not read the data file reliably, so a copy would lack good records.'
 
-/** For each block of the manifest, the rows that it lists. A number is the position of a row in the old file. */
-type Sources = Readonly<Record<Table, (number | Row)[][]>>
+/** Where the rows of one table can be found. */
+interface Sources {
+  readonly table: Table
+  readonly rankOf: (key: Uint8Array) => number
+  /** By the rank of the key: a position in the old file, the complement of an index in `unwritten`, or 0 for a lost row. */
+  readonly places: NumberColumn
+}
 
 /**
  * Writes a new data file into `directory`, with every row in `pages` or `unwritten` that the manifest lists. The old
@@ -29,12 +36,12 @@ export async function rewrite(
     { place: directory, pageBytes: pages.pageBytes, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) },
     'rewriting the data',
   )
-  const sources = await findSources(pages, manifest, unwritten)
+  const sources = await inSteps(findSources(pages, manifest, unwritten))
   try {
     await writeCopy(directory, async (copy) => {
       const rows: FileRow[] = []
       let bytes = 0
-      for (const row of sortedRows(pages, manifest, sources)) {
+      for (const row of sortedRows(pages, manifest, unwritten, sources)) {
         rows.push(row)
         bytes += row.key.length + row.value.length
         if (bytes < BYTES_PER_TURN) continue
@@ -51,38 +58,48 @@ export async function rewrite(
   }
 }
 
-async function findSources(pages: PageFile, manifest: Manifest, unwritten: readonly FileChange[]): Promise<Sources> {
-  const sources: Sources = forEachTable((table) => manifest.of(table).map(() => []))
-  const add = (row: Row, source: number | Row): void => {
-    const table = TABLES.find((each) => isListed(manifest, each, row))
-    if (table !== undefined) sources[table][blockIndexOf(manifest.of(table), row.key)]?.push(source)
+function* findSources(
+  pages: PageFile,
+  manifest: Manifest,
+  unwritten: readonly FileChange[],
+): Pausable<readonly Sources[]> {
+  const all: Sources[] = []
+  for (const table of TABLES)
+    all.push({ table, rankOf: yield* manifest.of(table).ranking(), places: new NumberColumn() })
+  const largestFirst = all.toSorted((a, b) => manifest.of(b.table).count - manifest.of(a.table).count)
+  const add = (row: Row, place: number): void => {
+    const sources = largestFirst.find(({ table }) => hasChecksum(table, row, manifest.get(table, row.key)))
+    sources?.places.set(sources.rankOf(row.key), place)
   }
-  let count = 0
   for (const page of pages.allRows()) {
     for (const row of page) add(row, row.position)
-    if ((++count * pages.pageBytes) % BYTES_PER_TURN === 0) await nextTurn()
+    yield
   }
-  for (const { key, value } of unwritten) if (value !== null) add({ key, value }, { key, value })
-  return sources
+  for (const [index, { key, value }] of unwritten.entries()) if (value !== null) add({ key, value }, ~index)
+  return all
 }
 
-function* sortedRows(pages: PageFile, manifest: Manifest, sources: Sources): Generator<FileRow> {
+function* sortedRows(
+  pages: PageFile,
+  manifest: Manifest,
+  unwritten: readonly FileChange[],
+  sources: readonly Sources[],
+): Generator<FileRow> {
   // The manifest's summary sorts before the other row of the table `state`.
   yield* manifest.rows()
-  for (const table of TABLES) {
-    for (const block of sources[table]) {
-      const rows = new Map<string, Row>()
-      for (const source of block) {
-        const row = typeof source === 'number' ? pages.rowAt(source) : source
-        if (row === null || !isListed(manifest, table, row)) throw new Error(UNRELIABLE)
-        rows.set(latin1Of(row.key), row)
-      }
-      for (const row of [...rows.values()].sort((a, b) => Buffer.compare(a.key, b.key))) yield { table, ...row }
+  for (const { table, places } of sources) {
+    let rank = 0
+    for (const { key, checksum } of manifest.of(table).items()) {
+      const place = places.get(rank++)
+      if (place === 0) continue
+      const value = (place > 0 ? pages.rowAt(place) : unwritten[~place])?.value ?? null
+      if (value === null || !hasChecksum(table, { key, value }, checksum)) throw new Error(UNRELIABLE)
+      yield { table, key, value }
     }
   }
 }
 
 /** Whether the row is intact, and is the version that the manifest lists. */
-function isListed(manifest: Manifest, table: Table, { key, value }: Row): boolean {
-  return manifest.get(table, key) === storedChecksum(value) && verifyChecksum(table, key, value) !== null
+function hasChecksum(table: Table, { key, value }: Row, listed: number | undefined): boolean {
+  return listed === storedChecksum(value) && verifyChecksum(table, key, value) !== null
 }

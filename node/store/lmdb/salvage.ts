@@ -1,6 +1,5 @@
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
-import { compareKeys } from '../../../lang/values.ts'
 import { LogRecord, Decree as WireDecree } from '../../../proto/gen/decree/v1/record.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import { isModuleKey } from '../../../proto/wire/entries-format.ts'
@@ -11,7 +10,7 @@ import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { checksumOf, type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
 import { isReadable } from '../checked/compare-rows.ts'
 import { loadManifest } from '../checked/loading.ts'
-import { itemsIn, Manifest } from '../checked/manifest.ts'
+import { Manifest } from '../checked/manifest.ts'
 import { throwIfLocked } from '../directory/lock.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import { decodeChunk } from '../format/chunk.ts'
@@ -25,8 +24,10 @@ import { DirectorySegmentFiles } from '../wal/files.ts'
 import { decodeHead, encodeHead, Framing, HEAD_BYTES, LOG_FORMAT } from '../wal/frame.ts'
 import { SegmentLogPlace } from '../wal/segments.ts'
 import { DATA_FILE } from './compaction.ts'
+import { LatestVersions } from './latest-versions.ts'
 import { checkMetaPages } from './meta.ts'
 import { PageFile } from './pages.ts'
+import { checkStructure } from './structure.ts'
 
 const NOTHING = new Uint8Array()
 const CHUNK_BYTES = 256 * 1024
@@ -52,8 +53,7 @@ export class Salvage {
     tracked: false,
     modules: false,
   }
-  /** The latest version of each key. `source` is a position in the data file, or an encoded row from the log. */
-  readonly #latest = new Map<string, { slot: number; source: number | Uint8Array | 'deleted' | 'damaged' }>()
+  readonly #latest: LatestVersions
   readonly #directory: string
   readonly #descriptor: number
   readonly #pages: PageFile
@@ -80,6 +80,7 @@ export class Salvage {
     const checkpoint = readState({ get: (table, key) => this.#get(table, key) }, directory)
     if (checkpoint.log === null) this.warnings.add(`The record of the node’s own state is damaged. ${OUTDATED}`)
     const { manifest, isWhole } = this.#loadManifest()
+    this.#latest = new LatestVersions(manifest.of('entries'))
     this.#replay(this.#scanPages(checkpoint, fault, manifest, isWhole), manifest)
     if (this.head.slot === 0) throw new StoreError('corrupt', 'it contains no readable data')
   }
@@ -88,8 +89,8 @@ export class Salvage {
   *entries(onDamaged: (key: string) => void): Iterable<readonly Row[]> {
     const rows: Row[] = []
     let bytes = 0
-    for (const name of [...this.#latest.keys()].sort(compareKeys)) {
-      const [key, source] = [Buffer.from(name), this.#latest.get(name)?.source]
+    for (const [name, source] of this.#latest.inKeyOrder()) {
+      const key = Buffer.from(name)
       const value = typeof source === 'number' ? this.#readEntry(source, key) : source
       if (value instanceof Uint8Array) {
         rows.push({ key, value })
@@ -120,10 +121,14 @@ export class Salvage {
     const pages = this.#pages
     try {
       const { manifest, isNew } = runToCompletion(loadManifest(this.#directory, (table) => pages.rows(table)))
-      return { manifest, isWhole: !isNew || (manifest.counts.state > 0 && hasIntactStructure(pages)) }
+      return {
+        manifest,
+        isWhole: !isNew || (manifest.counts.state > 0 && runToCompletion(checkStructure(pages)).fault === null),
+      }
     } catch {
       // Without the summary, the entries can still confirm the manifest.
       const manifest = runToCompletion(Manifest.load(pages.rows('manifest')))
+      runToCompletion(manifest.of('entries').dropOverlaps())
       let count = 0
       for (const { key, value } of pages.rows('entries')) {
         if (manifest.get('entries', key) !== storedChecksum(value)) return { manifest, isWhole: false }
@@ -140,8 +145,6 @@ export class Salvage {
     // After such a fault, the manifest may be one commit old, and may not list the latest rows.
     const listedThrough =
       fault !== null && current.log !== null ? current.state.marks.applied : Number.POSITIVE_INFINITY
-    for (const { key } of itemsIn(manifest.of('entries'), NOTHING, NOTHING))
-      this.#latest.set(textOf(key), { slot: 0, source: 'damaged' })
     let newest = current
     for (const rows of this.#pages.allRows()) {
       for (const { key, value, position } of rows) {
@@ -233,8 +236,8 @@ export class Salvage {
 
   #merge(key: string, entry: Entry, position?: number): void {
     const { slot, revision, value, expiresMs, created, owner } = entry
-    if (slot <= (this.#latest.get(key)?.slot ?? 0)) return
-    this.#latest.set(key, { slot, source: value === null ? 'deleted' : (position ?? unshared(encodeEntry(entry))) })
+    const source = value === null ? 'deleted' : (position ?? unshared(encodeEntry(entry)))
+    if (!this.#latest.offer(Buffer.from(key), slot, source)) return
     this.#advance(slot, { revision, timeMs: 0 })
     this.head.expires ||= expiresMs !== undefined
     this.head.tracked ||= created !== undefined || owner !== undefined
@@ -246,12 +249,5 @@ export class Salvage {
     this.head.slot = Math.max(this.head.slot, slot)
     this.head.revision = Math.max(this.head.revision, revision)
     this.head.timeMs = Math.max(this.head.timeMs, timeMs)
-  }
-}
-
-function hasIntactStructure(pages: PageFile): boolean {
-  for (const steps = pages.verify(); ; ) {
-    const step = steps.next()
-    if (step.done === true) return step.value === null
   }
 }

@@ -12,6 +12,8 @@ import { DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
 import { type DataFile, openDataFile, trustOnce } from './data-file.ts'
 import { META_PAGES, read } from './meta.ts'
 import { PageFile } from './pages.ts'
+import { inSteps } from './steps.ts'
+import { checkAndLoad } from './structure.ts'
 
 /** The temporary directory for a data file that another member is sending. */
 export const RECEIVED_DIRECTORY = 'received.tmp'
@@ -106,11 +108,11 @@ export class ReceivedDataFile implements ReceivedFile {
     const pages = new PageFile(this.#handle.fd)
     this.#pages = pages
     const run = <T>(work: Pausable<T>) =>
-      pages.inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
-    const fault = await run(pages.verify())
+      inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
+    const { fault, blocks } = await run(checkAndLoad(pages))
     if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
     const rowsOf = pages.rows.bind(pages)
-    const loaded = await run(loadManifest(place, rowsOf))
+    const loaded = await run(loadManifest(place, rowsOf, blocks))
     await run(verifyRows(place, loaded, rowsOf))
     return loaded.manifest
   }

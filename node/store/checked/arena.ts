@@ -1,0 +1,209 @@
+import { NumberColumn } from '../../shared/number-column.ts'
+import { compareBytes } from '../tables.ts'
+
+// A slot contains a header with these fields, then the block's lower bound, and then its items.
+const ID_AT = 0
+const ITEMS_LENGTH_AT = 4
+const GENERATION_AT = 8
+const GENERATION_BYTES = 6
+const LOW_LENGTH_AT = 14
+const HEADER_BYTES = 16
+
+const CHUNK_BITS = 7
+const CHUNK_SLOTS = 2 ** CHUNK_BITS
+/** The number of blocks that one call to `reclaim` frees by default, which takes about a millisecond. */
+const RECLAIMED_MAX = 500
+
+/** All slots of one size. The first `count` of them are in use. */
+interface Shelf {
+  readonly chunks: number[]
+  count: number
+}
+
+interface Pin {
+  readonly generation: number
+  /** The removed blocks that this snapshot can read, but no later one. */
+  readonly removed: number[]
+}
+
+/**
+ * Stores the manifest's blocks outside the JavaScript heap, where millions of them do not prolong garbage collections.
+ *
+ * Blocks of similar size share a shelf. When a block leaves, the shelf's last block takes its slot, so memory never
+ * fragments. **Any change can therefore move any block**: an id stays valid, but a view of a block's bytes does not.
+ */
+export class Arena {
+  /** The number of snapshots so far. Whatever is created in a generation is visible to all later snapshots. */
+  generation = 0
+  /** The size of all chunks. */
+  bytes = 0
+  readonly #shelves = new Map<number, Shelf>()
+  readonly #chunks: (Buffer | undefined)[] = []
+  readonly #unusedChunks: number[] = []
+  /** For each id, the number of its chunk, followed by `CHUNK_BITS` bits for the slot. */
+  readonly #addresses = new NumberColumn()
+  readonly #unusedIds: number[] = []
+  #ids = 0
+  /** The open snapshots, oldest first. */
+  #pins: Pin[] = []
+  readonly #released: Pin[] = []
+
+  /** Copies a block into the arena, and returns its id. Moves no other block. */
+  add(low: Uint8Array, items: Uint8Array): number {
+    const id = this.#unusedIds.pop() ?? this.#ids++
+    this.#allocate(id, HEADER_BYTES + low.length + items.length)
+    const chunk = this.#chunkOf(id)
+    const at = this.#offsetOf(id, chunk)
+    chunk.writeUInt32LE(id, at + ID_AT)
+    chunk.writeUInt32LE(items.length, at + ITEMS_LENGTH_AT)
+    chunk.writeUIntLE(this.generation, at + GENERATION_AT, GENERATION_BYTES)
+    chunk.writeUInt16LE(low.length, at + LOW_LENGTH_AT)
+    chunk.set(low, at + HEADER_BYTES)
+    chunk.set(items, at + HEADER_BYTES + low.length)
+    return id
+  }
+
+  /** A view of the lowest key that belongs in the block. */
+  low(id: number): Buffer {
+    const chunk = this.#chunkOf(id)
+    const at = this.#offsetOf(id, chunk)
+    return chunk.subarray(at + HEADER_BYTES, itemsAt(chunk, at))
+  }
+
+  /** Compares `low(id)` with a key. */
+  compareLow(id: number, key: Uint8Array): number {
+    const chunk = this.#chunkOf(id)
+    const at = this.#offsetOf(id, chunk)
+    return compareBytes(chunk, at + HEADER_BYTES, itemsAt(chunk, at), key, 0, key.length)
+  }
+
+  /** A view of the block's items. */
+  items(id: number): Buffer {
+    const chunk = this.#chunkOf(id)
+    const at = this.#offsetOf(id, chunk)
+    const start = itemsAt(chunk, at)
+    return chunk.subarray(start, start + chunk.readUInt32LE(at + ITEMS_LENGTH_AT))
+  }
+
+  /** Implements `Splice` for a block that no snapshot can read. */
+  splice(id: number, start: number, end: number, size: number): Buffer {
+    const address = this.#addresses.get(id)
+    const chunk = this.#chunkOf(id)
+    const at = this.#offsetOf(id, chunk)
+    const first = itemsAt(chunk, at)
+    const oldLength = chunk.readUInt32LE(at + ITEMS_LENGTH_AT)
+    const length = oldLength - (end - start) + size
+    chunk.writeUInt32LE(length, at + ITEMS_LENGTH_AT)
+    if (slotBytesFor(first - at + length) === chunk.length >> CHUNK_BITS) {
+      chunk.copyWithin(first + start + size, first + end, first + oldLength)
+    } else {
+      this.#allocate(id, first - at + length)
+      const target = this.#chunkOf(id)
+      const to = this.#offsetOf(id, target)
+      chunk.copy(target, to, at, first + start)
+      chunk.copy(target, to + (first - at) + start + size, first + end, first + oldLength)
+      this.#vacate(address)
+    }
+    return this.items(id)
+  }
+
+  generationOf(id: number): number {
+    const chunk = this.#chunkOf(id)
+    return chunk.readUIntLE(this.#offsetOf(id, chunk) + GENERATION_AT, GENERATION_BYTES)
+  }
+
+  /** Whether an open snapshot can read what was created in `generation`, which must then be copied before it changes. */
+  isPinned(generation: number): boolean {
+    return generation <= (this.#pins.at(-1)?.generation ?? -1)
+  }
+
+  /** Frees a block as soon as no snapshot can read it. `lastGeneration` is that of the last snapshot that could. */
+  remove(id: number, lastGeneration = this.generation): void {
+    const pin = this.#pins.findLast(({ generation }) => generation <= lastGeneration)
+    if (pin !== undefined && this.generationOf(id) <= pin.generation) pin.removed.push(id)
+    else {
+      this.#vacate(this.#addresses.get(id))
+      this.#unusedIds.push(id)
+    }
+  }
+
+  /** Keeps the current blocks for a snapshot, until the returned function is called. */
+  pin(): () => void {
+    const pin: Pin = { generation: this.generation++, removed: [] }
+    this.#pins.push(pin)
+    return () => {
+      this.#pins = this.#pins.filter((each) => each !== pin)
+      this.#released.push(pin)
+      this.reclaim()
+    }
+  }
+
+  /** Frees some of the blocks that released snapshots have kept. A long backup leaves too many for one step. */
+  reclaim(count = RECLAIMED_MAX): void {
+    for (let left = count; left > 0 && this.#released.length > 0; left -= 1) {
+      const { removed, generation } = this.#released.at(-1) as Pin
+      const id = removed.pop()
+      if (id === undefined) this.#released.pop()
+      else this.remove(id, generation)
+    }
+  }
+
+  #chunkOf(id: number): Buffer {
+    return this.#chunks[this.#addresses.get(id) >> CHUNK_BITS] as Buffer
+  }
+
+  #offsetOf(id: number, chunk: Buffer): number {
+    return offsetIn(chunk, this.#addresses.get(id))
+  }
+
+  #allocate(id: number, bytes: number): void {
+    const slotBytes = slotBytesFor(bytes)
+    const shelf = this.#shelves.get(slotBytes) ?? { chunks: [], count: 0 }
+    if (shelf.count === shelf.chunks.length * CHUNK_SLOTS) {
+      const number = this.#unusedChunks.pop() ?? this.#chunks.length
+      this.#chunks[number] = Buffer.allocUnsafeSlow(slotBytes * CHUNK_SLOTS)
+      this.bytes += slotBytes * CHUNK_SLOTS
+      shelf.chunks.push(number)
+      this.#shelves.set(slotBytes, shelf)
+    }
+    this.#addresses.set(id, addressOf(shelf, shelf.count++))
+  }
+
+  #vacate(address: number): void {
+    const chunk = this.#chunks[address >> CHUNK_BITS] as Buffer
+    const slotBytes = chunk.length >> CHUNK_BITS
+    const shelf = this.#shelves.get(slotBytes) as Shelf
+    const last = addressOf(shelf, --shelf.count)
+    if (last !== address) {
+      const source = this.#chunks[last >> CHUNK_BITS] as Buffer
+      const from = offsetIn(source, last)
+      source.copy(chunk, offsetIn(chunk, address), from, from + slotBytes)
+      this.#addresses.set(source.readUInt32LE(from + ID_AT), address)
+    }
+    // One empty chunk remains, so that a shelf does not allocate again for its next block.
+    if (shelf.count > (shelf.chunks.length - 2) * CHUNK_SLOTS) return
+    const number = shelf.chunks.pop() as number
+    this.#chunks[number] = undefined
+    this.bytes -= chunk.length
+    this.#unusedChunks.push(number)
+  }
+}
+
+/** Rounds up to a multiple of 64 bytes. The rare blocks of very long keys share fewer shelves. */
+function slotBytesFor(bytes: number): number {
+  const unit = bytes <= 2_048 ? 64 : 1 << (28 - Math.clz32(bytes))
+  return (bytes + unit - 1) & -unit
+}
+
+function addressOf({ chunks }: Shelf, slot: number): number {
+  return ((chunks[slot >> CHUNK_BITS] as number) << CHUNK_BITS) | (slot & (CHUNK_SLOTS - 1))
+}
+
+function offsetIn(chunk: Buffer, address: number): number {
+  return (address & (CHUNK_SLOTS - 1)) * (chunk.length >> CHUNK_BITS)
+}
+
+function itemsAt(chunk: Buffer, slotAt: number): number {
+  const at = slotAt + LOW_LENGTH_AT
+  return slotAt + HEADER_BYTES + ((chunk[at] as number) | ((chunk[at + 1] as number) << 8))
+}
