@@ -9,6 +9,7 @@ import { projectRoot } from '../../test/support/commands.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
 import { DecreeStore } from './decree.ts'
 import { EtcdStore } from './etcd.ts'
+import { ledgerCommand } from './ledger.ts'
 import { PHASES, timed } from './phases.ts'
 import type { Store } from './store.ts'
 import { HEADER, Trial, type TrialOptions } from './trial.ts'
@@ -31,13 +32,13 @@ const command = new Command('npm run large-store --')
   .option('--peak-seconds <number>', 'length of the peak phase', seconds, 30)
   .option('--quiet-seconds <number>', 'how long the load runs alone before each busy phase', seconds, 15)
   .option('--rest-seconds <number>', 'pause before each phase', seconds, 5)
-const options = command.parse().opts<Options>()
-if (options.systems.includes('etcd') && etcdVersion() === null)
-  command.error('etcd is not installed (Debian: apt-get install etcd-server etcd-client). Try --systems decree.')
+  .enablePositionalOptions()
+  .addCommand(ledgerCommand)
+  .action(compare)
 
 const stores: Store[] = []
 
-async function measure(system: string): Promise<void> {
+async function measure(system: string, options: Options): Promise<void> {
   const create = async () => {
     const addresses = await freeAddresses(3)
     const checkout = system === 'decree' ? projectRoot() : system
@@ -56,7 +57,15 @@ async function measure(system: string): Promise<void> {
   }
 }
 
-const stop = stopSignal()
-console.log(HEADER)
-for (const system of options.systems)
-  await unlessStopped(stop, measure(system)).finally(() => Promise.all(stores.splice(0).map((store) => store.stop())))
+async function compare(options: Options): Promise<void> {
+  if (options.systems.includes('etcd') && etcdVersion() === null)
+    command.error('etcd is not installed (Debian: apt-get install etcd-server etcd-client). Try --systems decree.')
+  const stop = stopSignal()
+  console.log(HEADER)
+  for (const system of options.systems)
+    await unlessStopped(stop, measure(system, options)).finally(() =>
+      Promise.all(stores.splice(0).map((store) => store.stop())),
+    )
+}
+
+await command.parseAsync()

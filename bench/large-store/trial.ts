@@ -66,47 +66,12 @@ export class Trial {
     console.log(`| ${[this.name, what, result, cpu.join(' / '), memory.join(' / ')].join(' | ')} |`)
   }
 
-  /**
-   * Overwrites random keys until `work` completes, and describes the latencies. With a `rate`, latency is measured from
-   * each call's scheduled start. The benchmark exits with 1 if a call fails, or if the p99 exceeds `p99MsMax`.
-   */
-  async writeDuring(work: () => Promise<unknown>, rate?: number, p99MsMax = Number.POSITIVE_INFINITY): Promise<string> {
-    const pacer = rate === undefined ? null : new Pacer(rate)
-    const latenciesMs: number[] = []
-    const failures: unknown[] = []
-    let isRunning = true
-    const callers = closedLoop(CALLERS, async () => {
-      const dueMs = (await pacer?.turn()) ?? performance.now()
-      if (!isRunning) return false
-      try {
-        await this.store.put(...this.#entry(this.#random.below(this.options.keys)))
-        latenciesMs.push(performance.now() - dueMs)
-        return isRunning
-      } catch (error) {
-        failures.push(error)
-        // Without a pacer, a caller whose connection is broken would never yield to the event loop.
-        return isRunning && pacer !== null
-      }
-    })
-    const seconds = await secondsOf(work).finally(() => {
-      isRunning = false
-      pacer?.stop()
-    })
-    const parts = [`${seconds.toFixed(1)} s`, `${Math.round(latenciesMs.length / seconds)} writes/s`]
-    await callers
-    const sorted = Float64Array.from(latenciesMs).sort()
-    for (const [name, share] of Object.entries({ p50: 0.5, p99: 0.99, 'p99.9': 0.999, max: 1 }))
-      parts.push(`${name} ${percentile(sorted, share).toFixed(1)} ms`)
-    this.p99Ms = percentile(sorted, 0.99)
-    if (this.p99Ms > p99MsMax) {
-      parts.push(`**p99 exceeds ${p99MsMax.toFixed(1)} ms**`)
-      process.exitCode = 1
-    }
-    if (failures.length > 0) {
-      parts.push(`${failures.length} calls failed (${failures[0]})`)
-      process.exitCode = 1
-    }
-    return parts.join(', ')
+  /** Overwrites random keys until `work` completes. See `callDuring`. */
+  async writeDuring(work: () => Promise<unknown>, rate?: number, p99MsMax?: number): Promise<string> {
+    const put = () => this.store.put(...this.#entry(this.#random.below(this.options.keys)))
+    const { text, p99Ms } = await callDuring(put, work, rate, p99MsMax)
+    this.p99Ms = p99Ms
+    return text
   }
 
   /** Keys are 32 hexadecimal digits. Values are random too, so that a backup cannot compress them away. */
@@ -115,6 +80,54 @@ export class Trial {
     const rank = this.options.sorted ? n.toString(16).padStart(8, '0') : ''
     return [rank + digits.slice(rank.length, 32), digits.slice(-VALUE_BYTES)]
   }
+}
+
+/**
+ * Repeats `call` until `work` completes, and describes the latencies. With a `rate`, latency is measured from each call's
+ * scheduled start. The benchmark exits with 1 if a call fails, or if the p99 exceeds `p99MsMax`.
+ */
+export async function callDuring(
+  call: () => Promise<unknown>,
+  work: () => Promise<unknown>,
+  rate?: number,
+  p99MsMax = Number.POSITIVE_INFINITY,
+) {
+  const pacer = rate === undefined ? null : new Pacer(rate)
+  const latenciesMs: number[] = []
+  const failures: unknown[] = []
+  let isRunning = true
+  const callers = closedLoop(CALLERS, async () => {
+    const dueMs = (await pacer?.turn()) ?? performance.now()
+    if (!isRunning) return false
+    try {
+      await call()
+      latenciesMs.push(performance.now() - dueMs)
+      return isRunning
+    } catch (error) {
+      failures.push(error)
+      // Without a pacer, a caller whose connection is broken would never yield to the event loop.
+      return isRunning && pacer !== null
+    }
+  })
+  const seconds = await secondsOf(work).finally(() => {
+    isRunning = false
+    pacer?.stop()
+  })
+  const parts = [`${seconds.toFixed(1)} s`, `${Math.round(latenciesMs.length / seconds)} writes/s`]
+  await callers
+  const sorted = Float64Array.from(latenciesMs).sort()
+  for (const [name, share] of Object.entries({ p50: 0.5, p99: 0.99, 'p99.9': 0.999, max: 1 }))
+    parts.push(`${name} ${percentile(sorted, share).toFixed(1)} ms`)
+  const p99Ms = percentile(sorted, 0.99)
+  if (p99Ms > p99MsMax) {
+    parts.push(`**p99 exceeds ${p99MsMax.toFixed(1)} ms**`)
+    process.exitCode = 1
+  }
+  if (failures.length > 0) {
+    parts.push(`${failures.length} calls failed (${failures[0]})`)
+    process.exitCode = 1
+  }
+  return { text: parts.join(', '), p99Ms, calls: sorted.length }
 }
 
 export async function secondsOf(work: () => Promise<unknown>): Promise<number> {

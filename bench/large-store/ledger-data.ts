@@ -1,0 +1,145 @@
+// Writes the history of a ledger directly into a data file, which is about ten times as fast as making the transfers.
+
+import { promisify } from 'node:util'
+import type { Value } from '../../lang/index.ts'
+import { prefixesOf } from '../../lang/indexes/catalog.ts'
+import { encodeColumn } from '../../lang/indexes/entries.ts'
+import { joinKey } from '../../lang/key-parts.ts'
+import { encodeEntry } from '../../node/store/format/rows.ts'
+import { openDataFile } from '../../node/store/lmdb/data-file.ts'
+import type { RowChange } from '../../node/store/tables.ts'
+import { Random } from '../../test/support/random.ts'
+
+export const LEDGER_MODULE = `module ledger;
+key account("account", id: int): {balance: int};
+key entry("entry", id: string): {source: int, target: int, cents: int, at: int};
+key total("total"): int;
+index bySource of entry(source, at);
+index byTarget of entry(target, at);
+export program transfer(id: string, source: int, target: int, cents: int) {
+  if get entry(id) != null { abort "duplicate"; }
+  put account(source) {balance: (get account(source)?.balance ?? 0) - cents};
+  put account(target) {balance: (get account(target)?.balance ?? 0) + cents};
+  put entry(id) {source, target, cents, at: now()};
+  put total() (get total() ?? 0) + 1;
+}`
+
+export const ACCOUNTS = 100_000
+/** A transfer adds its record and two index entries. */
+export const KEYS_PER_TRANSFER = 3
+const FIRST_TRANSFER_MS = Date.UTC(2024, 0)
+/** A range has about this many neighbouring keys, and a commit fills this many ranges in turn. */
+const RANGE_KEYS = 1_000
+const RANGES_PER_COMMIT = 16
+
+export interface History {
+  readonly transfers: number
+  readonly hasOrderedIds: boolean
+}
+
+/** A random 32-bit number that depends only on the transfer and the field. */
+function draw(transfer: number, field: number): number {
+  let bits = transfer * 8 + field + 1
+  for (const factor of [0x7feb352d, 0x846ca68b]) bits = Math.imul(bits ^ (bits >>> 16), factor)
+  return (bits ^ (bits >>> 16)) >>> 0
+}
+
+const sourceOf = (n: number): number => draw(n, 4) % ACCOUNTS
+const targetOf = (n: number): number => draw(n, 5) % ACCOUNTS
+const centsOf = (n: number): number => 1 + (draw(n, 6) % 999)
+const timeOf = (n: number): bigint => BigInt(FIRST_TRANSFER_MS + 997 * n)
+const HEX = Array.from({ length: 2 ** 16 }, (_, n) => n.toString(16).padStart(4, '0'))
+
+/** An id in the form of a UUID. An ordered one begins with a counter, as version 7 does with the time. */
+function idOf(n: number, isOrdered: boolean): string {
+  const hex = (bits: number, between = '') => HEX[bits >>> 16] + between + HEX[bits & 0xffff]
+  return `${hex(isOrdered ? n : draw(n, 0))}-${hex(draw(n, 1), '-')}-${hex(draw(n, 2), '-')}${hex(draw(n, 3))}`
+}
+
+/** The arguments of the ledger's transfer number `n`. */
+export function transferOf(n: number, isOrdered: boolean) {
+  return { id: idOf(n, isOrdered), source: sourceOf(n), target: targetOf(n), cents: centsOf(n) }
+}
+
+function rowOf(key: string, value: Value): RowChange {
+  return { table: 'entries', key: Buffer.from(key), value: encodeEntry({ slot: 1, revision: 1, version: 0, value }) }
+}
+
+/** Divides the transfers' rows into ranges of keys. `shareOf` returns the approximate rank of a row, between 0 and 1. */
+function rangesOf(transfers: number, shareOf: (n: number) => number, row: (n: number) => RowChange) {
+  const firsts = new Int32Array(Math.ceil(transfers / RANGE_KEYS)).fill(-1)
+  const nexts = new Int32Array(transfers)
+  for (let n = transfers - 1; n >= 0; n -= 1) {
+    const range = Math.floor(shareOf(n) * firsts.length)
+    nexts[n] = firsts[range] as number
+    firsts[range] = n
+  }
+  return Array.from(firsts, function* (first): Generator<RowChange, undefined> {
+    for (let n = first; n >= 0; n = nexts[n] as number) yield row(n)
+  })
+}
+
+/**
+ * Each range receives its rows in the order of the transfers, so its pages split as they would in a real ledger. The ranges
+ * are filled in random order, which scatters the pages over the file. But each page is written only about once.
+ */
+function* commitsOf({ transfers, hasOrderedIds }: History): Generator<readonly RowChange[]> {
+  const keyOf = (n: number) => `entry/${idOf(n, hasOrderedIds)}`
+  const recordOf = (n: number) =>
+    new Map([
+      ['at', timeOf(n)],
+      ['cents', BigInt(centsOf(n))],
+      ['source', BigInt(sourceOf(n))],
+      ['target', BigInt(targetOf(n))],
+    ])
+  const records = rangesOf(
+    transfers,
+    (n) => (hasOrderedIds ? n / transfers : draw(n, 0) / 2 ** 32),
+    (n) => rowOf(keyOf(n), recordOf(n)),
+  )
+  const indexes = [sourceOf, targetOf].flatMap((accountOf, index) => {
+    const prefixes = Array.from(
+      { length: ACCOUNTS },
+      (_, id) => prefixesOf(index + 1).prefix + encodeColumn(BigInt(id)),
+    )
+    const entryOf = (n: number) => rowOf(`${prefixes[accountOf(n)]}${encodeColumn(timeOf(n))}${keyOf(n)}`, true)
+    return rangesOf(transfers, (n) => accountOf(n) / ACCOUNTS, entryOf)
+  })
+  const ranges = new Random(1).shuffled([...records, ...indexes])
+  for (let first = 0; first < ranges.length; first += RANGES_PER_COMMIT) {
+    const [open, rows] = [new Set(ranges.slice(first, first + RANGES_PER_COMMIT)), [] as RowChange[]]
+    while (open.size > 0) {
+      for (const range of open) {
+        const { value } = range.next()
+        if (value === undefined) open.delete(range)
+        else rows.push(value)
+      }
+    }
+    yield rows
+  }
+  const balances = new Map<number, number>()
+  const add = (account: number, cents: number) => balances.set(account, (balances.get(account) ?? 0) + cents)
+  for (let n = 0; n < transfers; n += 1) {
+    add(sourceOf(n), -centsOf(n))
+    add(targetOf(n), centsOf(n))
+  }
+  yield Array.from(balances, ([id, cents]) => rowOf(joinKey(['account', id]), new Map([['balance', BigInt(cents)]])))
+  yield [rowOf('total', BigInt(transfers))]
+}
+
+/** Adds the history to a node that was stopped cleanly, and that contains only the deployed module. */
+export async function writeHistory(directory: string, history: History): Promise<void> {
+  const { file, tables } = await openDataFile(directory, {}, (failure) => {
+    throw failure
+  })
+  const commit = promisify(tables.commit.bind(tables))
+  let previous = Promise.resolve()
+  for (const rows of commitsOf(history)) {
+    // Prepare this commit while lmdb's thread writes the previous one.
+    const current = commit(rows)
+    await previous
+    previous = current
+  }
+  await previous
+  await file.close()
+}
