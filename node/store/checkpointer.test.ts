@@ -248,8 +248,30 @@ describe('a checkpointer', () => {
 
     it('hurries before writes have to wait', () => {
       const { bench, checkpointer, write } = resting()
-      write(51, 60)
+      write(51, 64)
       expect([bench.commits.length, bench.timers.size, checkpointer.isHolding]).toEqual([4, 0, false])
+    })
+
+    it('catches up with a small lag by one slice, instead of a burst', () => {
+      const { bench, write } = resting()
+      write(51, 56)
+      expect([bench.commits.length, bench.timers.size]).toEqual([1, 0])
+    })
+
+    it('accepts a bounded amount of additional writes while the data file is being checked', () => {
+      const { bench, checkpointer, write } = resting()
+      const integrity = { isMending: true }
+      Object.assign(bench.tables, { integrity })
+      write(51, 199)
+      write(200, 200)
+      expect(checkpointer.isHolding).toBe(false)
+      integrity.isMending = false
+      write(201, 205)
+      expect(checkpointer.isHolding).toBe(false)
+      integrity.isMending = true
+      write(206, 300)
+      write(301, 301)
+      expect(checkpointer.isHolding).toBe(true)
     })
 
     it('hurries if a caller needs a checkpoint', () => {

@@ -33,8 +33,8 @@ export interface CheckpointerOptions {
    */
   readonly checkpointRecords: number
   /**
-   * Maximum number of rows in a slice. A slice is the part of a checkpoint that is encoded and written in one turn of
-   * the event loop. The default is 200 rows, which take about 0.5 ms to process.
+   * Maximum number of rows in a slice. A slice is the part of a checkpoint that is encoded and committed in one
+   * step. The default is 200 rows, which take 0.5 to 3 ms to process.
    */
   readonly sliceRows: number
   /** A slice ends when it reaches this many bytes, even if it has fewer than `sliceRows` rows. Default 128 KiB. */
@@ -70,6 +70,15 @@ const LOAD_DEFERRED_MAX = 1.25
 /** Each changed row raises the `checkpointRecords` threshold by this much, because larger checkpoints cost more. */
 const RECORDS_PER_ROW = 10
 
+/** How many milliseconds a checkpoint that is behind may spend on slices before it yields to the event loop. */
+const SLICES_MS_MAX = 10
+
+/**
+ * No checkpoint advances while the data file is being checked, which takes a minute if it is large. Writes may then exceed
+ * their usual bound by this multiple of `checkpointBytes` or `checkpointRows`.
+ */
+const LOAD_EXCUSED_MAX = 4
+
 interface QueuedWrite {
   readonly record: Uint8Array
   readonly durable: () => void
@@ -87,7 +96,11 @@ interface RunningCheckpoint {
   readonly position: LogPosition
   readonly slices: Iterator<readonly RowChange[]>
   readonly requests: readonly CheckpointRequest[]
+  /** The rows that were passed to the tables, and those of them that are durable. */
+  rowsSubmitted: number
   rowsWritten: number
+  /** The load that had accumulated when the data file was last being checked. See `LOAD_EXCUSED_MAX`. */
+  excusedLoad: number
   underWay: number
   isDue: boolean
   /** Ends the rest between two slices. Null unless the checkpoint is resting. */
@@ -96,7 +109,7 @@ interface RunningCheckpoint {
 
 /**
  * Persists a `StateOverlay`. Writes are first made durable in the log. A **checkpoint** later copies them to the tables in
- * the background, one slice per turn of the event loop.
+ * the background, in slices.
  *
  * A checkpoint freezes the overlay's content at a moment when every write is durable. Later changes are kept separately
  * in memory. The checkpoint writes the frozen rows in any order. It finishes by writing the state record, which
@@ -107,8 +120,9 @@ interface RunningCheckpoint {
  * change that is not idempotent is committed together with the state record.
  *
  * While clients are active, a checkpoint rests between slices, because a burst of commits would delay the log's syncs.
- * It hurries if it falls behind the new writes, and those are throttled if it still cannot keep up. This limits memory to
- * about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
+ * It also keeps pace with the new writes: each of them makes a proportional number of rows due, so that all writers are slowed
+ * alike. Writes are held only if the disk cannot keep up. This limits memory to about twice `checkpointRows` rows, and the log
+ * to about twice `checkpointBytes`.
  */
 export class Checkpointer {
   readonly overlay: StateOverlay
@@ -121,6 +135,7 @@ export class Checkpointer {
   readonly #host: CheckpointerHost
   readonly #options: CheckpointerOptions
   readonly #mergeBudget: TimeBudget
+  readonly #slicesBudget: TimeBudget
   readonly #pacer = new Pacer()
   #storeId: Uint8Array
   #log: WriteAheadLog | null = null
@@ -161,6 +176,7 @@ export class Checkpointer {
     this.#host = host
     this.#options = { ...CHECKPOINTER_DEFAULTS, ...options }
     this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
+    this.#slicesBudget = new TimeBudget(SLICES_MS_MAX, host.workClock)
     this.recovered = recovered
     this.overlay = this.recovered.overlay
     this.overlay.listChangedKeys(this.#options.changedKeysBytes)
@@ -307,13 +323,20 @@ export class Checkpointer {
   /** Whether new writes must wait for the running checkpoint to catch up. */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
-    return pass !== null && this.#load() > 0.25 + 0.75 * progressOf(pass)
+    if (pass === null) return false
+    if (this.#tables.integrity?.isMending === true) pass.excusedLoad = Math.min(LOAD_EXCUSED_MAX, this.#load())
+    return this.#load() - pass.excusedLoad > 0.25 + 0.75 * shareOf(pass, pass.rowsWritten)
   }
 
-  /** Whether a caller or the next checkpoint is waiting for this one, or new writes could soon be throttled. */
+  /** Whether a caller or the next checkpoint is waiting for this one, or it is behind the new writes. */
   #mustHurry(pass: RunningCheckpoint): boolean {
     const isAwaited = pass.requests.some(isUrgent) || this.#checkpointRequests.some(isUrgent)
-    return isAwaited || this.#isDue || this.#load() > 0.05 + 0.6 * progressOf(pass)
+    return isAwaited || this.#isDue || this.#isBehind(pass)
+  }
+
+  /** The schedule ends shortly before the next checkpoint is due. Slices in flight count, or each lag would cause a burst. */
+  #isBehind(pass: RunningCheckpoint): boolean {
+    return this.#load() > 0.02 + 0.88 * shareOf(pass, pass.rowsSubmitted)
   }
 
   /**
@@ -371,7 +394,9 @@ export class Checkpointer {
       position,
       slices,
       requests,
+      rowsSubmitted: 0,
       rowsWritten: 0,
+      excusedLoad: 0,
       underWay: 0,
       isDue: false,
       wake: null,
@@ -384,21 +409,27 @@ export class Checkpointer {
     pass.isDue = true
     this.#host.soon(() => {
       pass.isDue = false
-      this.#step(pass)
+      const budget = this.#slicesBudget.renew()
+      while (this.#step(pass) && this.#isBehind(pass)) if (budget.charge()) break
     })
   }
 
-  #step(pass: RunningCheckpoint): void {
-    if (this.#hasEnded || pass.wake !== null) return
-    if (pass.underWay >= (this.#mustHurry(pass) ? this.#options.slicesMax : 1)) return
+  /** Commits the next slice if it is due, and returns whether it did so. */
+  #step(pass: RunningCheckpoint): boolean {
+    if (this.#hasEnded || pass.wake !== null) return false
+    if (pass.underWay >= (this.#mustHurry(pass) ? this.#options.slicesMax : 1)) return false
     const startedMs = this.#host.nowMs()
     const slice = pass.slices.next()
     if (slice.done) {
       if (pass.underWay === 0) this.#finish(pass)
-      return
+      return false
     }
-    if (slice.value.length === 0) return this.#stepSoon(pass)
+    if (slice.value.length === 0) {
+      this.#stepSoon(pass)
+      return false
+    }
     pass.underWay += 1
+    pass.rowsSubmitted += slice.value.length
     this.#commit(slice.value, () => {
       pass.underWay -= 1
       pass.rowsWritten += slice.value.length
@@ -408,6 +439,7 @@ export class Checkpointer {
       else this.#rest(pass, restMs)
     })
     this.#stepSoon(pass)
+    return true
   }
 
   #rest(pass: RunningCheckpoint, ms: number): void {
@@ -460,9 +492,9 @@ export class Checkpointer {
 
 const isUrgent = (request: CheckpointRequest): boolean => request.isUrgent()
 
-/** The result is capped at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not. */
-function progressOf({ rowsWritten, checkpoint }: RunningCheckpoint): number {
-  return Math.min(1, rowsWritten / Math.max(1, checkpoint.size))
+/** The result is capped at 1, because `rows` includes deletions of obsolete tombstones and `size` does not. */
+function shareOf({ checkpoint }: RunningCheckpoint, rows: number): number {
+  return Math.min(1, rows / Math.max(1, checkpoint.size))
 }
 
 /** The state that was recovered from disk when the store was opened. */
