@@ -12,16 +12,17 @@ it.each([
   { fact: REPAIRS, nodes: 3, pageBytes: 16_384, trials: rounds(12, 2) },
   { fact: REPAIRS, nodes: 3, pageBytes: 65_536, trials: rounds(12, 2) },
   { fact: `${REPAIRS}'s header or free list`, nodes: 3, pageBytes: 4096, metadata: true, trials: rounds(20, 3) },
+  { fact: `${REPAIRS} in three places at once`, nodes: 3, pageBytes: 4096, places: 3, trials: rounds(20, 3) },
   { fact: 'a damaged single node gives no wrong answer', nodes: 1, pageBytes: 4096, trials: rounds(20, 3) },
 ])('$fact, with pages of $pageBytes bytes', { timeout: CAMPAIGN_MS }, async (options) => {
   let live = 0
-  for await (const { isFailure, description, damage } of runCampaign({
+  for await (const { isFailure, description, damages } of runCampaign({
     ...options,
     seed: 1,
     checkout: projectRoot(),
   })) {
     expect(isFailure, description).toBe(false)
-    if (damage?.isLive) live += 1
+    if (damages.some(({ isLive }) => isLive)) live += 1
   }
   expect(live).toBeGreaterThanOrEqual(options.trials / 2)
 })

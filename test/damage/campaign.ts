@@ -38,6 +38,8 @@ export interface CampaignOptions {
   readonly pageBytes: number
   /** Aims only at the data file's header and free list. */
   readonly metadata?: boolean
+  /** The number of places that each trial damages at once. Default 1. */
+  readonly places?: number
   /** The built checkout whose servers are tested. */
   readonly checkout: string
 }
@@ -45,8 +47,8 @@ export interface CampaignOptions {
 export interface Trial {
   readonly outcome: Outcome
   readonly isFailure: boolean
-  /** Undefined if the trial failed before its damage, which points to the damage of an earlier trial. */
-  readonly damage: Damage | undefined
+  /** Empty if the trial failed before its damage, which points to the damage of an earlier trial. */
+  readonly damages: readonly Damage[]
   readonly description: string
 }
 
@@ -58,7 +60,7 @@ interface Stage {
 
 /** Runs the trials, and yields each result. Consecutive trials share a cluster as long as it recovers and keeps its page size. */
 export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Trial> {
-  const { trials, seed, nodes, pageBytes, metadata = false, checkout } = options
+  const { trials, seed, nodes, pageBytes, checkout } = options
   for (let done = 0; done < trials; ) {
     const random = new Random(seed).stream(`cluster ${done}`)
     await using cluster = new SupervisedCluster(await freeAddresses(nodes), join(checkout, 'dist/node/main.js'))
@@ -76,7 +78,7 @@ export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Tri
     await cluster.until('the first checkpoint', () => cluster.checkSound())
     for (const end = Math.min(trials, done + TRIALS_PER_CLUSTER); done < end; ) {
       done += 1
-      const trial = await runTrial({ cluster, workload, victim }, new Random(seed).stream(`trial ${done}`), metadata)
+      const trial = await runTrial({ cluster, workload, victim }, new Random(seed).stream(`trial ${done}`), options)
       yield trial
       if (!RECOVERIES.some((outcome) => outcome === trial.outcome)) break
       if (pageSizeIn(cluster.dataDirectory(victim)) !== pageBytes) break
@@ -84,7 +86,11 @@ export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Tri
   }
 }
 
-async function runTrial(stage: Stage, random: Random, aimsAtMetadata: boolean): Promise<Trial> {
+async function runTrial(
+  stage: Stage,
+  random: Random,
+  { metadata = false, places = 1 }: CampaignOptions,
+): Promise<Trial> {
   const { cluster, workload, victim } = stage
   const directory = cluster.dataDirectory(victim)
   const other = cluster.addresses.find((address) => address !== victim) ?? victim
@@ -93,7 +99,7 @@ async function runTrial(stage: Stage, random: Random, aimsAtMetadata: boolean): 
   const logStart = cluster.output(victim).length
   const hasLoggedDamage = () => /damage|repair|truncated|lacks/.test(cluster.output(victim).slice(logStart))
   let files: Files = new Map()
-  let damage: Damage | undefined
+  let damages: readonly Damage[] = []
   let outcome: Outcome
   let reason = ''
   cluster.strays.length = 0
@@ -115,15 +121,15 @@ async function runTrial(stage: Stage, random: Random, aimsAtMetadata: boolean): 
     else await cluster.halt(victim, state === 'killed' ? 'SIGKILL' : 'SIGTERM')
     files = readFiles(directory)
     const live = [...tableRegions(files), ...(state === 'stopped' ? [] : logRegions(files, checkpointed))]
-    const targets = live.filter(({ part }) => !aimsAtMetadata || /^(meta|free) /.test(part))
-    damage = drawDamage(random, files, [earlier, checkpointed], targets)
-    applyDamage(directory, damage)
+    const targets = live.filter(({ part }) => !metadata || /^(meta|free) /.test(part))
+    damages = Array.from({ length: places }, () => drawDamage(random, files, [earlier, checkpointed], targets))
+    for (const damage of damages) applyDamage(directory, damage)
     if (isRunning) cluster.signal(victim, 'SIGCONT')
     else cluster.start(victim)
 
     await workload.run(10)
     // A node reads its log only at startup, and the next checkpoint would make the damaged frames obsolete.
-    if (isRunning && damage.target.file.startsWith('journal')) {
+    if (isRunning && damages.some(({ target }) => target.file.startsWith('journal'))) {
       await cluster.halt(victim)
       cluster.start(victim)
     }
@@ -134,9 +140,9 @@ async function runTrial(stage: Stage, random: Random, aimsAtMetadata: boolean): 
     reason = `: ${message}${cause instanceof Error ? ` (${cause.message})` : ''}`
   }
   const isFailure = FAILURES.some((failure) => failure === outcome)
-  const summary = `${state}, ${damage === undefined ? 'before the damage' : describeDamage(damage)}: ${outcome}`
-  const description = isFailure ? `${summary}${reason}; see ${saveEvidence(stage, files, damage)}` : summary
-  return { outcome, isFailure, damage, description }
+  const summary = `${state}, ${damages.map(describeDamage).join(', ') || 'before the damage'}: ${outcome}`
+  const description = isFailure ? `${summary}${reason}; see ${saveEvidence(stage, files, damages)}` : summary
+  return { outcome, isFailure, damages, description }
 }
 
 /** Checks all data, before and after the victim has recovered. `id` is the victim's id before the damage. */
@@ -183,7 +189,7 @@ async function classifyError({ cluster, workload, victim }: Stage, error: unknow
 }
 
 /** Saves the logs, and the victim's files just before and after the damage. Returns the directory that holds them. */
-function saveEvidence({ cluster, victim }: Stage, files: Files, damage: Damage | undefined): string {
+function saveEvidence({ cluster, victim }: Stage, files: Files, damages: readonly Damage[]): string {
   const directory = mkdtempSync(join(tmpdir(), 'decree-damage-'))
   const save = (name: string, content: string | Buffer) => {
     mkdirSync(dirname(join(directory, name)), { recursive: true })
@@ -193,6 +199,6 @@ function saveEvidence({ cluster, victim }: Stage, files: Files, damage: Damage |
     save(`${address === victim ? 'victim' : address}.log`, cluster.output(address))
   save('exits.log', cluster.strays.join('\n'))
   for (const [name, bytes] of files) for (const copy of ['before', 'after']) save(join(copy, name), bytes)
-  if (damage !== undefined) applyDamage(join(directory, 'after'), damage)
+  for (const damage of damages) applyDamage(join(directory, 'after'), damage)
   return directory
 }

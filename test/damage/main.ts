@@ -22,6 +22,7 @@ const command = new Command('damage')
     (text) => Number(oneOf(PAGE_SIZES.map(String))(text)),
     4096,
   )
+  .option('--places <count>', 'number of places that each trial damages at once', wholeNumber(1, 100), 1)
   .option('--metadata', "aim at the data file's header and free list")
   .option('--checkout <directory>', 'run the servers of another built checkout', parseDirectory)
   .allowExcessArguments(false)
@@ -39,17 +40,20 @@ for await (const trial of runCampaign(options)) {
   trials.push(trial)
   printLine(`${trial.isFailure ? 'FAILED ' : ''}trial ${trials.length}: ${trial.description}`)
 }
-printCounts('damage', ({ damage }) => damage?.kind)
-printCounts('places', ({ damage }) => damage?.target.part)
-printCounts('tables', ({ damage }) => damage?.target.table)
-printCounts('outcomes', ({ outcome }) => outcome)
-const live = trials.filter(({ damage }) => damage?.isLive).length
+printCounts('damage', ({ damages }) => damages.map((damage) => damage.kind))
+printCounts('places', ({ damages }) => damages.map((damage) => damage.target.part))
+printCounts('tables', ({ damages }) => damages.map((damage) => damage.target.table))
+printCounts('outcomes', ({ outcome }) => [outcome])
+const live = trials.filter(({ damages }) => damages.some(({ isLive }) => isLive)).length
 const failed = trials.filter(({ isFailure }) => isFailure).length
 printLine(`seed ${options.seed}: ${trials.length} trials, ${live} hit live data, ${failed} failed`)
 process.exit(stop.aborted ? 130 : Math.min(failed, 1))
 
-function printCounts(title: string, nameOf: (trial: Trial) => string | undefined): void {
-  const names = trials.flatMap((trial) => nameOf(trial) ?? []).sort()
+function printCounts(title: string, namesOf: (trial: Trial) => readonly (string | undefined)[]): void {
+  const names = trials
+    .flatMap(namesOf)
+    .filter((name) => name !== undefined)
+    .sort()
   const counts = [...new Set(names)].map((name) => `${name} ${names.filter((other) => other === name).length}`)
   printLine(`${title}: ${counts.join(', ')}`)
 }

@@ -131,6 +131,18 @@ export const ROW_FAULTS: readonly Fault[] = [
     },
   },
   {
+    name: 'manifest and rows damaged',
+    strike: (world, random) => {
+      const machine = random.pick(world.machines)
+      if (machine.engine === null || machine.disk.rowFile === null || !mayLoseStore(world, machine)) return false
+      machine.crash()
+      world.schedule.after(random.between(5, 500), () => machine.start())
+      return (['entries', 'manifest'] as const).every((table) =>
+        damageRows(world, machine, random.pick(ROW_DAMAGES.slice(0, 4)), random, table),
+      )
+    },
+  },
+  {
     name: 'copies lost or delayed',
     strike: ({ machines, schedule }, random) => {
       const { damage } = random.pick(machines)

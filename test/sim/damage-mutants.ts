@@ -16,6 +16,12 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   ),
   mutant('manifest trusted without its summary', 'node/store/checked/loading.ts', ' && listed.summary === summary', ''),
   // Damage is local.
+  mutant(
+    'one bad row prevents the repair of a block',
+    'node/store/checked/reconcile.ts',
+    'of attempts(disputes)',
+    'of [disputes]',
+  ),
   mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
   mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),
   // A damaged node does not lead while a sound node can.

@@ -106,6 +106,8 @@ export class MachineDamage {
   }
 
   onOpened(): void {
+    if (this.#machine.disk.rowFile?.hasUnrelatedFaults === true)
+      this.#world.witness.record('manifest repaired beside a damaged row')
     if (this.#loss?.type === 'log tail') this.#fail('started although its log has lost synced frames')
   }
 
@@ -125,6 +127,8 @@ export class MachineDamage {
     const machine = this.#machine
     // A running node holds its vital rows in memory, so their damage is no reason to stop.
     if (machine.store !== null && !this.isReverted) return false
+    if (error.message.includes('contradict its manifest') && machine.disk.rowFile?.hasUnrelatedFaults === true)
+      this.#fail('could not start because of unrelated faults')
     this.#world.note(`${machine.name} is corrupt: ${error.message}`)
     if (error.message.includes('was synced up to')) witness.record('lost log tail detected by the sync mark')
     if (machine.store !== null) witness.record('reverted disk detected by a peer')

@@ -62,7 +62,7 @@ export class SimRowFile {
         }, done),
     }
     const { changes, ...loaded } = runToCompletion(loadManifest(place, (table) => this.#rows(table)))
-    // A rebuilt manifest replaces all blocks. The node cannot see the hidden ones, so we delete them on its behalf.
+    // A repair replaces the damaged blocks. The node cannot see the hidden ones, so we delete them on its behalf.
     const obsolete =
       changes.length === 0 ? [] : this.unreadable('manifest').filter((key) => this.#read('manifest', key) === undefined)
     const deletions = obsolete.map(
@@ -121,6 +121,21 @@ export class SimRowFile {
   /** The keys of the entries or sessions that the node has stored as `UNKNOWN_ROW`, because their content is unknown. */
   blank(table: FileTable): readonly string[] {
     return [...this.#blank[table].keys()]
+  }
+
+  /**
+   * Whether blocks of the manifest are lost, and rows of other tables are lost too. The manifest can then be repaired,
+   * although the rows contradict it.
+   */
+  get hasUnrelatedFaults(): boolean {
+    const isLost = (table: FileTable) =>
+      [...this.#wrong[table]].every(
+        ([key, value]) => !value || verifyChecksum(table, Buffer.from(key, 'latin1'), value) === null,
+      )
+    const damaged = TABLES.filter((table) => this.unreadable(table).length > 0)
+    const unlisted = this.unreadable('manifest').map((key) => TABLES[key.charCodeAt(0)])
+    const isUnrelated = damaged.every((table) => table !== 'state' && !unlisted.includes(table))
+    return damaged.length > 0 && unlisted.length > 0 && isUnrelated && FILE_TABLES.every(isLost)
   }
 
   /** Whether a deleted row of the table has reappeared. */

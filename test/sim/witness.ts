@@ -168,6 +168,7 @@ export const WITNESSES = [
   'stopped node damaged',
   'several nodes damaged at once',
   'damaged row detected',
+  'manifest repaired beside a damaged row',
   'damaged row replaced on a running node',
   'row repaired while all other members had gaps',
   'damaged leader replaced',
