@@ -1,4 +1,4 @@
-// Writes the history of a ledger directly into a data file, which is about ten times as fast as making the transfers.
+// Writes the history of a ledger directly into a data file, which is much faster than making the transfers.
 
 import { promisify } from 'node:util'
 import type { Value } from '../../lang/index.ts'
@@ -28,8 +28,8 @@ export const ACCOUNTS = 100_000
 /** A transfer adds its record and two index entries. */
 export const KEYS_PER_TRANSFER = 3
 const FIRST_TRANSFER_MS = Date.UTC(2024, 0)
-/** A range has about this many neighbouring keys, and a commit fills this many ranges in turn. */
-const RANGE_KEYS = 1_000
+/** A range has about this many neighbouring keys, and a commit fills this many ranges. */
+const RANGE_KEYS = 300
 const RANGES_PER_COMMIT = 16
 
 export interface History {
@@ -48,12 +48,17 @@ const sourceOf = (n: number): number => draw(n, 4) % ACCOUNTS
 const targetOf = (n: number): number => draw(n, 5) % ACCOUNTS
 const centsOf = (n: number): number => 1 + (draw(n, 6) % 999)
 const timeOf = (n: number): bigint => BigInt(FIRST_TRANSFER_MS + 997 * n)
-const HEX = Array.from({ length: 2 ** 16 }, (_, n) => n.toString(16).padStart(4, '0'))
+const ID = Buffer.from('00000000-0000-0000-0000-000000000000')
+const DIGIT_OFFSETS = [...ID.keys()].filter((at) => ID[at] === ID[0])
 
 /** An id in the form of a UUID. An ordered one begins with a counter, as version 7 does with the time. */
 function idOf(n: number, isOrdered: boolean): string {
-  const hex = (bits: number, between = '') => HEX[bits >>> 16] + between + HEX[bits & 0xffff]
-  return `${hex(isOrdered ? n : draw(n, 0))}-${hex(draw(n, 1), '-')}-${hex(draw(n, 2), '-')}${hex(draw(n, 3))}`
+  for (let word = 0; word < 4; word += 1) {
+    const bits = word === 0 && isOrdered ? n : draw(n, word)
+    for (let digit = 0; digit < 8; digit += 1)
+      ID[DIGIT_OFFSETS[8 * word + digit] as number] = '0123456789abcdef'.charCodeAt((bits >>> (28 - 4 * digit)) & 15)
+  }
+  return ID.toString('latin1')
 }
 
 /** The arguments of the ledger's transfer number `n`. */
@@ -74,8 +79,10 @@ function rangesOf(transfers: number, shareOf: (n: number) => number, row: (n: nu
     nexts[n] = firsts[range] as number
     firsts[range] = n
   }
-  return Array.from(firsts, function* (first): Generator<RowChange, undefined> {
-    for (let n = first; n >= 0; n = nexts[n] as number) yield row(n)
+  return Array.from(firsts, (first) => () => {
+    const rows: RowChange[] = []
+    for (let n = first; n >= 0; n = nexts[n] as number) rows.push(row(n))
+    return rows
   })
 }
 
@@ -106,17 +113,8 @@ function* commitsOf({ transfers, hasOrderedIds }: History): Generator<readonly R
     return rangesOf(transfers, (n) => accountOf(n) / ACCOUNTS, entryOf)
   })
   const ranges = new Random(1).shuffled([...records, ...indexes])
-  for (let first = 0; first < ranges.length; first += RANGES_PER_COMMIT) {
-    const [open, rows] = [new Set(ranges.slice(first, first + RANGES_PER_COMMIT)), [] as RowChange[]]
-    while (open.size > 0) {
-      for (const range of open) {
-        const { value } = range.next()
-        if (value === undefined) open.delete(range)
-        else rows.push(value)
-      }
-    }
-    yield rows
-  }
+  for (let first = 0; first < ranges.length; first += RANGES_PER_COMMIT)
+    yield ranges.slice(first, first + RANGES_PER_COMMIT).flatMap((rowsOf) => rowsOf())
   const balances = new Map<number, number>()
   const add = (account: number, cents: number) => balances.set(account, (balances.get(account) ?? 0) + cents)
   for (let n = 0; n < transfers; n += 1) {

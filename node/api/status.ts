@@ -97,6 +97,8 @@ export interface ProcessStatus {
   readonly filesReserved: number
   /** Memory still available to the process. */
   readonly freeMemoryBytes: number
+  /** The size that the machine or container lets the process reach. */
+  readonly memoryMaxBytes: number
   readonly settings: SettingsStatus
   /** Null if TLS is disabled. */
   readonly tls: TlsStatus | null

@@ -33,16 +33,19 @@ export function ownMemoryBytes(): number {
 }
 
 /**
- * Returns how many more bytes this process can allocate. This is the smallest of:
- * - The machine's free memory. The operating system's caches count as free.
- * - The room left under the process's memory limit, such as a container's limit.
- * - The room left under the JavaScript heap limit (`--max-old-space-size`).
+ * Returns the size that this process can reach, given the machine's free memory and any limit, such as a container's. The
+ * operating system's caches count as free.
  */
-export function freeMemoryBytes(): number {
+export function memoryMaxBytes(ownBytes = ownMemoryBytes()): number {
   // `constrainedMemory` returns 0 if there is no limit or the limit is unknown.
-  const limit = constrainedMemory() || Number.POSITIVE_INFINITY
+  return Math.min(ownBytes + freemem(), constrainedMemory() || Number.POSITIVE_INFINITY)
+}
+
+/** Returns how much this process can allocate before it reaches `memoryMaxBytes` or the limit of the JavaScript heap. */
+export function freeMemoryBytes(): number {
+  const ownBytes = ownMemoryBytes()
   const { heap_size_limit: heapMax, used_heap_size: heap } = getHeapStatistics()
-  return Math.max(0, Math.min(freemem(), limit - ownMemoryBytes(), heapMax - heap))
+  return Math.max(0, Math.min(memoryMaxBytes(ownBytes) - ownBytes, heapMax - heap))
 }
 
 function readFileOrEmpty(file: string): string {

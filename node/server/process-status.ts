@@ -1,6 +1,6 @@
 import type { ProcessStatus } from '../api/index.ts'
 import { clientsMax, type ListenerTlsOptions, reservedDescriptors } from '../connections/index.ts'
-import { freeMemoryBytes } from '../runtime/process-memory.ts'
+import { freeMemoryBytes, memoryMaxBytes } from '../runtime/process-memory.ts'
 import type { Settings } from '../settings/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import type { Extensions } from './extensions.ts'
@@ -25,6 +25,7 @@ export function processStatus(
     filesMax,
     filesReserved: reservedDescriptors(addresses.length),
     freeMemoryBytes: freeMemoryBytes(),
+    memoryMaxBytes: memoryMaxBytes(),
     tls: protection && { optional: protection.isOptional, expiresMs: protection.identity.expiresMs },
     settings: {
       nodeIps: addresses,

@@ -25,6 +25,7 @@ export const FINDINGS = {
   'audit-incomplete': 'attention',
   'disk-slow': 'attention',
   'memory-low': 'attention',
+  'memory-outgrown': 'attention',
   'connections-low': 'attention',
   'clock-off': 'attention',
   'time-ahead': 'attention',

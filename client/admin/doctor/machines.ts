@@ -9,6 +9,8 @@ import { earlierStatus, type Rule, runningMembers } from './view.ts'
  * compiled programs.
  */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
+/** Warn when a node uses this fraction of its memory. Backups, repairs and the page cache need the rest. */
+const MEMORY_WARNING_FRACTION = 0.7
 /** Warn when a node has used this fraction of its connection limit. */
 const CONNECTIONS_WARNING_FRACTION = 0.9
 /** How long a loss in the audit log is reported. */
@@ -161,6 +163,24 @@ export const lowMemory: Rule = (view) =>
       remedy:
         'Find out what is using the memory on that machine and stop or move it, or add memory to the machine or container. If the node runs with --max-old-space-size, also raise that.',
       commands: ['ps aux --sort=-rss | head'],
+    }
+  })
+
+/** A large store needs more notice than `lowMemory` provides, because moving it to a larger machine takes time. */
+export const outgrownMemory: Rule = (view) =>
+  runningMembers(view).flatMap(({ address, process, held }) => {
+    const maxBytes = process?.memoryMaxBytes ?? 0
+    if (held === undefined || maxBytes === 0 || held.memoryBytes < MEMORY_WARNING_FRACTION * maxBytes) return []
+    return {
+      code: 'memory-outgrown',
+      nodes: [address],
+      observed: `${address} uses ${sizeText(held.memoryBytes)} of the ${sizeText(maxBytes)} of memory that are available to it.`,
+      effect:
+        'A node keeps all keys in memory, including index entries, and needs more during a backup or a repair. At the limit, ' +
+        'the system kills the node, which may then be unable to start.',
+      remedy:
+        `Give the machine or container at least ${sizeText(2 * held.memoryBytes)}, one node at a time, or delete keys or unused ` +
+        'indexes. See "Sizing" in docs/operating/deployment.md.',
     }
   })
 

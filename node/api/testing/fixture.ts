@@ -57,6 +57,7 @@ export const STATUS: NodeStatus = {
     filesMax: 1_024,
     filesReserved: 96,
     freeMemoryBytes: 2 ** 30,
+    memoryMaxBytes: 2 ** 32,
     tls: { optional: true, expiresMs: 1_900_000_000_000 },
     deletedFiles: { timeMs: 1_800_000_000_000, saved: false, why: 'no room' },
     settings: {

@@ -105,6 +105,13 @@ export const MACHINE_CASES = {
       commands: [/^ps /],
     },
   ],
+  'memory-outgrown': [
+    {
+      servers: healthy({ [B]: { held: { ...WITH_TOMBSTONES, tombstones: 0, memoryBytes: 3 * 2 ** 30 } } }),
+      fragments: [`${B} uses 3 GiB of the 4 GiB`, 'at least 6 GiB'],
+      nodes: [B],
+    },
+  ],
   'connections-low': [
     {
       servers: healthy({ [B]: { process: { clients: 840 } } }),

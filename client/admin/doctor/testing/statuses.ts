@@ -91,6 +91,7 @@ const PROCESS = (addresses: readonly string[]): ProcessStatus => ({
   filesMax: 1_024,
   filesReserved: 96,
   freeMemoryBytes: 2 ** 31,
+  memoryMaxBytes: 2 ** 32,
   settings: settings(addresses),
   tls: undefined,
   deletedFiles: undefined,
