@@ -64,9 +64,15 @@ export function parsePage(number: number, bytes: Buffer, commit: bigint): Page |
 }
 
 export function isSorted({ bytes, nodes }: Page): boolean {
+  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   for (let index = 1; index < nodes.length; index += 1) {
-    const node = nodes[index] as number
-    if (compareKey(bytes, nodes[index - 1] as number, bytes, node + NODE_BYTES, keyEnd(bytes, node)) >= 0) return false
+    const aEnd = keyEnd(bytes, nodes[index - 1] as number)
+    const bEnd = keyEnd(bytes, nodes[index] as number)
+    let a = (nodes[index - 1] as number) + NODE_BYTES
+    let b = (nodes[index] as number) + NODE_BYTES
+    // Neighbouring keys have long common prefixes.
+    for (; a + 4 <= aEnd && b + 4 <= bEnd && words.getInt32(a, true) === words.getInt32(b, true); b += 4) a += 4
+    if (compareBytes(bytes, a, aEnd, bytes, b, bEnd) >= 0) return false
   }
   return true
 }
