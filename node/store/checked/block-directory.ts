@@ -9,7 +9,13 @@ interface Page {
   /** The lower bound of the page's first block, with one character per byte. */
   readonly low: string
   readonly generation: number
-  readonly ids: Int32Array
+  /** The number of leading bytes that the lower bounds of all the page's blocks have in common. */
+  readonly shared: number
+  /**
+   * For each block, its id and its **head**: the four bytes of its lower bound that follow the shared ones. Heads decide most
+   * comparisons, each of which would otherwise cost several cache misses in the arena.
+   */
+  readonly pairs: Int32Array
   length: number
 }
 
@@ -40,7 +46,7 @@ export class BlockDirectory {
   }
 
   idAt(position: number): number {
-    return this.#pageAt(position).ids[indexOf(position)] as number
+    return this.#pageAt(position).pairs[2 * indexOf(position)] as number
   }
 
   get last(): number {
@@ -73,36 +79,51 @@ export class BlockDirectory {
     let page = 0
     for (let step = 1 << (31 - Math.clz32(pages.length)); step > 0; step >>= 1)
       if (page + step < pages.length && (pages[page + step] as Page).low <= text) page += step
-    const { ids, length } = pages[page] as Page
+    return (page << PAGE_BITS) | this.#findIn(pages[page] as Page, key)
+  }
+
+  #findIn({ low, shared, pairs, length }: Page, key: Uint8Array): number {
+    if (commonLength(low, key) < shared) return length - 1
+    const head = headOf(key, shared)
     let index = 0
-    for (let step = PAGE_BLOCKS >> 1; step > 0; step >>= 1)
-      if (index + step < length && this.#arena.compareLow(ids[index + step] as number, key) <= 0) index += step
-    return (page << PAGE_BITS) | index
+    for (let step = PAGE_BLOCKS >> 1; step > 0; step >>= 1) {
+      if (index + step >= length) continue
+      const at = 2 * (index + step)
+      const other = pairs[at + 1] as number
+      if (other === head ? this.#arena.compareLow(pairs[at] as number, key) <= 0 : other < head) index += step
+    }
+    return index
   }
 
   /** Replaces a block by one with the same lower bound. */
   replace(position: number, id: number): void {
-    this.#writablePageAt(position).ids[indexOf(position)] = id
+    this.#writablePageAt(position).pairs[2 * indexOf(position)] = id
   }
 
   insertAfter(position: number, id: number): void {
     const page = this.#writablePageAt(position)
-    const { ids } = page
-    const index = indexOf(position) + 1
-    ids.copyWithin(index + 1, index, page.length++)
-    ids[index] = id
-    if (page.length < PAGE_BLOCKS) return
-    page.length = PAGE_BLOCKS / 2
-    this.#pages.splice((position >> PAGE_BITS) + 1, 0, this.#pageOf(ids.subarray(page.length)))
+    const low = this.#arena.low(id)
+    const at = 2 * (indexOf(position) + 1)
+    page.pairs.copyWithin(at + 2, at, 2 * page.length++)
+    page.pairs[at] = id
+    page.pairs[at + 1] = headOf(low, page.shared)
+    if (page.length === PAGE_BLOCKS || commonLength(page.low, low) < page.shared) this.#rebuildPageAt(position)
   }
 
   /** Removes any block but the first. Its range of keys passes to the previous block. */
   remove(position: number): void {
     const page = this.#writablePageAt(position)
     const index = indexOf(position)
-    page.ids.copyWithin(index, index + 1, page.length--)
-    if (page.length === 0) this.#pages.splice(position >> PAGE_BITS, 1)
-    else if (index === 0) this.#pages[position >> PAGE_BITS] = this.#pageOf(page.ids.subarray(0, page.length))
+    page.pairs.copyWithin(2 * index, 2 * index + 2, 2 * page.length--)
+    if (index === 0) this.#rebuildPageAt(position)
+  }
+
+  /** Recomputes the fields of a writable page. Splits the page if it is full, and drops it if it is empty. */
+  #rebuildPageAt(position: number): void {
+    const { pairs, length } = this.#pageAt(position)
+    const ids = Array.from({ length }, (_, index) => pairs[2 * index] as number)
+    const parts = [ids, length === PAGE_BLOCKS ? ids.splice(PAGE_BLOCKS / 2) : []].filter((part) => part.length > 0)
+    this.#pages.splice(position >> PAGE_BITS, 1, ...parts.map((part) => this.#pageOf(part)))
   }
 
   #pageAt(position: number): Page {
@@ -114,17 +135,43 @@ export class BlockDirectory {
       this.#pages = [...this.#pages]
       this.#generation = this.#arena.generation
     }
-    const { generation, ids, length } = this.#pageAt(position)
-    if (this.#arena.isPinned(generation)) this.#pages[position >> PAGE_BITS] = this.#pageOf(ids.subarray(0, length))
+    const { low, generation, shared, pairs, length } = this.#pageAt(position)
+    if (this.#arena.isPinned(generation))
+      this.#pages[position >> PAGE_BITS] = {
+        low,
+        generation: this.#arena.generation,
+        shared,
+        pairs: pairs.slice(),
+        length,
+      }
     return this.#pageAt(position)
   }
 
-  #pageOf(blocks: ArrayLike<number>): Page {
-    const ids = new Int32Array(PAGE_BLOCKS)
-    ids.set(blocks)
-    const low = latin1Of(this.#arena.low(ids[0] as number))
-    return { low, generation: this.#arena.generation, ids, length: blocks.length }
+  #pageOf(ids: readonly number[]): Page {
+    const lows = ids.map((id) => this.#arena.low(id))
+    const low = latin1Of(lows[0] as Buffer)
+    const shared = commonLength(low, lows.at(-1) as Buffer)
+    const pairs = new Int32Array(2 * PAGE_BLOCKS)
+    for (let index = 0; index < ids.length; index += 1) {
+      pairs[2 * index] = ids[index] as number
+      pairs[2 * index + 1] = headOf(lows[index] as Buffer, shared)
+    }
+    return { low, generation: this.#arena.generation, shared, pairs, length: ids.length }
   }
+}
+
+function commonLength(low: string, key: Uint8Array): number {
+  const end = Math.min(low.length, key.length)
+  let length = 0
+  while (length < end && low.charCodeAt(length) === key[length]) length += 1
+  return length
+}
+
+/** Pads a short key with zeros, and inverts the sign bit, so that a greater key never has a smaller head. */
+function headOf(key: Uint8Array, start: number): number {
+  let head = 0
+  for (let at = start; at < start + 4; at += 1) head = (head << 8) | (at < key.length ? (key[at] as number) : 0)
+  return head ^ (1 << 31)
 }
 
 function indexOf(position: number): number {
