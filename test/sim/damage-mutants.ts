@@ -19,8 +19,8 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant(
     'one bad row prevents the repair of a block',
     'node/store/checked/reconcile.ts',
-    'of attempts(disputes)',
-    'of [disputes]',
+    'if (wonByRows === null)',
+    'if (wonByRows?.length !== disputes.size)',
   ),
   mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
   mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),

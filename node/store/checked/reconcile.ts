@@ -11,6 +11,8 @@ import { Manifest, summaryOf } from './manifest.ts'
 
 /** Each attempt with the right numbers of rows matches the sum by accident with a probability of about 2⁻³². */
 const ATTEMPTS_MAX = 4_096
+/** Bounds the memory. More disputes mean that hundreds of megabytes of the file are damaged. */
+const DISPUTES_MAX = 100_000
 /** The listing advances by at most this many keys for each row, so that a misplaced page cannot make it skip ahead. */
 const STEPS_MAX = 4
 
@@ -26,6 +28,8 @@ type Kind = 'beyond' | 'unlisted' | 'changed' | 'missing'
 interface Dispute {
   readonly table: Table
   readonly kind: Kind
+  readonly firstKey: Uint8Array
+  lastKey: Uint8Array
   count: number
   sum: number
 }
@@ -48,25 +52,25 @@ export function* reconcile(
     yield* compare(manifest.of(table), intactRowsOf(table), found.of(table), unconfirmed.of(table))
   }
   for (const { name, table, kind, key, listed, stored } of differences(manifest, found, unconfirmed)) {
-    const dispute = disputes.get(name) ?? { table, kind, count: 0, sum: 0 }
+    const dispute = disputes.get(name) ?? { table, kind, firstKey: key, lastKey: key, count: 0, sum: 0 }
+    dispute.lastKey = key
     dispute.count += Number(stored !== undefined) - Number(listed !== undefined)
     dispute.sum = (dispute.sum + (stored ?? 0) - (listed ?? 0)) >>> 0
-    disputes.set(name, dispute)
+    if (disputes.set(name, dispute).size > DISPUTES_MAX) return false
     if (isPauseDue(key)) yield
   }
   if (summary === null) return disputes.size === 0
   const wonByRows = decide(manifest, [...disputes.values()], summary)
   if (wonByRows === null) return false
-  // The names of the disputes refer to blocks, so the manifest must not change until all corrections are known.
-  const [written, deleted] = [new Manifest(), new Manifest()]
-  for (const { name, table, key, stored } of differences(manifest, found, unconfirmed)) {
-    const corrections = stored === undefined ? deleted : written
-    if (wonByRows.has(disputes.get(name) as Dispute)) corrections.set(table, key, stored ?? 0)
-    if (isPauseDue(key)) yield
-  }
-  for (const table of TABLES) {
-    for (const { key } of deleted.of(table).items()) manifest.set(table, key, undefined)
-    for (const { key, checksum } of written.of(table).items()) manifest.set(table, key, checksum)
+  for (const { table, kind, firstKey, lastKey } of wonByRows) {
+    const source = kind === 'missing' ? unconfirmed : found
+    for (const { key } of source.of(table).items(firstKey, Buffer.concat([lastKey, Buffer.of(0)]))) {
+      // The range can also contain differences of other kinds.
+      const [stored, isListed] = [found.get(table, key), manifest.get(table, key) !== undefined]
+      if (kind === 'missing' ? stored === undefined : isListed === (kind === 'changed'))
+        manifest.set(table, key, stored)
+      if (isPauseDue(key)) yield
+    }
   }
   return manifest.summary === summary
 }
@@ -88,7 +92,10 @@ function* compare(listing: Listing, rows: Iterable<Item>, found: Listing, unconf
     if (item?.checksum === row.checksum && Buffer.compare(item.key, row.key) === 0) item = items.next().value
     else note(row, found, unconfirmed)
   }
-  for (; item !== undefined; item = items.next().value) note(item, unconfirmed, found)
+  for (; item !== undefined; item = items.next().value) {
+    note(item, unconfirmed, found)
+    if (isPauseDue(item.key)) yield
+  }
 }
 
 /** Yields each key about which the manifest and the rows disagree, with the name of its dispute. */
@@ -108,35 +115,49 @@ function* differences(manifest: Manifest, found: Manifest, unconfirmed: Manifest
   }
 }
 
-/** Returns the disputes in which the rows are right, or null unless exactly one attempt reproduces the summary. */
-function decide(manifest: Manifest, disputes: readonly Dispute[], summary: string): ReadonlySet<Dispute> | null {
-  let solution: readonly Dispute[] | undefined
-  for (const attempt of attempts(disputes)) {
-    const counts = { ...manifest.counts }
-    for (const { table, count } of attempt) counts[table] += count
-    const sum = attempt.reduce((total, dispute) => (total + dispute.sum) >>> 0, manifest.sum)
-    if (summaryOf(counts, sum) !== summary) continue
-    solution ??= attempt
-    if (solution.length !== attempt.length || solution.some((dispute, n) => dispute !== attempt[n])) return null
+/** The likely causes of a mismatch. Each says whether the rows win a dispute. */
+const EXPLANATIONS: readonly ((dispute: Dispute) => boolean)[] = [
+  // Blocks are lost, and rows are lost or outdated.
+  ({ kind }) => kind === 'beyond',
+  // Blocks are lost or outdated, and rows are lost.
+  ({ kind }) => kind !== 'missing',
+  // All rows are intact.
+  () => true,
+]
+
+/**
+ * Tries each explanation with more and more exceptions. Returns the disputes in which the rows are right, or null unless
+ * exactly one such set reproduces the summary.
+ */
+function decide(manifest: Manifest, disputes: readonly Dispute[], summary: string): readonly Dispute[] | null {
+  let solution: readonly Dispute[] | null = null
+  for (const isWonByRows of EXPLANATIONS) {
+    const explained = disputes.filter(isWonByRows).reduce<Totals>((totals, each) => plus(totals, each, 1), manifest)
+    for (const exceptions of smallestSubsets(disputes, ATTEMPTS_MAX / EXPLANATIONS.length)) {
+      const { counts, sum } = exceptions.reduce(
+        (totals, each) => plus(totals, each, isWonByRows(each) ? -1 : 1),
+        explained,
+      )
+      if (summaryOf(counts, sum) !== summary) continue
+      const won = disputes.filter((each) => isWonByRows(each) !== exceptions.includes(each))
+      solution ??= won
+      if (solution.length !== won.length || solution.some((each, n) => each !== won[n])) return null
+    }
   }
-  return solution === undefined ? null : new Set(solution)
+  return solution
 }
 
-/** Yields the sets of disputes to try: the likely explanations first, and then more and more exceptions from each. */
-function* attempts(disputes: readonly Dispute[]): Generator<readonly Dispute[]> {
-  const explanations: readonly ((dispute: Dispute) => boolean)[] = [
-    // Blocks are lost, and rows are lost or outdated.
-    ({ kind }) => kind === 'beyond',
-    // Blocks are lost or outdated, and rows are lost.
-    ({ kind }) => kind !== 'missing',
-    // All rows are intact.
-    () => true,
-  ]
-  const queue: (readonly number[])[] = [[]]
-  for (const exceptions of queue) {
-    for (const isWonByRows of explanations)
-      yield disputes.filter((dispute, n) => isWonByRows(dispute) !== exceptions.includes(n))
-    for (let n = (exceptions.at(-1) ?? -1) + 1; n < disputes.length; n += 1)
-      if ((queue.length + 1) * explanations.length <= ATTEMPTS_MAX) queue.push([...exceptions, n])
-  }
+type Totals = Pick<Manifest, 'counts' | 'sum'>
+
+function plus({ counts, sum }: Totals, dispute: Dispute, sign: 1 | -1): Totals {
+  const { table } = dispute
+  return { counts: { ...counts, [table]: counts[table] + sign * dispute.count }, sum: (sum + sign * dispute.sum) >>> 0 }
+}
+
+function smallestSubsets<T>(all: readonly T[], countMax: number): readonly (readonly T[])[] {
+  const subsets: (readonly number[])[] = [[]]
+  for (const indexes of subsets)
+    for (let n = (indexes.at(-1) ?? -1) + 1; n < all.length && subsets.length < countMax; n += 1)
+      subsets.push([...indexes, n])
+  return subsets.map((indexes) => indexes.map((n) => all[n] as T))
 }

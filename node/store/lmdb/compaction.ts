@@ -1,15 +1,5 @@
-import {
-  closeSync,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs'
+import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
 import type { TableBytes } from '../tables.ts'
@@ -56,16 +46,16 @@ export function removeCopy(directory: string): void {
 /**
  * Makes the copy durable. If the original data file still exists, its owner and permissions are applied to the copy.
  */
-export function finishCopy(directory: string): void {
-  const descriptor = openSync(copyPath(directory), 'r+')
+export async function finishCopy(directory: string): Promise<void> {
+  const copy = await open(copyPath(directory), 'r+')
   try {
-    const own = fstatSync(descriptor)
+    const own = await copy.stat()
     const { mode, uid, gid } = statSync(join(directory, DATA_FILE), { throwIfNoEntry: false }) ?? own
-    if (own.uid !== uid || own.gid !== gid) fchownSync(descriptor, uid, gid)
-    fchmodSync(descriptor, mode)
-    fsyncSync(descriptor)
+    if (own.uid !== uid || own.gid !== gid) await copy.chown(uid, gid)
+    await copy.chmod(mode)
+    await copy.sync()
   } finally {
-    closeSync(descriptor)
+    await copy.close()
   }
 }
 

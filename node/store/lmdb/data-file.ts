@@ -2,11 +2,11 @@ import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'n
 import { join } from 'node:path'
 import { reasonOf } from '../../shared/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
-import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
+import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type RowFile, type RowReader } from '../checked/tables.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
-import type { Pausable, Row, TableBytes } from '../tables.ts'
+import type { Pausable, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
@@ -17,6 +17,7 @@ import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
 import type { DataFileEvents } from './progress.ts'
 import { ReadAhead } from './read-ahead.ts'
+import { recoverManifest } from './recover-manifest.ts'
 import { rewrite } from './rewrite.ts'
 import { inSteps } from './steps.ts'
 import { checkAndLoad, checkStructure } from './structure.ts'
@@ -62,8 +63,15 @@ export async function openDataFile(
       known === null ? openLmdbTables(directory, events.onCompaction, events.onConversion) : openTables(directory),
     )
     file = new DataFile(lmdb, crashes, events)
-    const loaded = known ?? (await manifestOf(directory, new PageFile(file.descriptor), blocks))
-    const tables = new CheckedTables(file, loaded, failed, wasRewritten)
+    const pages = new PageFile(file.descriptor)
+    const loaded =
+      known ??
+      (await reading(
+        `a record in ${directory}`,
+        loadManifest(directory, (table) => pages.rows(table), blocks),
+      ))
+    const wasRepaired = !loaded.isNew && loaded.changes.length > 0
+    const tables = new CheckedTables(file, loaded, failed, wasRewritten || wasRepaired)
     // The commit fails, which has the file mended.
     file.onDamagedHeader = () => tables.commit([], (failure) => failure !== null && failed(failure))
     return { file, tables }
@@ -71,21 +79,6 @@ export async function openDataFile(
     await (file ?? crashes).close()
     throw thrown
   }
-}
-
-function manifestOf(
-  directory: string,
-  pages: PageFile,
-  blocks?: Manifest,
-  orphans: readonly number[] = [],
-): Promise<LoadedManifest> {
-  function* rowsOf(table: FileTable): Iterable<Row> {
-    yield* pages.rows(table)
-    // An outdated state would make the node forget its votes.
-    if (table !== 'state') yield* pages.rowsAmong(table, orphans)
-  }
-  for (const row of pages.rowsAmong('manifest', orphans)) blocks?.loadRow(row)
-  return reading(`a record in ${directory}`, loadManifest(directory, rowsOf, blocks))
 }
 
 function reading<T>(what: string, work: Pausable<T>): Promise<T> {
@@ -107,13 +100,11 @@ async function checkAtStartup(
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
-    const { fault, orphans, blocks } = await reading(path, checkAndLoad(pages))
+    const checked = await reading(path, checkAndLoad(pages))
+    const { fault, blocks } = checked
     if (fault === null && !isCrashing) return { blocks }
     try {
-      // Orphans are normally current. But if the free list is damaged too, they include outdated pages.
-      const { manifest, isNew } = await manifestOf(directory, pages, blocks, orphans).catch((thrown: unknown) =>
-        orphans.length > 0 ? manifestOf(directory, pages) : Promise.reject(thrown),
-      )
+      const { manifest, isNew } = await reading(`a record in ${directory}`, recoverManifest(directory, pages, checked))
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       await rewrite(directory, pages, manifest, [])

@@ -110,7 +110,7 @@ export async function writeCopy(directory: string, fill: (copy: LmdbTables) => P
   } finally {
     await copy.close()
   }
-  finishCopy(directory)
+  await finishCopy(directory)
 }
 
 /** Opens an lmdb environment whose structure is known to be intact. */

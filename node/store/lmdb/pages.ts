@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs'
-import { type FileTable, verifyChecksum } from '../checked/checksum.ts'
+import type { FileTable } from '../checked/checksum.ts'
 import type { Row } from '../tables.ts'
 import { HEADER_BYTES, META_PAGES, type Meta, metaAt, newestMeta, pageBytesOf, read } from './meta.ts'
 import { unmarked, unpaddedKey } from './padding.ts'
@@ -99,13 +99,6 @@ export class PageFile {
     if (tree !== undefined) for (const { page } of this.leaves(tree, this.newWalk(), 'read')) yield* this.rowsIn(page)
   }
 
-  /** Yields the table's intact rows in the given pages. */
-  *rowsAmong(table: FileTable, pages: readonly number[]): Generator<Row> {
-    for (const number of pages)
-      for (const row of this.rowsIn(this.#page(number)))
-        if (verifyChecksum(table, row.key, row.value) !== null) yield row
-  }
-
   /**
    * Yields the rows of each page that looks like a leaf, even if the page is free or unreachable. The bytes of a row are
    * valid until the next page.
@@ -114,7 +107,8 @@ export class PageFile {
    * stops there, and continues backwards from the end.
    */
   *allRows(): Generator<Iterable<PlacedRow>> {
-    const zeros = this.hasHole ? Buffer.alloc(this.pageBytes) : null
+    const { size, blocks } = fstatSync(this.descriptor)
+    const zeros = size - 512 * blocks >= HOLE_BYTES ? Buffer.alloc(this.pageBytes) : null
     const [buffer, chunkPages] = [Buffer.allocUnsafe(CHUNK_BYTES), CHUNK_BYTES / this.pageBytes]
     let [low, high] = [0, Math.ceil(this.pages / chunkPages) - 1]
     for (const isForward of [true, false]) {
@@ -124,15 +118,9 @@ export class PageFile {
         const isBlank = zeros !== null && pages.every((bytes) => bytes?.equals(zeros))
         blankBytes = isBlank ? blankBytes + CHUNK_BYTES : 0
         for (const [index, bytes] of pages.entries())
-          if (first + index >= META_PAGES) yield this.rowsIn(this.#page(first + index, bytes))
+          if (first + index >= META_PAGES) yield this.rowsIn(this.page(first + index, bytes))
       }
     }
-  }
-
-  /** Whether the file is much larger than the disk space that it occupies. */
-  get hasHole(): boolean {
-    const { size, blocks } = fstatSync(this.descriptor)
-    return size - 512 * blocks >= HOLE_BYTES
   }
 
   /** Reads consecutive pages into `buffer`. An unreadable page is null. */
@@ -150,7 +138,7 @@ export class PageFile {
   locate(table: FileTable, key: Uint8Array): { readonly position: number; readonly bytes: number } | null {
     let number = this.tables().get(table)?.root ?? -1
     for (let depth = 0; depth < DEPTH_MAX && number >= META_PAGES && number < this.pages; depth += 1) {
-      const page = this.#page(number)
+      const page = this.page(number)
       const node = page?.nodes.findLast((each, index) => index === 0 || compareKey(page.bytes, each, key) <= 0)
       if (page === null || node === undefined) break
       if (!page.isLeaf) number = childOf(page.bytes, node)
@@ -164,7 +152,7 @@ export class PageFile {
   /** Reads a row that `allRows` has yielded. Returns null if it has become unreadable. */
   rowAt(position: number): Row | null {
     const [number, node] = [Math.floor(position / this.pageBytes), position % this.pageBytes]
-    if (this.#cached?.number !== number) this.#cached = this.#page(number)
+    if (this.#cached?.number !== number) this.#cached = this.page(number)
     return this.#cached?.nodes.includes(node) === true ? this.#rowOf(this.#cached, node) : null
   }
 
@@ -181,7 +169,7 @@ export class PageFile {
   tables(): ReadonlyMap<string, Tree> {
     const tables = new Map<string, Tree>()
     const root = this.meta === null ? -1 : treeOf(this.meta.catalog).root
-    const page = root >= META_PAGES && root < this.pages ? this.#page(root) : null
+    const page = root >= META_PAGES && root < this.pages ? this.page(root) : null
     if (page === null) return tables
     for (const node of page.nodes) {
       const record = this.valueIn(page, node)
@@ -208,7 +196,7 @@ export class PageFile {
         yield { number, low, page: null }
         continue
       }
-      const page = isClaimed ? this.#page(number) : null
+      const page = isClaimed ? this.page(number) : null
       if (page === null || !page.isIntact || page.isLeaf !== (depth === tree.depth)) walk.damaged ??= number
       if (page?.isLeaf === true) yield { number, low, page }
       if (page?.isLeaf !== false) continue
@@ -224,7 +212,7 @@ export class PageFile {
     }
   }
 
-  #page(number: number, bytes = this.#read(number * this.pageBytes, this.pageBytes)): Page | null {
+  page(number: number, bytes = this.#read(number * this.pageBytes, this.pageBytes)): Page | null {
     return bytes && parsePage(number, bytes, this.meta?.commit ?? 0n)
   }
 

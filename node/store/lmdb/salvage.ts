@@ -9,7 +9,6 @@ import type { ChosenDecree } from '../../core/index.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { checksumOf, type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
 import { isReadable } from '../checked/compare-rows.ts'
-import { loadManifest } from '../checked/loading.ts'
 import { Manifest } from '../checked/manifest.ts'
 import { throwIfLocked } from '../directory/lock.ts'
 import { StoreError, unreadable } from '../errors.ts'
@@ -27,7 +26,8 @@ import { DATA_FILE } from './compaction.ts'
 import { LatestVersions } from './latest-versions.ts'
 import { checkMetaPages } from './meta.ts'
 import { PageFile } from './pages.ts'
-import { checkStructure } from './structure.ts'
+import { recoverManifest } from './recover-manifest.ts'
+import { checkAndLoad } from './structure.ts'
 
 const NOTHING = new Uint8Array()
 const CHUNK_BYTES = 256 * 1024
@@ -120,10 +120,11 @@ export class Salvage {
   #loadManifest(): { readonly manifest: Manifest; readonly isWhole: boolean } {
     const pages = this.#pages
     try {
-      const { manifest, isNew } = runToCompletion(loadManifest(this.#directory, (table) => pages.rows(table)))
+      const checked = runToCompletion(checkAndLoad(pages))
+      const { manifest, isNew } = runToCompletion(recoverManifest(this.#directory, pages, checked))
       return {
         manifest,
-        isWhole: !isNew || (manifest.counts.state > 0 && runToCompletion(checkStructure(pages)).fault === null),
+        isWhole: !isNew || (manifest.counts.state > 0 && checked.fault === null),
       }
     } catch {
       // Without the summary, the entries can still confirm the manifest.

@@ -73,7 +73,7 @@ async function restoreFiles(directory: string, { descriptor, writeLog }: SavedDa
     await writeLog()
     const copy = createWriteStream(join(beginCopy(directory), DATA_FILE), { mode: OWNER_ONLY_FILE })
     await pipeline(createReadStream('', { fd: descriptor, start: 0, autoClose: false }), copy)
-    finishCopy(directory)
+    await finishCopy(directory)
     installCopy(directory)
   } finally {
     await lock.unlock()

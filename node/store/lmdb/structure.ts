@@ -40,8 +40,9 @@ export interface Structure {
  */
 export function* checkStructure(file: PageFile, onBlock?: (row: Row) => void): Pausable<Structure> {
   const fault = checkMetaPages(file.descriptor)
-  if (fault !== null || file.meta === null) return { fault, orphans: [] }
-  return yield* new Check(file, file.meta, onBlock).run()
+  if (fault === null && file.meta !== null) return yield* new Check(file, file.meta, onBlock).run()
+  if (onBlock !== undefined) for (const row of file.rows('manifest')) yield void onBlock(row)
+  return { fault, orphans: [] }
 }
 
 /** Checks the structure, and loads the manifest's blocks in the same pass. */
@@ -106,8 +107,9 @@ class Check {
     const isCatalogIntact = isListed && this.#trees.every(({ tree }) => tree.flags === 0)
     if (walk.damaged === null) return { fault: isCatalogIntact ? null : 'has a damaged list of tables', orphans: [] }
     const orphans: number[] = []
-    // A hole would consist of billions of orphans.
-    if (!file.hasHole) yield* this.#forEachPage((number) => walk.seen[number] === 0 && orphans.push(number))
+    // A hole in the file would add billions of orphans, but lies after the pages that the tables use.
+    const orphansMax = (2 * file.usedBytes) / file.pageBytes
+    yield* this.#forEachPage((number) => walk.seen[number] === 0 && orphans.length < orphansMax && orphans.push(number))
     const isMissing = walk.damaged >= file.pages && walk.damaged <= this.#meta.lastPage
     return {
       fault: isMissing ? `is truncated: page ${walk.damaged} is missing` : `is damaged at page ${walk.damaged}`,
