@@ -168,9 +168,14 @@ async function waitForSnapshot(store: Store, revision: number): Promise<StoreSna
   for (;;) {
     if (store.view.revision >= revision) {
       const snapshot = await store.snapshot()
-      const state = snapshot.state()
-      if (state.isComplete && state.revision >= revision) return snapshot
-      snapshot.release()
+      let isUsable = false
+      try {
+        const state = snapshot.state()
+        isUsable = state.isComplete && state.revision >= revision
+        if (isUsable) return snapshot
+      } finally {
+        if (!isUsable) snapshot.release()
+      }
     }
     if (performance.now() > untilMs) throw new Error('this node is behind the others')
     await after(POLL_MS)

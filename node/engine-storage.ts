@@ -40,7 +40,16 @@ export function storageOf(
   sizes = CHUNK_SIZES,
 ): Pick<
   EngineHost,
-  'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'shorten' | 'storedChunk' | 'files' | 'measure'
+  | 'write'
+  | 'flush'
+  | 'holdsStorage'
+  | 'isBacklogged'
+  | 'isStorageSlow'
+  | 'serve'
+  | 'shorten'
+  | 'storedChunk'
+  | 'files'
+  | 'measure'
 > {
   const failReading = (why: string, error: unknown): void => {
     if (!owner.isStopping()) owner.fail(why, error)
@@ -64,6 +73,7 @@ export function storageOf(
     },
     flush: () => store.flush(),
     holdsStorage: () => store.isHeld,
+    isBacklogged: () => store.isBacklogged,
     isStorageSlow: () => store.isSlow,
     serve: ({ after: above, cursor }, isUrgent, done) => {
       const deadlineMs = loop.nowMs() + READ_MS_MAX

@@ -49,6 +49,7 @@ async function open(holdsStorage = () => true) {
         if (isDeferred !== true) flush()
       },
       holdsStorage,
+      isBacklogged: () => false,
       isStorageSlow: () => false,
       flush,
       send: (_, message) => void sent.push(message),

@@ -37,6 +37,8 @@ export interface EngineHost {
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred?: boolean): void
   /** Starts to persist a deferred write. */
   flush(): void
+  /** Whether the storage has a long queue of writes, as while it rewrites its data file. */
+  isBacklogged(): boolean
   /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */

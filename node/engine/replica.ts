@@ -123,6 +123,8 @@ export class Replica {
   }
 
   receive({ cluster, from, to, body }: Message<MemberBody>): void {
+    // The other members can keep committing without this node, which would then run out of memory. It catches up later.
+    if (this.#host.isBacklogged() && ['accept', 'chosen', 'syncChunk', 'syncEnd'].includes(body.type)) return
     const isForThisNode = to === this.#options.id
     if (body.type === 'repairRequest' || body.type === 'repairCopies') {
       if (isForThisNode) this.#repair.receive(from, body, this.core.state)

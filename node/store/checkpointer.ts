@@ -149,6 +149,7 @@ export class Checkpointer {
    */
   #records: number
   #queuedWrites: QueuedWrite[] = []
+  #queuedBytes = 0
   #runningCheckpoint: RunningCheckpoint | null = null
   #isBeginning = false
   #isMergeScheduled = false
@@ -217,6 +218,7 @@ export class Checkpointer {
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred = false): void {
     const record = this.overlay.apply(writes)
     this.#records += 1
+    this.#queuedBytes += record.length
     this.#queuedWrites.push({ record, durable })
     // A checkpoint must not contain a write that the log lacks.
     if (!isDeferred || this.#isBeginning) this.flush()
@@ -304,6 +306,11 @@ export class Checkpointer {
     return this.#queuedWrites.length > 0 && this.#mustThrottle()
   }
 
+  /** Whether so many writes are waiting that the caller should make no more. Holding a write does not free its memory. */
+  get isBacklogged(): boolean {
+    return this.#queuedBytes > this.#options.checkpointBytes / 2 && this.#mustThrottle()
+  }
+
   /** Whether a deferred record is waiting for the next write. */
   get isDeferring(): boolean {
     return this.#queuedWrites.length > 0 && !this.#mustThrottle()
@@ -315,6 +322,7 @@ export class Checkpointer {
     while (!this.#mustThrottle()) {
       const next = this.#queuedWrites.shift()
       if (next === undefined) return
+      this.#queuedBytes -= next.record.length
       if (this.#hasLostLog) this.#unloggedBytes += next.record.length
       else log.append(next.record, () => this.#hasLostLog || next.durable())
     }

@@ -203,6 +203,11 @@ export class DurableStore {
     return this.#storage.isSlow?.() ?? false
   }
 
+  /** See `Checkpointer.isBacklogged`. */
+  get isBacklogged(): boolean {
+    return this.checkpointer.isBacklogged
+  }
+
   /** Whether this process is certain that it still has exclusive access to the storage. See `OpenStorage.isHeld`. */
   get isHeld(): boolean {
     return this.#storage.isHeld?.() ?? true

@@ -46,6 +46,7 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     "notices.some(({ type }) => type === 'round')",
     "send.some(({ body }) => body.type === 'heartbeat')",
   ]),
+  mutant('a backlogged node keeps accepting', ['node/engine/replica.ts', 'this.#host.isBacklogged()', 'false']),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(counts, sum) !== manifest.summary',

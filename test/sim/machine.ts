@@ -371,10 +371,21 @@ export class Machine {
       if (message.type === 'core' && this.#store !== null) {
         this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
       }
-      this.#engine.receive(message)
+      this.#deliver(this.#engine, message)
       this.damage.checkRepairs()
       ticker?.rest()
     })
+  }
+
+  /** Checks that a node whose writes are piling up takes no further decree. */
+  #deliver(engine: Engine, message: PeerMessage): void {
+    const isDecree = message.type === 'core' && message.message.body.type === 'accept'
+    const [isBacklogged, accepted] = [this.#store?.isBacklogged === true, engine.core?.state.accepted]
+    engine.receive(message)
+    if (!isDecree || !isBacklogged || accepted === undefined) return
+    this.#world.witness.record('decree reached a backlogged node')
+    if (engine.core !== null && engine.core.state.accepted !== accepted)
+      throw new Failure('invariants', `${this.name} accepted a decree despite its backlog`)
   }
 
   unreachable(address: string): void {
@@ -640,6 +651,7 @@ export class Machine {
         storage.flush()
       },
       holdsStorage: storage.holdsStorage,
+      isBacklogged: storage.isBacklogged,
       isStorageSlow: storage.isStorageSlow,
       serve: (request, isUrgent, done) => {
         const serve = (): void => {

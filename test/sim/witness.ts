@@ -91,6 +91,7 @@ export const WITNESSES = [
   'crash while a checkpoint was written',
   'crash between checkpoint and truncation',
   'writes waited for a checkpoint',
+  'decree reached a backlogged node',
   'watch resumed from memory',
   'watch resumed with latest states',
   'watch resumed with all entries',
