@@ -131,18 +131,6 @@ export const ROW_FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: 'manifest and rows damaged',
-    strike: (world, random) => {
-      const machine = random.pick(world.machines)
-      if (machine.engine === null || machine.disk.rowFile === null || !mayLoseStore(world, machine)) return false
-      machine.crash()
-      world.schedule.after(random.between(5, 500), () => machine.start())
-      return (['entries', 'manifest'] as const).every((table) =>
-        damageRows(world, machine, random.pick(ROW_DAMAGES.slice(0, 4)), random, table),
-      )
-    },
-  },
-  {
     name: 'copies lost or delayed',
     strike: ({ machines, schedule }, random) => {
       const { damage } = random.pick(machines)
@@ -157,6 +145,20 @@ export const ROW_FAULTS: readonly Fault[] = [
     },
   },
 ]
+
+/** Restarts a node with damage both to its manifest and to some entries. */
+export const MANIFEST_AND_ROWS_DAMAGED: Fault = {
+  name: 'manifest and rows damaged',
+  strike: (world, random) => {
+    const machine = random.pick(world.machines)
+    if (machine.engine === null || machine.disk.rowFile === null || !mayLoseStore(world, machine)) return false
+    machine.crash()
+    world.schedule.after(random.between(5, 500), () => machine.start())
+    return (['entries', 'manifest'] as const).every((table) =>
+      damageRows(world, machine, random.pick(ROW_DAMAGES.slice(0, 4)), random, table),
+    )
+  },
+}
 
 /** Damages a session on all members but one. That member has missed writes, and needs a snapshot to catch up. */
 export const CURRENT_COPIES_DAMAGED: Fault = {

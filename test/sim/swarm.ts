@@ -7,7 +7,7 @@ import type { Workload } from '../workload/index.ts'
 import { membersWorkload } from '../workload/members.ts'
 import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
-import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
+import { CURRENT_COPIES_DAMAGED, MANIFEST_AND_ROWS_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
 import { COPY_DISTURBED, SLOW_COPY_CANCELLED } from './file-copy.ts'
 import type { MachineOptions } from './machine.ts'
@@ -262,6 +262,7 @@ function withDamage(swarm: Swarm, random: Random): Swarm {
       ...swarm.faults,
       ...ROW_FAULTS.filter(() => random.chance(0.7)).map((fault) => ({ fault, everyMs: rowsEveryMs })),
       ...STATE_LOSS_FAULTS.filter(() => random.chance(0.2)).map((fault) => ({ fault, everyMs: 4_000 })),
+      ...(random.stream('manifest').chance(0.3) ? [{ fault: MANIFEST_AND_ROWS_DAMAGED, everyMs: 1_000 }] : []),
     ],
     machine: (drawn) => {
       const { store, ...options } = swarm.machine(drawn)
