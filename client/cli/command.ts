@@ -1,7 +1,6 @@
 import type { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
-import { prepareProgram } from '../../lang/tools/selected-module.ts'
 import { VERSION } from '../../node/shared/version.ts'
 import { withConnection } from '../admin/diagnosis.ts'
 import { handOff } from '../admin/hand-off.ts'
@@ -41,7 +40,7 @@ import { parseParameters } from './parameters.ts'
 import { formatResponse } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
-import { loadModule, runPrepared } from './selected-module.ts'
+import { loadModule, runTyped } from './selected-module.ts'
 import {
   addressOf,
   clusterOf,
@@ -251,13 +250,12 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
       connection.session.close()
       return 0
     }
-    const prepared = prepareProgram(text, module)
-    const response = await runPrepared(prepared, parameters, async (sent, values) => {
-      const program = encodeProgram(requestText(sent, given.dryRun), values, false, true)
+    const { response, sent } = await runTyped(text, module, parameters, async (prepared, values) => {
+      const program = encodeProgram(requestText(prepared, given.dryRun), values, false, true)
       const willWrite = mayWrite(program.text)
       return withConnection(await connect(willWrite), (session) => session.execute(program, willWrite, { timeoutMs }))
     })
-    stdout.write(`${given.json ? responseJson(response) : formatResponse(response, prepared.text, stdout)}\n`)
+    stdout.write(`${given.json ? responseJson(response) : formatResponse(response, sent, stdout)}\n`)
     // Print any warnings about the program. The JSON output already includes them.
     if (!given.json) for (const note of describeRemarks(response, text)) stderr.write(`${note}\n`)
     return response.$case === 'committed' ? 0 : 1

@@ -1,13 +1,14 @@
 import {
   type Located,
   type PreparedProgram,
+  prepareProgram,
   type SelectedModule,
   selectModule,
 } from '../../lang/tools/selected-module.ts'
 import type { ClusterAccess } from '../admin/fetch-status.ts'
 import { modulesOf } from '../admin/modules/transports.ts'
 import { invalid } from '../arguments.ts'
-import { DecreeError } from '../errors.ts'
+import { DecreeError, type Note } from '../errors.ts'
 import type { Parameters } from '../program/program.ts'
 import { convertLanguageErrors } from '../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
@@ -32,29 +33,37 @@ export async function loadModule(name: string, access: ClusterAccess, options: C
   return selectModule(deployed.source)
 }
 
-/** Runs a prepared program through `execute`. Its notes and errors refer to the text that the user typed. */
-export async function runPrepared(
-  program: PreparedProgram,
+/**
+ * Checks the typed program against the selected module, if any, and runs it through `execute`. Returns the response and
+ * the text that was sent. Notes and errors refer to the typed text.
+ */
+export async function runTyped(
+  typed: string,
+  module: SelectedModule | undefined,
   parameters: Parameters,
   execute: (text: string, parameters: Parameters) => Promise<ProgramResult>,
-): Promise<ProgramResult> {
+): Promise<{ readonly response: ProgramResult; readonly sent: string }> {
+  const program = prepareProgram(typed, module)
+  if (program.verbatim === undefined) return { response: await execute(typed, parameters), sent: typed }
+  const { checkStatements } = await import('../../lang/tools/check-statements.ts')
+  const { notes, rejection } = convertLanguageErrors(() => checkStatements(typed, module))
+  if (rejection !== undefined) throw new DecreeError('invalid_argument', rejection, { notes })
+  // The node reports the lints again.
+  const allNotes = (reported: readonly Located[] = []): Note[] => {
+    const located = reported.map((note) => ({ ...note, ...locateNote(note, program) }))
+    return [...notes.filter(({ message }) => !located.some((note) => note.message === message)), ...located]
+  }
   const renamed = Object.entries(parameters).map(([name, value]) => [program.parameterPrefix + name, value])
   const response = await execute(program.text, Object.fromEntries(renamed)).catch((error: unknown) => {
-    throw locateError(error, program)
+    if (!(error instanceof DecreeError)) throw error
+    const { message, position } = program.locate(error)
+    throw new DecreeError(error.code, message, { ...error, position, notes: allNotes(error.notes), cause: error.cause })
   })
-  for (const note of response.value.notes?.notes ?? []) Object.assign(note, locateNote(note, program))
+  Object.assign(response.value, { notes: { notes: allNotes(response.value.notes?.notes) } })
   const { usage } = response.value
   if (usage?.abortedAt)
     Object.assign(usage.abortedAt, locateNote({ message: '', position: usage.abortedAt }, program).position)
-  return response
-}
-
-/** Makes a prepared program's error refer to the text that the user typed. */
-export function locateError(error: unknown, program: PreparedProgram): unknown {
-  if (!(error instanceof DecreeError) || program.parameterPrefix === '') return error
-  const { message, position } = program.locate(error)
-  const notes = error.notes?.map((note) => locateNote(note, program))
-  return new DecreeError(error.code, message, { ...error, position, notes, cause: error.cause })
+  return { response, sent: program.text }
 }
 
 /** A note needs a position, so one about a borrowed declaration points to the start of the program. */

@@ -4,7 +4,6 @@ import { AD_HOC_PROGRAM, calledName } from '../module/names.ts'
 import { isModule } from '../parse/header.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../source.ts'
 import { type Completion, completionOf } from './completion.ts'
-import type { Explanation } from './explain.ts'
 
 /** An error or a note. */
 export interface Located {
@@ -15,6 +14,8 @@ export interface Located {
 /** A program as it is sent to a node. Each line that the user typed keeps its number. */
 export interface PreparedProgram {
   readonly text: string
+  /** Like `text`, but with each `$` still in place. Absent if the typed text is sent unchanged. */
+  readonly verbatim?: string
   /** Precedes the name of each parameter in the request. */
   readonly parameterPrefix: string
   /** Makes an error or a note refer to the typed text. One that is inside a borrowed declaration loses its position. */
@@ -45,9 +46,14 @@ export function selectModule(source: string): SelectedModule {
 
 /**
  * Turns bare statements into a module with one program, followed by the declarations that they need. The result is an
- * ordinary request, so it needs no support from the node, and has only the rights of its token.
+ * ordinary request, so it needs no support from the node, and has only the rights of its token. `extra` names further
+ * declarations to include. Do not send the result unless `checkStatements` has accepted the statements.
  */
-export function prepareProgram(typed: string, module: SelectedModule | undefined): PreparedProgram {
+export function prepareProgram(
+  typed: string,
+  module: SelectedModule | undefined,
+  extra: readonly string[] = [],
+): PreparedProgram {
   const tokens = module ? statementTokens(typed) : []
   if (module === undefined || tokens.length === 0)
     return { text: typed, parameterPrefix: '', locate: ({ message, position }) => ({ message, position }) }
@@ -67,9 +73,14 @@ export function prepareProgram(typed: string, module: SelectedModule | undefined
     !STATEMENT_WORDS.includes(words[0] ?? '') && !words.slice(0, -1).some((word) => /^(;|[-+]?=)$/.test(word))
   const signature = names.map((name) => `${prefix}${name}: any`).join(', ')
   const head = `module ${module.name}; export program ${AD_HOC_PROGRAM}(${signature}) { ${isExpression ? 'return ' : ''}`
-  const text = [head + body, '}', ...borrow(module.declarations, words).map((each) => each.text)].join('\n')
+  const borrowed = borrow(module.declarations, [...words, ...extra]).map((each) => each.text)
+  // The head follows any leading comments, so that a `decree-ignore` among them applies to the first statement.
+  const start = tokens[0]?.from ?? 0
+  const wrap = (code: string) => [code.slice(0, start) + head + code.slice(start), '}', ...borrowed].join('\n')
+  const text = wrap(body)
   return {
     text,
+    verbatim: wrap(typed),
     parameterPrefix: prefix,
     locate({ message, position }) {
       const plain = message
@@ -78,7 +89,7 @@ export function prepareProgram(typed: string, module: SelectedModule | undefined
       if (position === undefined) return { message: plain, position }
       const offset = (offsetAt(text, position) ?? 0) - head.length
       const sentence = withoutPosition(plain.split('\n')[0] ?? '')
-      if (offset < 0 || offset > body.length + 1) return { message: sentence, position: undefined }
+      if (offset < start || offset > body.length + 1) return { message: sentence, position: undefined }
       const own = positionAt(typed, Math.min(offset, typed.length))
       const found = offset > body.length ? sentence.replace('found "}"', 'found the end of the program') : sentence
       return { message: withPosition(found, own), position: own }
@@ -90,22 +101,12 @@ export function prepareProgram(typed: string, module: SelectedModule | undefined
 function statementTokens(text: string) {
   try {
     const tokens = isModule(text) || calledName(text) !== undefined ? [] : wordsOf(text)
-    const count = (brace: string) => tokens.filter(({ word }) => word === brace).length
-    return count('{') === count('}') ? tokens : []
+    let depth = 0
+    for (const { word } of tokens) if (depth >= 0) depth += Number(word === '{') - Number(word === '}')
+    return depth === 0 ? tokens : []
   } catch (error) {
     if (error instanceof SourceTextError) return []
     throw error
-  }
-}
-
-/** Makes the explanation of a prepared program describe the typed statements. */
-export function explainedAsTyped(explanation: Explanation, { locate, parameterPrefix }: PreparedProgram): Explanation {
-  if (parameterPrefix === '') return explanation
-  const { module, notes, parameters, ...rest } = explanation
-  return {
-    ...rest,
-    parameters: parameters.map((each) => ({ ...each, name: each.name.slice(parameterPrefix.length) })),
-    notes: notes.map(locate).flatMap(({ message, position }) => (position ? { message, position } : [])),
   }
 }
 

@@ -179,3 +179,23 @@ it('uses and completes the keys of a selected module', async () => {
   await page.keyboard.type('get cus')
   await page.getByRole('option', { name: 'customer' }).waitFor()
 })
+
+it('runs a write with a type error only if the report is suppressed', async () => {
+  await administer(stage.cluster.addresses).modules.deploy(
+    'module shop; key order("order", id: string): {paidAt: int?}; export program f() {}',
+  )
+  await stage.db.put('order/a', { paidAt: 1 })
+  const typo = 'if get order("a")?.paid_at == null { delete order("a"); } return date(0, "Europe/Berlin");'
+  const page = await openWithProgram(typo)
+  await page.getByLabel('Module').selectOption('shop')
+  await page.getByText(/Line 1: .*paid_at/).waitFor()
+  const editor = page.getByRole('textbox', { name: 'Program' })
+  const result = page.getByRole('region', { name: 'Result' })
+  await editor.press('Control+Enter')
+  await result.getByText('the program was not run').waitFor()
+  expect(await stage.db.get('order/a')).toEqual({ paidAt: 1 })
+  await editor.fill(`${typo} // decree-ignore(unknown-field)`)
+  await editor.press('Control+Enter')
+  await result.getByText('Committed').waitFor()
+  expect(await stage.db.get('order/a')).toBeNull()
+})

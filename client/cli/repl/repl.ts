@@ -3,7 +3,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import { withPreviousLine } from '../../../lang/source.ts'
 import { findLiteralKeys } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
-import { explainedAsTyped, prepareProgram, type SelectedModule } from '../../../lang/tools/selected-module.ts'
+import type { SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
@@ -11,7 +11,7 @@ import { fetchStatusAwaitingLeader } from '../../admin/leader-client.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
-import { explain } from '../../program/tools.ts'
+import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
@@ -22,7 +22,7 @@ import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeError, describeRemarks } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { formatCallResponse, formatResponse } from '../pretty.ts'
-import { loadModule, locateError, runPrepared } from '../selected-module.ts'
+import { loadModule, runTyped } from '../selected-module.ts'
 import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
@@ -181,11 +181,11 @@ class Repl {
 
   async #explain(text: string): Promise<void> {
     this.#rememberKeys(findLiteralKeys(text))
-    const prepared = prepareProgram(text, this.#module)
+    const { explainStatements } = await import('../../../lang/tools/check-statements.ts')
     try {
-      this.#print(describeExplanation(explainedAsTyped(await explain(prepared.text), prepared)))
+      this.#print(describeExplanation(convertLanguageErrors(() => explainStatements(text, this.#module))))
     } catch (error) {
-      this.#print(describeError(DecreeError.from(locateError(error, prepared)), text))
+      this.#print(describeError(DecreeError.from(error), text))
     }
   }
 
@@ -213,13 +213,13 @@ class Repl {
     const located = (message: string) => (isExpression ? withPreviousLine(message) : message)
     await this.#request(
       async (options) => {
-        const prepared = prepareProgram(text, this.#module)
-        const response = await runPrepared(prepared, parametersOf(this.#parameters, text), (sent, values) =>
-          this.#execute(sent, values, options),
+        const parameters = parametersOf(this.#parameters, text)
+        const { response, sent } = await runTyped(text, this.#module, parameters, (prepared, values) =>
+          this.#execute(prepared, values, options),
         )
         this.#rememberKeys(response.value.reads.map(({ key }) => key))
         const notes = describeRemarks(response, text).map(located)
-        return [formatResponse(response, prepared.text, this.#options.output), ...notes]
+        return [formatResponse(response, sent, this.#options.output), ...notes]
       },
       (error) => {
         const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''

@@ -1,6 +1,7 @@
 import { LanguageError } from '../../../lang/errors.ts'
-import { explain } from '../../../lang/tools/explain.ts'
+import { checkStatements, explainStatements } from '../../../lang/tools/check-statements.ts'
 import { format } from '../../../lang/tools/format.ts'
+import type { SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { declaredKeys } from './declared-keys.ts'
 
 /** The worker's response: either the result of the requested action, or an error that was found in the program. */
@@ -14,18 +15,19 @@ export interface SourceError {
   readonly position: { readonly line: number; readonly column: number } | undefined
 }
 
-const actions = { declaredKeys, explain, format }
+const actions = { check: checkStatements, declaredKeys, explain: explainStatements, format }
 export type Actions = typeof actions
 
 /** A request from the page. The page sends a `MessagePort` with each request, and the worker responds on that port. */
 export interface WorkerRequest {
   readonly act: keyof Actions
   readonly text: string
+  readonly module: SelectedModule | undefined
 }
 
 // This runs in a worker because compiling a large program takes a third of a second, which would block the page.
-addEventListener('message', ({ data: { act, text }, ports: [port] }: MessageEvent<WorkerRequest>) => {
-  port?.postMessage(outcomeOf(() => actions[act](text)))
+addEventListener('message', ({ data: { act, text, module }, ports: [port] }: MessageEvent<WorkerRequest>) => {
+  port?.postMessage(outcomeOf(() => actions[act](text, module)))
 })
 
 function outcomeOf<T>(act: () => T): Outcome<T> {

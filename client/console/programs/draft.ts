@@ -1,7 +1,6 @@
 import { computed, signal } from '@preact/signals'
 import { limits } from '../../../lang/limits.ts'
 import type { Explanation } from '../../../lang/tools/explain.ts'
-import { explainedAsTyped, prepareProgram } from '../../../lang/tools/selected-module.ts'
 import { Problem } from '../api/ask.ts'
 import { askBeforeClosing } from '../forms.ts'
 import { callLanguageWorker } from '../language/language.ts'
@@ -53,12 +52,7 @@ export const examined = computed(() => {
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(STORAGE_KEY, text)
-  const prepared = prepareProgram(text, selectedModule.value)
-  const found = await callLanguageWorker('explain', prepared.text)
-  const outcome =
-    found.is === 'done'
-      ? { ...found, value: explainedAsTyped(found.value, prepared) }
-      : { ...found, error: prepared.locate(found.error) }
+  const outcome = await callLanguageWorker('explain', text, selectedModule.value)
   if (program.value === text) analysis.value = { text, outcome }
 }
 
@@ -78,7 +72,7 @@ export const dryRunDraft = (): void => sendDraft('v1/dry-run')
 function sendDraft(route: Route): void {
   if (program.value.trim() === '') return
   baseline = { text: program.value, entered: entered.value }
-  start(program.value, entered.value, route)
+  void start(program.value, entered.value, route)
 }
 
 /** Formats the draft. Silently does nothing if the program has errors, because the editor already shows them. */

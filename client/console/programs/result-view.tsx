@@ -28,7 +28,7 @@ export function ResultView() {
       )}
       {now.is === 'running' && <p class="muted">Running…</p>}
       {(now.is === 'done' || now.is === 'failed') && now.program !== program.value && <Source text={now.program} />}
-      {now.is === 'failed' && <Failure error={now.error} repeat={now.repeat} />}
+      {now.is === 'failed' && <Failure {...now} />}
       {now.is === 'done' && <Done key={now.startedMs} {...now} />}
       {logs !== undefined && (
         <div class="json-text">
@@ -53,7 +53,7 @@ function Source({ text }: { readonly text: string }) {
   )
 }
 
-function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: () => void }) {
+function Failure({ error, repeat }: Extract<Run, { readonly is: 'failed' }>) {
   if (error instanceof Problem && error.position !== undefined) {
     // Show only the first line of the message. The rest is a source excerpt, which is redundant because the editor
     // marks the error.
@@ -61,7 +61,7 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
   }
   // Do not offer to retry a rejected request, which the node would reject again.
   const isRejected = error instanceof Problem && error.status >= 400 && error.status < 500
-  return <ProblemMessage error={error} {...(!isRejected && { onRetry: repeat })} />
+  return <ProblemMessage error={error} {...(!isRejected && repeat && { onRetry: repeat })} />
 }
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {

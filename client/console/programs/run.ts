@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals'
 import { type PreparedProgram, prepareProgram, type SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { fetchApi, Problem } from '../api/ask.ts'
+import { callLanguageWorker } from '../language/language.ts'
 import { type ParameterInputs, runBody } from './parameters.ts'
 import { withProgram } from './past.ts'
 import { parseResult, type Result } from './result.ts'
@@ -38,7 +39,7 @@ export type Run =
       readonly startedMs: number
       readonly tookMs: number
     }
-  | { readonly is: 'failed'; readonly program: string; readonly error: unknown; readonly repeat: () => void }
+  | { readonly is: 'failed'; readonly program: string; readonly error: unknown; readonly repeat?: () => void }
 
 export const run = signal<Run>({ is: 'none' })
 
@@ -47,11 +48,23 @@ export const selectedModule = signal<SelectedModule | undefined>(undefined)
 export type Route = 'v1/run' | 'v1/dry-run'
 
 /** Runs a program, and publishes its outcome in the `run` signal. */
-export function start(program: string, entered: ParameterInputs, route: Route): void {
+export async function start(program: string, entered: ParameterInputs, route: Route): Promise<void> {
   if (run.value.is === 'running') return
   addToHistory(program)
   const prepared = prepareProgram(program, selectedModule.value)
-  send(route, program, prepared, runBody(program, entered, prepared), newIdempotencyKey())
+  if (prepared.verbatim === undefined || (await passesCheck(program)))
+    await send(route, program, prepared, runBody(program, entered, prepared), newIdempotencyKey())
+}
+
+/** Checks a program against the selected module, and publishes a rejection. Also false if the user stops waiting. */
+async function passesCheck(program: string): Promise<boolean> {
+  const checking: Run = { is: 'running', stop: () => (run.value = { is: 'none' }) }
+  run.value = checking
+  const found = await callLanguageWorker('check', program, selectedModule.value)
+  if (run.value !== checking) return false
+  const error = found.is === 'done' ? found.value.rejection : found.error.message
+  if (error !== undefined) run.value = { is: 'failed', program, error }
+  return error === undefined
 }
 
 async function send(
