@@ -1,4 +1,3 @@
-import type { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { VERSION } from '../../node/shared/version.ts'
@@ -30,7 +29,7 @@ import { addEntryCommands } from './entries/commands.ts'
 import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
-import { readSource } from './modules/check-file.ts'
+import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addIndexCommands } from './modules/indexes.ts'
 import { addTypesCommand } from './modules/types.ts'
@@ -165,7 +164,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
   const explain = 'shows what a program (-e, --file or standard input) would read, write and cost, without running it'
   defineTool('explain', explain, async (given) =>
-    explainCommand(await programText(given, streams.stdin), given.json ?? false, streams),
+    explainCommand(await programText(given, streams), given.json ?? false, streams),
   )
   const format = 'formats a program (from a file, -e or standard input) without running it'
   defineTool<FormatCommandOptions>('format [files...]', format, async (given, files) => {
@@ -237,13 +236,13 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   }
   if (isInteractive && given.dryRun)
     throw new UsageError('--dry-run needs a program: pass it with -e, --file or standard input.')
-  const text = isInteractive ? undefined : await programText(given, stdin)
+  const text = isInteractive ? undefined : await programText(given, streams)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
   // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
   if (isInteractive && terminal) historyFile()
   try {
     const module =
-      given.module === undefined ? undefined : await loadModule(given.module, clusterOf(given), { timeoutMs })
+      given.module === undefined ? undefined : await loadModule(given.module, clusterOf(given), { timeoutMs }, stderr)
     if (text === undefined) {
       const connection = await connect(false)
       await repl({ ...connection, input: stdin, output: stdout, terminal, timeoutMs, parameters, module })
@@ -264,10 +263,14 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   }
 }
 
-async function programText({ execute: program, file, encoding }: SharedOptions, stdin: Readable): Promise<string> {
+async function programText(
+  { execute: program, file, encoding }: SharedOptions,
+  { stdin, stderr }: Streams,
+): Promise<string> {
   if (program !== undefined && file !== undefined) throw new UsageError('-e and --file cannot be used together.')
   if (program !== undefined) return checkArgument(program, '-e')
   if (file === undefined || file === '-') return readInput(stdin, encoding)
+  warnAboutIgnoredFiles(stderr, file)
   return isDirectory(file) ? readSource(file, encoding) : readText(file, encoding).text
 }
 

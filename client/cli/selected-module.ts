@@ -12,11 +12,18 @@ import { DecreeError, type Note } from '../errors.ts'
 import type { Parameters } from '../program/program.ts'
 import { convertLanguageErrors } from '../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
-import { readSource } from './modules/check-file.ts'
+import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
+import type { OutputStream } from './shared-options.ts'
 
 /** Loads the module for `--module` or `.use`: a deployed module by its name, or else a file or directory. */
-export async function loadModule(name: string, access: ClusterAccess, options: CallOptions): Promise<SelectedModule> {
+export async function loadModule(
+  name: string,
+  access: ClusterAccess,
+  options: CallOptions,
+  stderr: OutputStream,
+): Promise<SelectedModule> {
   if (!/^\w+$/.test(name)) {
+    warnAboutIgnoredFiles(stderr, name)
     const source = readSource(name)
     const { dataModelOf } = await import('../../lang/module/data-model.ts')
     if (convertLanguageErrors(() => dataModelOf(source)) === undefined) throw invalid(`${name} is not a module`)

@@ -1,8 +1,9 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { limits } from '../../lang/limits.ts'
 import { joinFiles } from '../../lang/module/files.ts'
+import { headerOf } from '../../lang/parse/header.ts'
 import { decodeText } from '../../proto/util/decode-text.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
@@ -14,7 +15,54 @@ import { convertLanguageErrors } from './tools.ts'
  */
 export async function readModule(path: string | URL): Promise<string> {
   const read = (file: string) => orUnreadable(file, () => decodeText(readFileSync(file)).text)
-  return readSourceWith(typeof path === 'string' ? path : orUnreadable(String(path), () => fileURLToPath(path)), read)
+  const name = typeof path === 'string' ? path : orUnreadable(String(path), () => fileURLToPath(path))
+  for (const file of ignoredFiles(name)) process.emitWarning(`${file}: ${IGNORED_FILE}`, 'DecreeWarning')
+  return readSourceWith(name, read)
+}
+
+export const IGNORED_FILE = "this file is ignored, because it is in a subdirectory; move it to its module's directory"
+
+/**
+ * If `path` is a module's directory, returns the files in its subdirectories that declare the same module. Searches the
+ * nearest `directoriesMax` directories.
+ */
+export function ignoredFiles(path: string, directoriesMax: number = limits.moduleFilesMax): readonly string[] {
+  const [directories, files] = [[path], [] as string[]]
+  for (const directory of directories) {
+    for (const entry of ifReadable(() => readdirSync(directory, { withFileTypes: true })) ?? []) {
+      const child = join(directory, entry.name)
+      if (/^[.#~]|^node_modules$/.test(entry.name)) continue
+      if (entry.isDirectory() || (entry.isSymbolicLink() && isDirectory(child))) {
+        if (directories.length < directoriesMax) directories.push(child)
+      } else if (directory !== path && isSourceName(entry.name)) files.push(child)
+    }
+  }
+  const own = files.length === 0 ? [] : sourceNames(path).map((name) => join(path, name))
+  const module = own.map(moduleNameIn).find(Boolean)
+  // Links can give a file several paths.
+  const realPathOf = (file: string) => ifReadable(() => realpathSync(file))
+  const seen = new Set(own.map(realPathOf))
+  const isNew = (real: string | undefined) => !seen.has(real) && seen.add(real)
+  return files.filter((file) => module !== undefined && isNew(realPathOf(file)) && moduleNameIn(file) === module)
+}
+
+function moduleNameIn(file: string): string | undefined {
+  return headerOf(readUnrequested(file))?.name
+}
+
+/** Reads a source file that the user has not named, whatever its encoding. Returns '' if it is unreadable or too large. */
+export function readUnrequested(path: string): string {
+  const bytes = ifReadable(() => (statSync(path).size > 2 * limits.moduleBytesMax ? undefined : readFileSync(path)))
+  return bytes ? (ifReadable(() => decodeText(bytes).text) ?? bytes.toString()).replaceAll('\r\n', '\n') : ''
+}
+
+/** For files that the user has not asked for. A command that is given such a file reports why it cannot be read. */
+export function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
 }
 
 /** Converts CRLF to LF, so that the result does not depend on Git's line ending settings. */

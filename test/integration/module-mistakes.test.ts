@@ -1,4 +1,9 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { savedFiles } from '../../client/cli/dev/saves.ts'
+import { readModule } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 
@@ -35,4 +40,62 @@ test('a finding in a read is a note', async () => {
     status: 'committed',
     notes: [{ message: expect.stringContaining('paid_at') }],
   })
+})
+
+/** Creates a module's directory. Of its nested files, only `ignored` deserves a warning. */
+function createDirectory() {
+  const root = mkdtempSync(join(tmpdir(), 'decree-nested-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const directory = join(root, 'nested')
+  const save = (name: string, text = 'module nested;') => {
+    mkdirSync(dirname(join(directory, name)), { recursive: true })
+    writeFileSync(join(directory, name), text)
+    return join(directory, name)
+  }
+  save('main.decree', 'module nested; key n("n", id: int): int; export program f() {}')
+  save('migrations/1.decree', 'module step; export program up(k: string, old: int): int { return old; }')
+  save('.history/main.decree')
+  save('node_modules/copy.decree')
+  symlinkSync(save('shared/linked.decree'), join(directory, 'linked.decree'))
+  symlinkSync(directory, join(directory, 'shared/cycle'))
+  return { directory, save, ignored: save('a/b/index.decree') }
+}
+
+test.each([
+  ['check --strict DIR', 1],
+  ['deploy --strict DIR', 1],
+  ['check DIR', 0],
+  ['deploy DIR --json', 0],
+  ['types DIR', 0],
+  ['verify DIR', 0],
+  ['format --write DIR', 0],
+  ['explain --file DIR', 0],
+  ['--module DIR -e 1', 0],
+  ['import - --format json --module DIR', 0],
+  ['migrate n/ DIR/migrations/1.decree --module DIR --dry-run', 0],
+])('%s reports a file in a subdirectory, and exits with %i', async (line, expected) => {
+  const { directory, ignored } = createDirectory()
+  const { status, stderr } = await client(
+    line.split(' ').map((word) => word.replace('DIR', directory)),
+    '{}',
+  )
+  expect(stderr.match(/.*(?=: this file is ignored)/g)).toEqual([`${ignored}:1:1: ${expected ? 'error' : 'warning'}`])
+  expect(status, stderr).toBe(expected)
+  expect(await node.admin.modules.remove('nested')).toBe(line.startsWith('deploy DIR'))
+})
+
+test('readModule warns about a file in a subdirectory', async () => {
+  const { directory, ignored } = createDirectory()
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  await readModule(directory)
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining(ignored), 'DecreeWarning')
+})
+
+test('dev notices a new file in a subdirectory', async () => {
+  const { directory, save } = createDirectory()
+  const saves = savedFiles([directory], () => [], AbortSignal.timeout(20_000))
+  await saves.next()
+  save('a/new.decree')
+  expect((await saves.next()).value).toBe(directory)
 })

@@ -8,7 +8,7 @@ import { describeUnreadableWrites } from '../../admin/migration/readability.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { countText } from '../../admin/words.ts'
 import { confirm, NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
-import { readSource } from '../modules/check-file.ts'
+import { readSource, warnAboutIgnoredFiles } from '../modules/check-file.ts'
 import { describeLogs, describeWrites } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
@@ -24,6 +24,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     "calls a module's program once for each key that starts with PREFIX; resumes if it was interrupted",
     (given, [text = '', file = '']) => {
       const { dryRun, progressKey } = given
+      warnAboutIgnoredFiles(streams.stderr, file, given.module)
       const [prefix, source] = [checkArgument(text, 'the prefix'), readSource(file, given.encoding)]
       const module = given.module === undefined ? undefined : readSource(given.module, given.encoding)
       return runAndReport(given, streams, async (progress) => {

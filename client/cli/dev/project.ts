@@ -9,7 +9,13 @@ import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { progressFor } from '../command-result.ts'
-import { compileFile, isError, partialModuleWarnings, reportProblems } from '../modules/check-file.ts'
+import {
+  compileFile,
+  isError,
+  partialModuleWarnings,
+  reportProblems,
+  warnAboutIgnoredFiles,
+} from '../modules/check-file.ts'
 import { showRisks } from '../modules/deploy.ts'
 import {
   generatedPaths,
@@ -107,6 +113,7 @@ export class Project {
       this.#generated.delete(file)
       return this.#print(`waiting for ${file}, which does not exist`)
     }
+    warnAboutIgnoredFiles(this.#streams.stderr, file)
     const { module, problems } = await compileFile(file, this.#options.encoding, true)
     const shown = module ? problems.map((problem) => ({ ...problem, severity: 'warning' as const })) : problems
     reportProblems(shown, false, this.#streams)

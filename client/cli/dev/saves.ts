@@ -2,9 +2,11 @@ import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { sourceNames } from '../../program/module-files.ts'
+import { ignoredFiles, sourceNames } from '../../program/module-files.ts'
 
 const POLL_MS = 75
+/** Keeps a poll cheap. An ignored file in a further directory is reported after the next save. */
+const POLLED_DIRECTORIES_MAX = 16
 
 /**
  * Yields each path once, and again after each change, including one made while the caller was busy. The files must look
@@ -37,5 +39,6 @@ export async function* savedFiles(
 async function stateOf(path: string): Promise<string> {
   const found = await stat(path)
   if (!found.isDirectory()) return [path, found.ino, found.size, found.mtimeMs, found.ctimeMs].join()
-  return (await Promise.all(sourceNames(path).map((name) => stateOf(join(path, name))))).join()
+  const states = await Promise.all(sourceNames(path).map((name) => stateOf(join(path, name))))
+  return [...states, ...ignoredFiles(path, POLLED_DIRECTORIES_MAX)].join()
 }

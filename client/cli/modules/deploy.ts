@@ -11,7 +11,7 @@ import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput } from '../text-input.ts'
-import { locate, partialModuleWarnings, readSource, reportProblems } from './check-file.ts'
+import { ignoredFileProblems, locate, partialModuleWarnings, readSource, reportProblems } from './check-file.ts'
 import { showIndexProgress } from './indexes.ts'
 import { showChecked } from './verify.ts'
 
@@ -31,6 +31,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     const { encoding, force, allowBreaking, allowUnreadable, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readSource(file, encoding)
     if (!json) reportProblems(partialModuleWarnings(file, source), false, streams)
+    if (reportProblems(ignoredFileProblems(file, given.strict), false, streams) !== 0)
+      throw invalid(`${file} was not deployed, because some of the module's files are in subdirectories`)
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
     const progress = progressFor(given, streams.stderr)
@@ -70,7 +72,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     .option('--allow-breaking', 'accept signatures that could break existing callers')
     .option('--allow-unreadable', 'only warn if the new version cannot read some stored records')
     .option('--force', "do not check the signatures, the stored records or other modules' keys")
-    .option('--strict', "fail instead of warning about stored records or other modules' keys")
+    .option('--strict', "fail instead of warning about ignored files, stored records or other modules' keys")
     .option('--yes', 'do not ask for confirmation after such a warning')
 }
 

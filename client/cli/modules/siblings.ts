@@ -1,11 +1,9 @@
-import { readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { limits } from '../../../lang/limits.ts'
 import type { ModuleFile } from '../../../lang/module/files.ts'
 import { headerOf } from '../../../lang/parse/header.ts'
 import { FILE_MARKER } from '../../../lang/source.ts'
-import { decodeText } from '../../../proto/util/decode-text.ts'
-import { isSourceName, sourceNames } from '../../program/module-files.ts'
+import { ifReadable, isSourceName, readUnrequested, sourceNames } from '../../program/module-files.ts'
 
 /**
  * Finds the other files of the module to which a file with this text belongs. A file that declares mostly the same
@@ -24,7 +22,7 @@ export function siblingsOf(
   names.delete(basename(path))
   const siblings = [...names]
     .slice(0, limits.moduleFilesMax)
-    .map((name) => ({ name, text: unsaved.get(join(directory, name)) ?? readSaved(join(directory, name)) }))
+    .map((name) => ({ name, text: unsaved.get(join(directory, name)) ?? readUnrequested(join(directory, name)) }))
     .filter((file) => moduleOf(file.text) === module)
   if (basename(resolve(directory)) === module) return siblings
   return siblings.filter((file) => {
@@ -41,18 +39,4 @@ function moduleOf(text: string): string | undefined {
 /** An estimate that also works for unfinished code. */
 function declaredNames(text: string): ReadonlySet<string> {
   return new Set(text.match(/\b(program|key|type|index) \w+(?=\(| =| of )/g))
-}
-
-function readSaved(path: string): string {
-  const read = () => (statSync(path).size > 2 * limits.moduleBytesMax ? '' : decodeText(readFileSync(path)).text)
-  return ifReadable(read)?.replaceAll('\r\n', '\n') ?? ''
-}
-
-/** The user has not asked for these files. A command that is given the directory reports why one cannot be read. */
-function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
 }

@@ -174,7 +174,8 @@ class Repl {
 
   async #use(name: string): Promise<void> {
     await this.#request(async (options) => {
-      this.#module = name === '' ? undefined : await loadModule(name, accessOf(this.#connection), options)
+      this.#module =
+        name === '' ? undefined : await loadModule(name, accessOf(this.#connection), options, this.#options.output)
       return [this.#module ? `using the types, keys and indexes of ${this.#module.name}` : 'using no module']
     })
   }

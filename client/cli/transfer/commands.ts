@@ -2,6 +2,7 @@ import { Option } from 'commander'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { AT_OPTION, YES_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
+import { warnAboutIgnoredFiles } from '../modules/check-file.ts'
 import { type Define, explicitTimeoutOf, rejectOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
@@ -22,6 +23,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     async (given, files) => {
       const { key, format, encoding, strings = [], decimalComma = false } = given
       if (given.as !== undefined && given.module === undefined) throw new UsageError('--as needs --module.')
+      warnAboutIgnoredFiles(streams.stderr, given.module)
       const { importByModule } = await import('./declared.ts')
       const declared = given.module === undefined ? undefined : await importByModule(given.module, given)
       const options = {
