@@ -1,5 +1,5 @@
-import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { type BuiltinCall, define } from './call.ts'
+import { parseTime } from './time-text.ts'
 import { DAY_MS, fromLocal, startOfDay, zoneOf } from './time-zones.ts'
 import { weights } from './weights.ts'
 
@@ -44,21 +44,11 @@ const time = define(
     const text = call.string(given, 'text')
     call.weigh(weights.date)
     const zone = zoneOf(zoneName, call)
-    const [, day, clock, fraction = '', offset, sign = '+', hours = '0', minutes = '0'] = TIME.exec(text) ?? []
-    if (day === undefined || (clock !== undefined && offset === undefined && zoneName === undefined)) {
-      const example = `2026-12-31T23:59:59${zoneName === undefined ? 'Z' : ''}`
-      throw call.invalid(`${JSON.stringify(abbreviate(text))} is not in a format such as "2026-12-31" or "${example}"`)
-    }
-    const exact = `${day}T${clock ?? '00:00:00'}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
-    const ms = Date.parse(exact)
-    // Detect impossible dates by formatting the result again. `Date.parse` silently rolls February 30 over into March.
-    const isPossible = !Number.isNaN(ms) && new Date(ms).toISOString() === exact
-    if (!isPossible || Number(hours) > 23 || Number(minutes) > 59) {
-      throw call.invalid(`${JSON.stringify(text)} is not a valid time`)
-    }
-    if (offset === undefined) return BigInt(clock === undefined ? startOfDay(ms, zone) : fromLocal(ms, zone))
-    const offsetMs = (Number(hours) * 60 + Number(minutes)) * 60_000
-    return BigInt(sign === '-' ? ms + offsetMs : ms - offsetMs)
+    const parsed = parseTime(text, zoneName !== undefined)
+    if (typeof parsed === 'string') throw call.invalid(parsed)
+    const { localMs, hasClock, offsetMs } = parsed
+    if (offsetMs !== undefined) return BigInt(localMs - offsetMs)
+    return BigInt(hasClock ? fromLocal(localMs, zone) : startOfDay(localMs, zone))
   },
 )
 
@@ -106,9 +96,6 @@ const caller = define(
 )
 
 export const timeAndIds = [now, date, time, addDays, addMonths, uuid, caller]
-
-/** An RFC 3339 timestamp with an optional offset, or just its date. */
-const TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|([+-])(\d\d):(\d\d))?)?$/
 
 const FIRST_MS = Date.parse('0000-01-01T00:00:00Z')
 const LAST_MS = Date.parse('9999-12-31T23:59:59.999Z')

@@ -261,7 +261,7 @@ const DAY_MS = 86_400_000
 
 function time(text: string, at: number): bigint {
   const [, date = '', clock = 'T00:00:00', fraction = '', zone = 'Z'] =
-    /^(\d{4}-\d{2}-\d{2})(?:(T\d{2}:\d{2}:\d{2})(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/.exec(text) ?? []
+    /^(\d{4}-\d{2}-\d{2})(?:([T ]\d{2}:\d{2}:\d{2})(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/.exec(text) ?? []
   const [year = 0, month = 0, day = 0] = date.split('-').map(Number)
   const [hour = 0, minute = 0, second = 0] = clock.slice(1).split(':').map(Number)
   const [hours = 0, minutes = 0] = zone === 'Z' ? [] : zone.slice(1).split(':').map(Number)
