@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { Temporal } from 'temporal-polyfill'
 import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
-import { compile, compileModule } from '../index.ts'
+import { compile, compileModule, limits } from '../index.ts'
 import { call, faultOf } from '../testing/builtins.ts'
 import { explain } from '../tools/explain.ts'
 
@@ -77,7 +77,12 @@ function run(text: string) {
 test('each run pays once for each zone, whether or not the zone is cached', () => {
   const costWith = (second: string) => run(`return [date(0, "Japan"), date(0, "${second}")];`).cost
   const first = costWith('Japan')
-  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 2_000, 2_000])
+  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 400, 400])
+})
+
+test('100 renewals in 100 zones leave half of the budget for the records', () => {
+  const { cost } = run(`return [addMonths(0, 1, zone) for zone in ${JSON.stringify(ZONES.slice(0, 100))}];`)
+  expect(cost).toBeLessThan(limits.costMax / 2)
 })
 
 test("explain's estimate includes the real cost", () => {

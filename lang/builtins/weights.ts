@@ -31,8 +31,11 @@ export const weights = {
   call: 64,
   /** The cost of parsing or formatting a date. */
   date: 512,
-  /** The cost of loading a time zone, and of looking up its offset at one time. */
-  zone: 128_000,
+  /**
+   * The cost of loading a time zone, and of looking up its offset at one time. A load takes about 0.17 ms, which is more
+   * than it costs, but a process loads each zone only once.
+   */
+  zone: 25_600,
   zoneOffset: 1_024,
   /** The cost of processing a float's exact decimal digits, e.g. to round it to two places. */
   decimal: 1_536,
