@@ -111,3 +111,31 @@ test.each([
 test('the type checker reports swapped arguments', () => {
   expect(compileModule('module m; export program f(): int { return addDays(0, "UTC", 1); }').errors.size).toBe(2)
 })
+
+const moduleReturning = (expression: string, more = '') =>
+  compileModule(`module m; export program f(n: int, zone: string?) { return ${expression}; } ${more}`)
+
+test.each([
+  ['addDays(n, 30d)', 'not a duration'],
+  ['addDays(n, 1 + n * 1d)', 'not a duration'],
+  ['addMonths(n, -1m)', 'not a duration'],
+  ['addDays(n, 30, "Europe/Berlim")', 'no time zone'],
+  ['date(n, zone ?? "PST")', 'no time zone'],
+  ['time("2026-02-30")', 'not a valid time'],
+  ['time("2026-02-03 10:00")', 'not in a format'],
+])('the checker reports %s, but the module remains deployable', (expression, sentence) => {
+  for (const comment of ['', '// decree-ignore(never-equal)']) {
+    const { findings, errors } = moduleReturning(expression, comment)
+    expect(findings).toMatchObject([{ rule: 'calendar-argument', message: expect.stringContaining(sentence) }])
+    expect(errors.size).toBe(0)
+  }
+})
+
+test.each([
+  ['addDays(n + 1d, (now() - n) / 1d + 1, "asia/tokyo")', ''],
+  ['time("2026-02-03 10:00", zone ?? "UTC")', ''],
+  ['time("soon")', 'program time(text: string) { return text; }'],
+  ['date(n, "Europe/Newtown")', '// decree-ignore(calendar-argument)'],
+])('the checker accepts %s %s', (expression, more) => {
+  expect(moduleReturning(expression, more).findings).toEqual([])
+})

@@ -13,23 +13,30 @@ export const DAY_MS = 86_400_000
 export function zoneOf(given: Value | undefined, call: BuiltinCall): Zone {
   if (given === undefined) return () => 0
   const name = call.string(given, 'zone')
-  const id = ZONE_NAME.test(name) && !NOT_IANA.test(name) ? name.toLowerCase() : ''
+  const id = idOf(name)
   const { context } = call
   context.zones ??= new Set()
   // Each run pays for loading its zones, so that its cost does not depend on what the node has run before.
   if (!context.zones.has(id)) call.weigh(weights.zone)
   context.zones.add(id)
   const formatter = formatterOf(id)
-  if (formatter === undefined)
-    throw call.invalid(
-      `there is no time zone ${JSON.stringify(abbreviate(name))}; use an IANA name such as "Europe/Berlin" or "UTC"`,
-    )
+  if (formatter === undefined) throw call.invalid(describeUnknown(name))
   return (ms) => {
     call.weigh(weights.zoneOffset)
     const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(formatter.format(ms)) ?? []
     return (sign === '+' ? 1_000 : -1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds))
   }
 }
+
+/** Explains why `name` is not a time zone. Returns undefined if it is one. */
+export function zoneProblem(name: string): string | undefined {
+  return formatterOf(idOf(name)) ? undefined : describeUnknown(name)
+}
+
+const idOf = (name: string) => (ZONE_NAME.test(name) && !NOT_IANA.test(name) ? name.toLowerCase() : '')
+
+const describeUnknown = (name: string) =>
+  `there is no time zone ${JSON.stringify(abbreviate(name))}; use an IANA name such as "Europe/Berlin" or "UTC"`
 
 /**
  * Converts a local time to a timestamp, like Temporal's `compatible` option: a skipped or repeated time uses the offset
@@ -69,7 +76,7 @@ function formatterOf(timeZone: string): Intl.DateTimeFormat | undefined {
     if (!formatters.has(timeZone)) {
       const formatter = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset', year: 'numeric' })
       // Copy the name, because a substring would keep the program's whole string alive.
-      formatters.set(Buffer.from(timeZone).toString(), formatter)
+      formatters.set([...timeZone].join(''), formatter)
     }
   } catch (error) {
     if (!(error instanceof RangeError)) throw error

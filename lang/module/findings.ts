@@ -4,6 +4,7 @@ import { checkTypes } from '../types/check.ts'
 import { checkIndexes } from '../types/index-uses.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import type { Value } from '../value.ts'
+import { checkCalendarArguments } from './calendar-arguments.ts'
 import type { CheckedProgram } from './check.ts'
 import { findGrowingReads } from './growing-reads.ts'
 import { findLargeLimits } from './large-limits.ts'
@@ -48,6 +49,7 @@ export function findingsOf(
   const all = [
     ...checkTypes(programs, literals, observe, LATEST, written),
     ...checkIndexes([...module.indexes.values()], programs),
+    ...programs.flatMap((program) => checkCalendarArguments(program, literals, source)),
   ]
   const found = [...suppressions.filter(all), ...suppressions.mistakes]
   const dated = found

@@ -50,6 +50,11 @@ export class ModuleSource implements ScanListener {
     return this.#docs[token]?.join('\n') ?? ''
   }
 
+  textOf(token: number): string {
+    const { start = 0, end = 0 } = this.#tokens[token] ?? {}
+    return this.#text.slice(start, end)
+  }
+
   suppressions(): Suppressions {
     return new Suppressions(this.#text)
   }

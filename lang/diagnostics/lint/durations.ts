@@ -41,7 +41,7 @@ function missingUnit(duration: Expression, needsUnit: (ms: bigint) => boolean, c
 }
 
 /** Returns the possible results of a `?:` or `??` expression, or the expression itself if it has no alternatives. */
-function alternativesOf(value: Expression): readonly Expression[] {
+export function alternativesOf(value: Expression): readonly Expression[] {
   if (value.type === 'conditional') return [...value.choices.map((choice) => choice.value), value.otherwise]
   return value.type === 'logic' ? value.operands : [value]
 }
