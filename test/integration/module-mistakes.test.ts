@@ -79,7 +79,7 @@ test.each([
     line.split(' ').map((word) => word.replace('DIR', directory)),
     '{}',
   )
-  expect(stderr.match(/.*(?=: this file is ignored)/g)).toEqual([`${ignored}:1:1: ${expected ? 'error' : 'warning'}`])
+  expect(stderr.match(/.+(?=: this file is ignored)/g)).toEqual([`${ignored}:1:1: ${expected ? 'error' : 'warning'}`])
   expect(status, stderr).toBe(expected)
   expect(await node.admin.modules.remove('nested')).toBe(line.startsWith('deploy DIR'))
 })

@@ -59,7 +59,7 @@ test('parameters do not collide with variables', async () => {
 
 test.each([
   'return 1 / 0;',
-  'log(1);\nreturn "😀" + 1 / 0;',
+  'log(1);\nreturn len("😀") + 1 / 0;',
   'return 1 +',
   'if true { return 1;',
   'return "a',
