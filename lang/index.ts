@@ -1,5 +1,5 @@
 /** The compiler and runtime for Decree's transaction language. This module does not depend on the rest of Decree. */
-export { loadTimeZones } from './builtins/time-zones.ts'
+export { hasUsedTimeZones, loadTimeZones } from './builtins/time-zones.ts'
 export { type CacheStats, moduleProgramBytes, ProgramCache } from './cache.ts'
 export type { Note } from './diagnostics/notes.ts'
 export { LanguageError, type LanguageErrorCode, type LimitDetails } from './errors.ts'

@@ -40,6 +40,8 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly lag: number
   /** Statistics of the compiled-program cache since the node started, or null if unknown. */
   readonly programs: OwnStatus['programs'] | null
+  /** The version of the node's time zone rules, such as `2026e`. Absent if the node does not report it. */
+  readonly zoneRules?: string
   /** Storage statistics, or null if unknown. */
   readonly held: OwnStatus['held'] | null
   /** When the node last checked its data against other nodes, in ms since 1970. Null before the first check. */
@@ -91,6 +93,7 @@ function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest
     programs: programs === undefined ? null : { ...programs },
     clockAheadMs: status.clockAheadMs,
     timeAheadMs: status.timeAheadMs ?? 0,
+    ...(status.zoneRules && { zoneRules: status.zoneRules }),
     held: heldOf(status.held),
     faults: faultsOf(status),
     comparedMs: comparedMs === 0 ? null : comparedMs,

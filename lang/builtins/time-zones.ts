@@ -9,6 +9,11 @@ export type Zone = (ms: number) => number
 
 export const DAY_MS = 86_400_000
 
+let isAnyZoneUsed = false
+
+/** Whether a program has used a zone other than UTC in this process. */
+export const hasUsedTimeZones = (): boolean => isAnyZoneUsed
+
 /** Checks the optional argument `zone`. The default is UTC. */
 export function zoneOf(given: Value | undefined, call: BuiltinCall): Zone {
   if (given === undefined) return () => 0
@@ -21,6 +26,7 @@ export function zoneOf(given: Value | undefined, call: BuiltinCall): Zone {
   context.zones.add(id)
   const formatter = formatterOf(id)
   if (formatter === undefined) throw call.invalid(describeUnknown(name))
+  isAnyZoneUsed ||= id !== 'utc'
   return (ms) => {
     call.weigh(weights.zoneOffset)
     const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(formatter.format(ms)) ?? []

@@ -190,6 +190,10 @@ export interface NodeStatus {
   readonly process: ProcessStatus | null
   /** When the audit log last lost lines, in ms since 1970. */
   readonly auditLostMs?: number | undefined
+  /** The version of the node's time zone rules, such as `2026e`. */
+  readonly zoneRules?: string
+  /** Whether programs may depend on those rules. */
+  readonly usesCalendars?: boolean
   /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
   /** The SHA-256 hash of all entries and sessions as of `slot`. Null unless the hash was requested. */

@@ -141,6 +141,7 @@ export class Engine {
       comparison: this.comparison,
       time: this.time,
       watching: this.#watching,
+      zoneRules: options.zoneRules ?? '',
     })
     this.#keepAlive = new KeepAlive(options.core, this.#nowMs, (message) =>
       this.#post(message.to, { type: 'core', message }),
@@ -272,6 +273,11 @@ export class Engine {
   /** Returns the results of this node's recent pings to a member. */
   distanceTo(member: NodeId): ReturnType<Distances['peer']> {
     return this.#distances.peer(member, this.#host.nowMs())
+  }
+
+  /** The versions of the time zone rules that the members have reported. An unknown version is empty. */
+  get peerZoneRules(): readonly (readonly [address: string, version: string])[] {
+    return this.config?.members.map(({ id, address }) => [address, this.#peerStatus.zoneRules.get(id) ?? '']) ?? []
   }
 
   begin(): void {

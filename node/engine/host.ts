@@ -107,6 +107,8 @@ export interface EngineOptions {
   readonly address: string
   /** The hash of the admin secret in this node's data directory, if there is one. */
   readonly localAdmin?: string | undefined
+  /** The version of the time zone rules, which the node reports to its peers. */
+  readonly zoneRules?: string
   /** Whether this node asks to join an existing cluster when it starts without data. Default false. */
   readonly joins?: boolean | undefined
   /** Whether the host can restart the engine, so that a joining node may copy a data file. Default false. */

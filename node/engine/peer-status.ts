@@ -15,6 +15,7 @@ interface Sources {
   readonly comparison: Comparison
   readonly time: Uptime
   readonly watching: Watching
+  readonly zoneRules: string
 }
 
 /** Ping responses report how long the cluster has run without an outage. The reported time is capped at this value. */
@@ -26,6 +27,8 @@ const PING_TIMEOUT_MS = 2_000
 export class PeerStatusExchange {
   /** The feature level of each member's software. */
   readonly #levels = new Map<NodeId, number>()
+  /** The version of each peer's time zone rules. */
+  readonly zoneRules = new Map<NodeId, string>()
   readonly #localAdmin: string | undefined
   readonly #startedMs: number
   readonly #sources: Sources
@@ -46,10 +49,11 @@ export class PeerStatusExchange {
    * state yet, or if another process may have taken over the node's storage.
    */
   localStatus(state: Core['state'] | null): PeerReport {
-    const { capacity, time, watching } = this.#sources
+    const { capacity, time, watching, zoneRules } = this.#sources
     return {
       level: LATEST.level,
       localAdmin: this.#localAdmin ?? '',
+      zoneRules,
       watched: watching.hasReaders,
       servedMs: Math.min(REPORTED_UPTIME_MS_MAX, Math.floor(time.servedMs)),
       shortage: capacity.ownShortage ?? '',
@@ -66,6 +70,7 @@ export class PeerStatusExchange {
     comparison.onPong(response)
     watching.onPong(from, watched === true)
     this.#levels.set(from, level)
+    this.zoneRules.set(from, response.zoneRules ?? '')
     access.recordPeerSecret(from, localAdmin)
     time.onPong(servedMs, sentAtUs / 1_000)
   }

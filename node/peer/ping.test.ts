@@ -14,6 +14,7 @@ const EMPTY_REPORT = {
   watched: false,
   servedMs: 0,
   localAdmin: '',
+  zoneRules: '',
   level: 0,
 }
 

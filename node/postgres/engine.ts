@@ -50,6 +50,7 @@ import {
   type TokenRequest,
   type Work,
   withScopedSession,
+  ZoneRules,
 } from '../exec/shared.ts'
 import { Parser } from '../parser/index.ts'
 import { memoryOf } from '../runtime/process-memory.ts'
@@ -104,6 +105,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #heavyPrograms = new HeavyPrograms()
   readonly #indexGaps = new RecentIndexGaps()
   readonly #failures: ProgramFailures
+  readonly #zoneRules = new ZoneRules(process.versions.tz, (warning) => this.#options.warn?.(warning))
   readonly #timer: NodeJS.Timeout
   /** The access tokens as last read from the database. */
   #tokens: Tokens | null
@@ -263,6 +265,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     // Report a single-node cluster, which is how the engine appears to clients.
     return {
       version: VERSION,
+      ...this.#zoneRules.status,
       auditLostMs: this.#options.auditLostMs?.(),
       id,
       address,
@@ -358,6 +361,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#reads.tick()
     for (const { respond } of this.#preparation.takeExpired(this.nowMs()))
       this.#respond({ respond, response: PARSER_EXITED })
+    this.#zoneRules.check(Date.now())
     this.#sweeper.tick()
     this.#failures.flush()
     this.watches.tick(this.nowMs(), TICK_MS)

@@ -15,7 +15,7 @@ import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
 import type { Request, Respond } from '../exec/index.ts'
-import { failed, loadTimeZones } from '../exec/index.ts'
+import { failed, loadTimeZones, ZoneRules } from '../exec/index.ts'
 import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
@@ -83,6 +83,7 @@ export class Node implements ApiHandler {
   readonly #onMembership: (() => void)[] = []
   readonly #lag = new LagMonitor()
   readonly #recent: RecentEvents
+  readonly #zoneRules: ZoneRules
   readonly #wallClockMs: () => number
   #sampledAtMs = 0
   /** Until a leader reports its progress, `knownChosen` reflects only this node's own disk. */
@@ -123,8 +124,22 @@ export class Node implements ApiHandler {
       fail: (why, error) => this.#fail(why, error),
     })
     const { restored, view, merged } = store
+    this.#zoneRules = new ZoneRules(
+      process.versions.tz,
+      (warning) => log.warn({}, warning),
+      () => view.features.has('calendars'),
+    )
     this.engine = new Engine(
-      { ...options, id, restored, view, merged, seed: randomInt(2 ** 32), hash: sha256 },
+      {
+        ...options,
+        id,
+        restored,
+        view,
+        merged,
+        seed: randomInt(2 ** 32),
+        hash: sha256,
+        zoneRules: this.#zoneRules.version,
+      },
       {
         ...storage,
         write: (writes, durable, isDeferred) => storage.write(writes, this.#observed(durable), isDeferred),
@@ -263,7 +278,8 @@ export class Node implements ApiHandler {
   async status(wantsHash: boolean): Promise<NodeStatus> {
     const own = { id: this.id, address: this.#options.address }
     const status = await statusOf(this.engine, this.#store, own, wantsHash && !this.#hasFailed)
-    return { ...status, process: this.#options.describeProcess?.() ?? null, auditLostMs: this.#options.auditLostMs?.() }
+    const { describeProcess, auditLostMs } = this.#options
+    return { ...status, ...this.#zoneRules.status, process: describeProcess?.() ?? null, auditLostMs: auditLostMs?.() }
   }
 
   get gatekeeper(): Gatekeeper {
@@ -317,6 +333,7 @@ export class Node implements ApiHandler {
         ? phase.stage === 'established'
         : leader !== null && (this.#hasHeardOfSlots || knownChosen === 0)
     this.#lag.sample(this.#sampledAtMs, durableComplete, isInformed ? knownChosen : null)
+    this.#zoneRules.check(Date.now(), engine.peerZoneRules)
     this.#recent.add(sampleOf(engine, this.#options.address, this.lagSlots), this.#wallClockMs() - engine.time.aheadMs)
   }
 

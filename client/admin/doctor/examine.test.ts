@@ -99,3 +99,9 @@ it('lists all `broken` finding codes before the `attention` codes', () => {
   expect(severities.lastIndexOf('broken')).toBeLessThan(severities.indexOf('attention'))
   expect(examinationJson(examinationOf(healthy(), []))).toMatch(/^\{"status":"healthy","findings":\[\]\}$/)
 })
+
+it('ignores time zone rules that are unused, or from last year', () => {
+  const unused = healthy({ [A]: { zoneRules: '2022g' }, [B]: { zoneRules: '2026e' } })
+  const recent = healthy({ [A]: { zoneRules: `${new Date().getUTCFullYear() - 1}a`, usesCalendars: true } })
+  for (const servers of [unused, recent]) expect(findingsOf({ servers, before: servers })).toEqual([])
+})

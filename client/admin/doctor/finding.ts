@@ -28,6 +28,8 @@ export const FINDINGS = {
   'connections-low': 'attention',
   'clock-off': 'attention',
   'time-ahead': 'attention',
+  'zone-rules-differ': 'attention',
+  'zone-rules-old': 'attention',
   'certificate-expires': 'attention',
   'change-stuck': 'attention',
   'no-spare': 'attention',

@@ -1,4 +1,5 @@
 import type { SettingsStatus } from '../../../proto/gen/decree/v1/store.ts'
+import { areZoneRulesOutdated } from '../../../proto/util/zone-rules.ts'
 import { clientLine, serverLine } from '../command-lines.ts'
 import { listText, msText } from '../words.ts'
 import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.ts'
@@ -114,6 +115,25 @@ export const differentVersions: Rule = (view) => {
     observed: `The nodes run different versions: ${descriptions.join(', and ')}.`,
     effect: 'The versions are compatible, but new features may be unavailable until all nodes run the same version.',
     remedy: 'Upgrade the older nodes, one at a time.',
+  }
+}
+
+/** Compares all servers, because those that share a PostgreSQL store do not list each other as members. */
+export const doubtfulZoneRules: Rule = ({ servers }) => {
+  const nodes = servers.flatMap((server) => (server.reached ? server.status : []))
+  if (!nodes.some(({ usesCalendars }) => usesCalendars)) return []
+  const versions = [...groupAddresses(nodes, ({ zoneRules }) => zoneRules)]
+  const areMixed = versions.length > 1
+  if (!areMixed && !versions.some(([version]) => areZoneRulesOutdated(version, Date.now()))) return []
+  const descriptions = versions.map(([version, where]) => `${version} on ${listText(where)}`)
+  return {
+    code: areMixed ? 'zone-rules-differ' : 'zone-rules-old',
+    nodes: versions.flatMap(([, where]) => where),
+    observed: `The time zone rules ${areMixed ? 'differ' : 'are more than a year old'}: ${descriptions.join(', and ')}.`,
+    effect: areMixed
+      ? 'A local time can depend on the node that runs the program. For example, a daily job can run twice.'
+      : 'Local times are wrong in the zones whose rules have changed since then.',
+    remedy: 'Run the same, current release of Node.js on all nodes. See docs/upgrading.md#time-zone-rules.',
   }
 }
 

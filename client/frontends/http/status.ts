@@ -95,6 +95,7 @@ export const STATUS = {
         programs: OBJECT_OR_NONE,
         clockAheadMs: INTEGER,
         timeAheadMs: INTEGER,
+        zoneRules: TEXT,
         held: OBJECT_OR_NONE,
         faults: { type: 'array', items: { type: 'object', additionalProperties: true } },
         comparedMs: NUMBER_OR_UNKNOWN,

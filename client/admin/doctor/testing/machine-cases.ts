@@ -190,6 +190,20 @@ export const MACHINE_CASES = {
       nodes: [A, B, C],
     },
   ],
+  'zone-rules-differ': [
+    {
+      servers: healthy({ [A]: { zoneRules: '2026a' }, [B]: { zoneRules: '2026e', usesCalendars: true } }),
+      fragments: [`The time zone rules differ: 2026a on ${A}, and 2026e on ${B}.`],
+      nodes: [A, B],
+    },
+  ],
+  'zone-rules-old': [
+    {
+      servers: healthy({ [A]: { zoneRules: '2022g' }, [B]: { zoneRules: '2022g', usesCalendars: true } }),
+      fragments: [`more than a year old: 2022g on ${A} and ${B}.`],
+      nodes: [A, B],
+    },
+  ],
   'versions-differ': [
     {
       servers: healthy({ [B]: { version: '1.3.0' } }),
