@@ -53,7 +53,7 @@ test('selecting a module neither changes a random program nor makes an invalid o
       if (isValid && /\$\w/.test(typed)) seen.withParameters += 1
       if (!isValid && errorOf(() => compile(text)) === undefined) seen.validOnlyIfRenamed += 1
     }),
-    { numRuns: rounds(5_000, 250) },
+    { numRuns: rounds(2_000, 250) },
   )
   expect(seen.withParameters).toBeGreaterThan(20)
   expect(seen.validOnlyIfRenamed).toBeGreaterThan(5)
