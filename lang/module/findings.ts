@@ -24,8 +24,6 @@ export interface Findings {
   readonly findings: readonly ModuleFinding[]
   /** The findings that prevent a deployment. */
   readonly errors: ReadonlySet<ModuleFinding>
-  /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
-  readonly growthWarnings: readonly ModuleFinding[]
   /** The keys to compare with those of other modules, by name. A key on which `key-collision` is suppressed is absent. */
   readonly keyUses: ReadonlyMap<string, Pick<Note, 'position'> & { readonly isWritten: boolean }>
   /** The names of the indexes on which `optional-column` is suppressed. They are meant to leave records out. */
@@ -67,15 +65,22 @@ export function findingsOf(
   }
   const findings = source.locate(dated)
   const errors = findings.filter(({ severity, since }) => severity === 'error' && !isBefore(first, since))
-  const growing = suppressions.filter(
-    [...findGrowingReads(module.programs), ...findLargeLimits(programs, literals)].sort((a, b) => a.at - b.at),
-  )
-  const growthWarnings = source.locate(growing.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
   const subjectTo = (rule: Rule, declarations: Iterable<{ readonly name: string; readonly at: number }>) =>
     suppressions.filter(Array.from(declarations, ({ name, at }) => ({ name, at, rule, sentence: '' })))
   const keys = source.locate(subjectTo('key-collision', module.keys.values()))
   const keyUses = new Map(keys.map(({ name, position }) => [name, { position, isWritten: written.has(name) }]))
   const sparseIndexes = new Set(module.indexes.keys())
   for (const { name } of subjectTo('optional-column', module.indexes.values())) sparseIndexes.delete(name)
-  return { findings, errors: new Set(errors), growthWarnings, keyUses, sparseIndexes }
+  return { findings, errors: new Set(errors), keyUses, sparseIndexes }
+}
+
+/** Finds the reads that will fail as the data grows. */
+export function growthWarningsOf(
+  programs: readonly CheckedProgram[],
+  source: ModuleSource,
+  literals: readonly Value[],
+) {
+  const all = [...findGrowingReads(programs.map((each) => each.declaration)), ...findLargeLimits(programs, literals)]
+  const found = source.suppressions().filter(all.sort((a, b) => a.at - b.at))
+  return source.locate(found.map((finding) => ({ ...finding, ...RULES[finding.rule] })))
 }

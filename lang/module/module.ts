@@ -13,7 +13,7 @@ import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
 import { fileEnds } from './files.ts'
-import { type Findings, findingsOf } from './findings.ts'
+import { type Findings, findingsOf, growthWarningsOf, type ModuleFinding } from './findings.ts'
 import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
@@ -27,6 +27,8 @@ export interface Module extends Findings {
   readonly doc: string
   /** The lint notes, in source order. They prevent a deployment. */
   readonly notes: readonly Note[]
+  /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
+  readonly growthWarnings: readonly ModuleFinding[]
   readonly syntax: SyntaxLevel['feature']
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
@@ -81,6 +83,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
       notes: notes.filter(({ since }) => since === undefined),
       findings: [...findings, ...newer].sort((a, b) => comparePositions(a.position, b.position)),
       ...checked,
+      growthWarnings: growthWarningsOf(programs, source, literals),
       syntax: level.feature,
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,

@@ -49,6 +49,8 @@ function builtinsModule(hasHelp: boolean): string {
 
 /** Ohm's code for serializing a grammar, tracing a match and printing templates of actions. The bundler cannot tell that it is unused. */
 const UNUSED = /\/ohm-js\/src\/(Trace|pexprs-(outputRecipe|toArgumentNameList|toDisplayString))\.js$/
+/** Ohm's methods for validating a grammar. The build has validated ours by loading it. */
+const VALIDATION = /\/ohm-js\/src\/pexprs-(assert\w+)\.js$/
 /** Ohm's own serialized grammars, which do not need source positions either (see `codeOf`). */
 const OHM_GRAMMARS = /\/ohm-js\/dist\/(built-in-rules|operations-and-attributes)\.js$/
 const SOURCE_INTERVAL = /\{"sourceInterval":\[\d+,\d+\]\}/g
@@ -63,8 +65,10 @@ export function languageForBrowsers(target: 'page' | 'worker'): Plugin {
     name: 'decree-language',
     enforce: 'pre',
     load: {
-      filter: { id: [/\/lang\/(parse\/grammar|builtins\/index)\.ts$/, UNUSED, OHM_GRAMMARS] },
+      filter: { id: [/\/lang\/(parse\/grammar|builtins\/index)\.ts$/, UNUSED, VALIDATION, OHM_GRAMMARS] },
       handler: (id) => {
+        const method = VALIDATION.exec(id)?.[1]
+        if (method) return `import { PExpr } from './pexprs-main.js'; PExpr.prototype.${method} = () => {}`
         if (UNUSED.test(id)) return id.endsWith('/Trace.js') ? 'export class Trace {}' : ''
         if (OHM_GRAMMARS.test(id)) return readFileSync(id, 'utf8').replaceAll(SOURCE_INTERVAL, 'null')
         return id.endsWith('grammar.ts') ? GRAMMAR_MODULE : builtinsModule(target === 'page')
