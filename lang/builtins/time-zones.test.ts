@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { Temporal } from 'temporal-polyfill'
 import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
-import { compile, compileModule } from '../index.ts'
+import { compile, compileModule, limits } from '../index.ts'
 import { call, faultOf } from '../testing/builtins.ts'
 import { explain } from '../tools/explain.ts'
 
@@ -77,7 +77,12 @@ function run(text: string) {
 test('each run pays once for each zone, whether or not the zone is cached', () => {
   const costWith = (second: string) => run(`return [date(0, "Japan"), date(0, "${second}")];`).cost
   const first = costWith('Japan')
-  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 2_000, 2_000])
+  expect(['Japan', 'JAPAN', 'Iceland', 'Iceland'].map((zone) => costWith(zone) - first)).toEqual([0, 0, 400, 400])
+})
+
+test('100 renewals in 100 zones leave half of the budget for the records', () => {
+  const { cost } = run(`return [addMonths(0, 1, zone) for zone in ${JSON.stringify(ZONES.slice(0, 100))}];`)
+  expect(cost).toBeLessThan(limits.costMax / 2)
 })
 
 test("explain's estimate includes the real cost", () => {
@@ -105,4 +110,32 @@ test.each([
 
 test('the type checker reports swapped arguments', () => {
   expect(compileModule('module m; export program f(): int { return addDays(0, "UTC", 1); }').errors.size).toBe(2)
+})
+
+const moduleReturning = (expression: string, more = '') =>
+  compileModule(`module m; export program f(n: int, zone: string?) { return ${expression}; } ${more}`)
+
+test.each([
+  ['addDays(n, 30d)', 'not a duration'],
+  ['addDays(n, 1 + n * 1d)', 'not a duration'],
+  ['addMonths(n, -1m)', 'not a duration'],
+  ['addDays(n, 30, "Europe/Berlim")', 'no time zone'],
+  ['date(n, zone ?? "PST")', 'no time zone'],
+  ['time("2026-02-30")', 'not a valid time'],
+  ['time("2026-02-03 10:00")', 'not in a format'],
+])('the checker reports %s, but the module remains deployable', (expression, sentence) => {
+  for (const comment of ['', '// decree-ignore(never-equal)']) {
+    const { findings, errors } = moduleReturning(expression, comment)
+    expect(findings).toMatchObject([{ rule: 'calendar-argument', message: expect.stringContaining(sentence) }])
+    expect(errors.size).toBe(0)
+  }
+})
+
+test.each([
+  ['addDays(n + 1d, (now() - n) / 1d + 1, "asia/tokyo")', ''],
+  ['time("2026-02-03 10:00", zone ?? "UTC")', ''],
+  ['time("soon")', 'program time(text: string) { return text; }'],
+  ['date(n, "Europe/Newtown")', '// decree-ignore(calendar-argument)'],
+])('the checker accepts %s %s', (expression, more) => {
+  expect(moduleReturning(expression, more).findings).toEqual([])
 })
