@@ -134,6 +134,7 @@ spec:
             # Set no CPU limit, because a throttled leader misses its heartbeats and is replaced.
             requests:
               cpu: 500m
+              # Enough for about a million keys. See "Sizing" in docs/operating/deployment.md.
               memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
