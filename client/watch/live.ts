@@ -1,3 +1,4 @@
+import { calledName } from '../../lang/module/names.ts'
 import { invalid, validateCallOptions } from '../arguments.ts'
 import { rejectAt } from '../history/options.ts'
 import { withProgramName } from '../program/named.ts'
@@ -28,6 +29,8 @@ export function iterateLive(
       throw invalid('onStatus must be a function')
     const { text, parameters } = describe()
     const program = encodeProgram(text, parameters)
+    // The default, but stating it makes the node count mistyped arguments as failures.
+    if (calledName(text) !== undefined) program.warnsOfLimits = true
     return { [Symbol.asyncIterator]: () => subscribe(feed, program, options) }
   } catch (error) {
     return { [Symbol.asyncIterator]: () => failing(error) }

@@ -209,11 +209,11 @@ function write(
   const claimed = claim && claimStatus(leaderState, request, claim)
   if (claimed === 'reused') return respondIfRejected(ID_REUSED, leaderState, respond)
   const ran = runWork(leaderState, work, call, guard, context)
+  const counted = withFailureCount(respond, work, ran, context)
   if (call.type === 'call' || program?.usesExpiry) {
     const rejection = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
-    if (respondIfRejected(rejection, leaderState, respond)) return true
+    if (respondIfRejected(rejection, leaderState, counted)) return true
   }
-  const counted = withFailureCount(respond, work, ran, context)
   const keyGuard = call.type === 'program' ? guard : undefined
   if (
     context.shortage !== null &&

@@ -1,14 +1,16 @@
 import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import { PARSER_EXITED, validateRequest } from './admission/rejections.ts'
+import { type ProgramFailures, withFailureCount } from './monitoring/program-failures.ts'
 import type { Compiler } from './programs/compiler.ts'
 import { requestBytes } from './programs/run-program.ts'
-import type { Request, Respond, Response } from './requests.ts'
+import type { Failure, Request, Respond, Response } from './requests.ts'
 import { type Parked, ParserQueue } from './scheduling/parser-queue.ts'
 import type { QueueCapacity } from './scheduling/queue-capacity.ts'
 import type { WaitingWork, Work } from './scheduling/work-queue.ts'
 
 /** The executor operations that `Preparation` uses. */
 export interface PreparationHost {
+  readonly failures: Pick<ProgramFailures, 'add'>
   respond(respond: Respond, response: Response): void
   /** Rejects a request because too many are waiting. */
   reject(respond: Respond): void
@@ -52,7 +54,7 @@ export class Preparation {
     let program: Program | null = null
     if (kind.type === 'program') {
       const prepared = this.#compiler.prepare(kind.text)
-      if ('code' in prepared) this.#host.respond(respond, prepared)
+      if ('code' in prepared) this.#fail({ request, respond, program }, prepared)
       else if ('shape' in prepared) this.park({ request, respond }, kind.text, prepared)
       if ('code' in prepared || 'shape' in prepared) return null
       program = prepared
@@ -73,8 +75,7 @@ export class Preparation {
     if (parsed === null) return this.prepare(request, respond)
     const compiled = program ?? this.#compiler.finish(kind.text, parsed.job, parsed.outcome)
     if (!('code' in compiled)) return this.#validate({ request, respond, program: compiled })
-    this.#host.respond(respond, compiled)
-    return null
+    return this.#fail(waiting, compiled)
   }
 
   /**
@@ -126,8 +127,11 @@ export class Preparation {
 
   #validate(work: Work): Work | null {
     const rejection = validateRequest(work)
-    if (rejection === null) return withNotes(work)
-    this.#host.respond(work.respond, rejection)
+    return rejection === null ? withNotes(work) : this.#fail(work, rejection)
+  }
+
+  #fail(work: Work, failure: Failure): null {
+    this.#host.respond(withFailureCount(work.respond, work, null, this.#host), failure)
     return null
   }
 }

@@ -137,12 +137,13 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#capacity = new QueueCapacity(queueMax, queueBytesMax)
     this.#parser = new Parser(onError)
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
+    this.#failures = new ProgramFailures(options.logFailures, () => this.nowMs())
     this.#preparation = new Preparation(compiler, this.#capacity, {
+      failures: this.#failures,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
     })
-    this.#failures = new ProgramFailures(options.logFailures, () => this.nowMs())
     const host: LaneHost = {
       failures: this.#failures,
       connector,

@@ -73,3 +73,6 @@ export const WRITE_PREFIX = 'write '
  * request, whereas it would ignore a new field and commit.
  */
 export const DRY_RUN_PREFIX = 'dry run '
+
+/** The program that `migrate` adds to a module, to process one batch of keys. */
+export const MIGRATION_PROGRAM = 'migrationBatch'

@@ -34,7 +34,8 @@ const TYPOS_MAX = 3
 /** Reports the failing programs in one finding, because a single mistake can break hundreds of them. */
 export const failingPrograms: Rule = ({ servers }) => {
   const failures = recentFailures(servers).filter(
-    ({ code, count }) => count > TYPOS_MAX || (code !== 'unknown_program' && code !== 'not_allowed'),
+    ({ code, count, line }) =>
+      count > TYPOS_MAX || line !== undefined || (code !== 'unknown_program' && code !== 'not_allowed'),
   )
   if (failures.length === 0) return []
   const lines = failures.slice(0, FAILURES_SHOWN).map(({ program, code, file, line, count, agoMs }) => {

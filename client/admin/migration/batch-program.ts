@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../../../lang/source.ts'
+import { MIGRATION_PROGRAM } from '../../../proto/wire/modules.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { convertLanguageErrors, format } from '../../program/tools.ts'
@@ -9,7 +10,6 @@ import { compile, compileChecked, normalizeSource } from '../modules/compile.ts'
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
 export const PROGRESS_PREFIX = 'migration/'
 const LIST_SUFFIX = '#keys/'
-const BATCH = 'migrationBatch'
 
 /** The value of a migration's progress key. A batch receives the current state and returns the next one. */
 export type MigrationState = {
@@ -90,7 +90,7 @@ const AMBIGUOUS =
  * in a variable, because each assignment to a field copies the state.
  */
 const batchText = (name: string, isStored: boolean) => `
-export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt: string) {
+export program ${MIGRATION_PROGRAM}(at: string, state: any, hash: string, size: int, chunkAt: string) {
   ${isStored ? CHECK_STATE : ''}
   start = state.start; found = 0; visited = 0; listAt = at + "${LIST_SUFFIX}"; state.hash = hash;
   needsList = ${isStored ? 'entry(at).created == null' : 'false'};
@@ -126,7 +126,7 @@ export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt
 }`
 
 /** A program, key or index with one of these names would replace a function that the batch calls. */
-const RESERVED_NAMES = ['entry', 'starts', BATCH]
+const RESERVED_NAMES = ['entry', 'starts', MIGRATION_PROGRAM]
 
 export type BatchProgram = Awaited<ReturnType<typeof compileBatch>>
 
@@ -162,7 +162,7 @@ export async function compileBatch(source: string, isDryRun: boolean, shared?: s
         error.position && offsetAt(text, error.position) !== undefined
           ? locate(error.message, error.position)
           : { message: withoutPosition(error.message), position: undefined }
-      const why = located.replace(new RegExp(`${BATCH}(, in ${name} \\(called at .*?[ :]\\d+\\))?`), name)
+      const why = located.replace(new RegExp(`${MIGRATION_PROGRAM}(, in ${name} \\(called at .*?[ :]\\d+\\))?`), name)
       const message = `the migration stopped at the key ${JSON.stringify(key)}: ${why}`
       return new DecreeError(error.code, message, { subject: key, position, logs: error.logs, cause: error })
     },

@@ -38,7 +38,7 @@ export function addLiveRoutes(app: Api, sessions: SessionPool, { limits, streams
 
   const liveCall = { ...common, ...CALL, operationId: 'liveCall', summary: "Follow a stored program's result" }
   app.post('/v1/live/:name', { schema: liveCall, config: { valueDepth: 1 } }, async (request, reply) =>
-    serve(request, reply, encodeProgram(callText(request.params.name), request.body ?? {})),
+    serve(request, reply, encodeProgram(callText(request.params.name), request.body ?? {}, false, true)),
   )
 }
 

@@ -299,12 +299,13 @@ describe('a call by name', () => {
   it("counts the failure of a user's sent module, but not of Decree's own", async () => {
     for (const [name, warnsOfLimits] of [
       ['user', false],
-      ['own', undefined],
+      ['user', undefined],
+      ['migrationBatch', undefined],
     ] as const) {
       const text = `module m; export program ${name}() { return int(get "secret"); }`
       await send({ ...requestOf('', {}, ADMIN), kind: kindOfText(text, new Map(), false, warnsOfLimits) })
     }
-    expect(leader.executor.failures.list()).toMatchObject([{ program: 'm.user', line: 1 }])
+    expect(leader.executor.failures.list()).toMatchObject([{ program: 'm.user', line: 1, count: 2 }])
   })
 
   it('reports the position of an abort in a helper, but only to a dry run', async () => {

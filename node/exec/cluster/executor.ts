@@ -101,12 +101,13 @@ export class Executor {
     this.#filling = new BatchFilling(this.#options.fillMsMax)
     this.#backlog = new Backlog(this.#options)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
+    this.failures = new ProgramFailures(host.logFailures, () => this.#nowMs)
     this.#preparation = new Preparation(compiler, this.#backlog.capacity, {
+      failures: this.failures,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
     })
-    this.failures = new ProgramFailures(host.logFailures, () => this.#nowMs)
     this.#context = {
       failures: this.failures,
       options: this.#options,

@@ -1,5 +1,6 @@
-import { AD_HOC_PROGRAM } from '../../../lang/module/names.ts'
+import { AD_HOC_PROGRAM, programName } from '../../../lang/module/names.ts'
 import type { ProgramFailure } from '../../../proto/gen/decree/v1/store.ts'
+import { MIGRATION_PROGRAM } from '../../../proto/wire/modules.ts'
 import type { Execution } from '../programs/run-program.ts'
 import type { Failure, NamedCall, ProgramCall, Respond } from '../requests.ts'
 import type { Work } from '../scheduling/work-queue.ts'
@@ -12,23 +13,25 @@ export type LogFailure = (fields: FailureSite & { readonly count: number }, mess
 
 /**
  * Wraps `respond` so that it counts a failure of a module's program. Counting runs would be wrong: a call runs again if
- * its batch is full or its leader is deposed. A retry is answered without this wrapper.
+ * its batch is full or its leader is deposed. A retry is answered without this wrapper. `ran` is null if the request
+ * was rejected before its execution.
  */
 export function withFailureCount(
   respond: Respond,
   { request: { kind }, program: sent }: Work,
-  { redactedPosition }: Execution,
+  ran: Execution | null,
   { failures }: { readonly failures: Pick<ProgramFailures, 'add'> },
 ): Respond {
   if (!('parameters' in kind) || kind.isDryRun) return respond
-  // Only users' programs have `warnsOfLimits`. Decree's own, such as a migration's batches, exceed limits on purpose.
-  const program = kind.type === 'call' ? kind.name : kind.warnsOfLimits === undefined ? undefined : sent?.name
+  const program = kind.type === 'call' ? kind.name : sent === null ? programName(kind.text) : sent.name
   if (program === undefined || program.endsWith(AD_HOC_PROGRAM)) return respond
   const isByName = kind.type === 'call'
+  // A migration exceeds limits on purpose, to find the size of its batches.
+  if (!isByName && program.endsWith(`.${MIGRATION_PROGRAM}`)) return respond
   return (response, encoded) => {
     if (response.type === 'failed' && !ORDINARY_CODES.has(response.code) && !isWrongGuess(kind, response)) {
-      const { code, position = redactedPosition } = response
-      const isDeployed = isByName && code !== 'unknown_program' && code !== 'not_allowed'
+      const { code, position = ran?.redactedPosition } = response
+      const isDeployed = isByName && ran !== null && code !== 'unknown_program' && code !== 'not_allowed'
       failures.add({ program, code, file: position?.file, line: position?.line }, isDeployed)
     }
     respond(response, encoded)
@@ -36,8 +39,11 @@ export function withFailureCount(
 }
 
 /** The command line sends `id=42` as a number first, and then as a string. Applications' calls have `warnsOfLimits`. */
-function isWrongGuess({ warnsOfLimits, parameters }: NamedCall | ProgramCall, { code, subject }: Failure): boolean {
-  if (warnsOfLimits !== undefined || code !== 'type_error' || subject === undefined) return false
+function isWrongGuess(
+  { type, warnsOfLimits, parameters }: NamedCall | ProgramCall,
+  { code, subject }: Failure,
+): boolean {
+  if (type !== 'call' || warnsOfLimits !== undefined || code !== 'type_error' || subject === undefined) return false
   return typeof parameters.get(subject) !== 'string'
 }
 
