@@ -9,7 +9,7 @@ function batch(revision: number, values: Readonly<Record<string, Value>>, marks:
     version: 1n,
     revision: BigInt(revision),
   }))
-  return { revision: BigInt(revision), changes, merged: false, reset: false, ...marks }
+  return { revision: BigInt(revision), position: String(revision), changes, merged: false, reset: false, ...marks }
 }
 
 function copyOf(...batches: readonly WatchBatch[]): Copy {

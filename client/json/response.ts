@@ -6,6 +6,7 @@ import { notesIn } from '../program/notes.ts'
 import type { ProgramResult } from '../session/call.ts'
 import type { EncodedLiveResult } from '../watch/live-query.ts'
 import type { WholeBatch } from '../watch/parts.ts'
+import { formatPosition } from '../watch/position.ts'
 import { formatEntries, formatValue } from './value.ts'
 
 /**
@@ -20,8 +21,10 @@ export function* batchJson(batch: WholeBatch): Generator<string> {
 }
 
 /** Returns the JSON before and after a batch's changes. */
-export function batchFrame({ revision, merged, reset }: WholeBatch): readonly [string, string] {
-  return [`{"revision":${revision},"changes":[`, `],"merged":${merged},"reset":${reset}}`]
+export function batchFrame(batch: WholeBatch): readonly [string, string] {
+  const { revision, merged, reset } = batch
+  const position = JSON.stringify(formatPosition(batch))
+  return [`{"revision":${revision},"changes":[`, `],"merged":${merged},"reset":${reset},"position":${position}}`]
 }
 
 export function liveJson({ status, value }: EncodedLiveResult): string {

@@ -3,6 +3,7 @@ import { withJson } from '../program/result.ts'
 import { decodeValue, type Value } from '../value.ts'
 import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
+import { formatPosition } from './position.ts'
 
 /**
  * Caches decoded batches, since several watches can receive the same batch. Each watch gets its own copy, which the
@@ -25,7 +26,7 @@ export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
   const changes = isShared
     ? decodeOnce(batch).map(copyChange)
     : batch.changes.map((change) => withJson(decodeChange(change)))
-  return withJson({ revision: BigInt(revision), changes, merged, reset })
+  return withJson({ revision: BigInt(revision), changes, merged, reset, position: formatPosition(batch) })
 }
 
 function decodeOnce(batch: WholeBatch): readonly WatchChange[] {

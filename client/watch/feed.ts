@@ -91,7 +91,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let asked: ((revision: number) => void)[] = []
   const toAsk: typeof asked = []
   let failures = 0
-  /** The cluster id that a server reported most recently. */
+  /** The cluster id that the current stream's server has reported. */
   let latestCluster: string | undefined
   /** While a stream is open, this timer schedules the next liveness check. Otherwise it schedules the reconnect. */
   let timer: NodeJS.Timeout | undefined
@@ -144,6 +144,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       },
     })
     line = opened
+    latestCluster = undefined
     isServed = false
     write(opened)
     monitorServer(server, new Silence())

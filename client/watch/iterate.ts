@@ -1,6 +1,7 @@
 import { copyError, DecreeError } from '../errors.ts'
 import { decodeBatch } from './decode.ts'
 import { checkWatch, type WatchBatch, type WatchOptions } from './options.ts'
+import { parsePosition } from './position.ts'
 import type { Watches } from './watches.ts'
 import type { Watching } from './watching.ts'
 
@@ -16,9 +17,8 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   }
   const { after, signal, previous } = options
   const start = {
-    after: after === undefined ? watches.currentRevision(signal) : Promise.resolve(Number(after)),
+    ...watches.startAt(parsePosition(after), signal),
     deliversEmptyFirstBatch: after !== undefined,
-    signal,
     previous,
   }
   let begun: ReturnType<typeof iterationOf> | undefined = iterationOf(watches.begin(prefix, start))

@@ -1,14 +1,16 @@
 import { limits } from '../../lang/limits.ts'
 import { invalid, validateCallOptions } from '../arguments.ts'
 import { checkText, type Value } from '../value.ts'
+import { parsePosition } from './position.ts'
 
 /** Options for starting a watch. */
 export interface WatchOptions {
   /**
-   * Start with the changes after this revision, such as the `revision` of the last batch handled. Pass 0 to start with
-   * all existing entries. By default, only future changes are delivered.
+   * Start with the changes after this revision, or after the `position` of the last batch handled. Pass 0 to start with
+   * all existing entries. Another cluster's position, or a revision that the cluster has not reached, counts as 0. By
+   * default, only future changes are delivered.
    */
-  readonly after?: bigint | number | undefined
+  readonly after?: bigint | number | string | undefined
   /** Whether each change includes the key's old value in its `previous` field. Defaults to false. */
   readonly previous?: boolean | undefined
   /** Aborting this signal stops the watch, and the iterator throws a `cancelled` error. */
@@ -34,10 +36,10 @@ export interface WatchChange<T = Value> {
 
 /** The changes made by one transaction, or by several transactions if `merged` or `reset` is set. */
 export interface WatchBatch<T = Value> {
-  /**
-   * The revision that the watch has reached with this batch. To resume the watch later, pass this revision as `after`.
-   */
+  /** The revision that the watch has reached with this batch. */
   readonly revision: bigint
+  /** Names the revision and its cluster, in up to 100 ASCII characters. To resume the watch later, pass it as `after`. */
+  readonly position: string
   /** The changes, with at most one per key. */
   readonly changes: readonly WatchChange<T>[]
   /** True if the batch combines several transactions. It then contains only the latest state of each changed key. */
@@ -57,8 +59,6 @@ export function checkWatch(prefix: unknown, options: WatchOptions): void {
   if (prefix.includes('\0')) throw invalid('the prefix contains U+0000, which is not allowed in keys')
   const { after, previous = false } = options
   if (typeof previous !== 'boolean') throw invalid('previous must be true or false')
-  if (after === undefined) return
-  const isRevision = typeof after === 'bigint' || typeof after === 'number'
-  if (isRevision && after >= 0 && Number.isSafeInteger(Number(after))) return
-  throw invalid(`after is ${String(after)}; it must be a revision, or 0 to start with all entries`)
+  if (after === undefined || parsePosition(after) !== undefined) return
+  throw invalid(`after is ${String(after)}; it must be a revision, a batch's position, or 0 to start with all entries`)
 }

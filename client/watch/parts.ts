@@ -1,8 +1,9 @@
 import type { KeyChange, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { valueBytes } from '../session/call.ts'
+import type { Position } from './position.ts'
 
 /** A complete batch of changes. The values have not been decoded yet. */
-export interface WholeBatch {
+export interface WholeBatch extends Position {
   /** Applying the batch yields the state as of this revision. */
   readonly revision: number
   /** One change per key, in order of arrival. */
@@ -34,13 +35,13 @@ export class BatchAssembler {
   }
 
   /** Adds a part. Returns the complete batch if this was the last part, and undefined otherwise. */
-  add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
+  add({ revision, changes, merged, reset, more, again }: Part, cluster?: string): WholeBatch | undefined {
     if (again) this.clear()
     // Fast path: the batch arrived in one part and comes from a single transaction, so it has no duplicate keys.
-    if (!merged && !reset && !more && this.#changes.size === 0) {
+    if (!merged && !reset && !more && !this.#reset && this.#changes.size === 0) {
       let bytes = 0
       for (const change of changes) bytes += changeBytes(change)
-      return { revision, changes, merged, reset, bytes }
+      return { revision, cluster, changes, merged, reset, bytes }
     }
     this.#merged ||= merged
     this.#reset ||= reset
@@ -57,6 +58,7 @@ export class BatchAssembler {
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
+      cluster,
       // A reset batch is a full listing of the existing keys. Drop any key that was deleted while the server was
       // producing the listing.
       changes: this.#reset ? latest.filter(({ value }) => value !== undefined) : latest,

@@ -78,7 +78,8 @@ export class Subscription implements FeedConsumer {
   }
 
   /** Starts watching for changes after the given revision. */
-  start(after: number): void {
+  start(after: number, cluster: string | undefined): void {
+    this.cluster = cluster
     this.after = after
     this.#serve()
   }
@@ -96,7 +97,7 @@ export class Subscription implements FeedConsumer {
   }
 
   received(part: WatchBatch): void {
-    const batch = this.#parts.add(part)
+    const batch = this.#parts.add(part, this.cluster)
     if (batch !== undefined) this.#complete(batch)
     if (batch !== undefined && part.also.length > 0) {
       const first = FIRST_RECEIVERS.get(part)

@@ -91,6 +91,7 @@ describe('a watch', () => {
     const { value } = await iterator.next()
     expect(value).toEqual({
       revision: 9n,
+      position: '9',
       changes: [
         { key: 'k1', value: 'v', version: 2n, revision: 8n },
         { key: 'k2', value: null, version: 0n, revision: 9n },
@@ -174,9 +175,9 @@ describe('a watch', () => {
     expect(await rejection('a\0')).toBe('the prefix contains U+0000, which is not allowed in keys')
     expect(await rejection('', 7)).toBe('the options must be an object, not a number')
     expect(await rejection('', { signal: 7 })).toBe('signal is a number; it must be an AbortSignal')
-    for (const after of [-1, 1.5, Number.NaN, 2n ** 60n, '7', null]) {
+    for (const after of [-1, 1.5, Number.NaN, 2n ** 60n, '', '7@', null]) {
       expect(await rejection('', { after })).toBe(
-        `after is ${after}; it must be a revision, or 0 to start with all entries`,
+        `after is ${after}; it must be a revision, a batch's position, or 0 to start with all entries`,
       )
     }
   })

@@ -5,12 +5,15 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, type FeedEvents, openFeed } from './feed.ts'
 import { LiveFeed } from './live-query.ts'
 import { Pacer } from './pacer.ts'
+import type { Position } from './position.ts'
 import { Watching } from './watching.ts'
 
 /** The starting revision and options for a new watch. */
 export interface WatchStart {
   /** Deliver changes after this revision. */
   readonly after: Promise<number>
+  /** The cluster that `after` belongs to, if known. */
+  readonly cluster?: string | undefined
   /** Whether to deliver the first batch of changes even if nothing has changed. */
   readonly deliversEmptyFirstBatch: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
@@ -45,8 +48,14 @@ export class Watches {
     throw new DecreeError('protocol_error', 'an empty program was reported as aborted')
   }
 
+  /** Returns where a watch starts: at `position`, or else at the current revision. */
+  startAt(position: Position | undefined, signal?: AbortSignal): Pick<WatchStart, 'after' | 'cluster' | 'signal'> {
+    const after = position === undefined ? this.currentRevision(signal) : Promise.resolve(position.revision)
+    return { after, cluster: position?.cluster, signal }
+  }
+
   /** Starts a watch. The caller must end it. */
-  begin(prefix: string, { after, deliversEmptyFirstBatch, signal, previous = false }: WatchStart): Watching {
+  begin(prefix: string, { after, cluster, deliversEmptyFirstBatch, signal, previous = false }: WatchStart): Watching {
     const watching: Watching = new Watching(
       this.feed,
       this.#pacer,
@@ -62,7 +71,7 @@ export class Watches {
       watching.end(new DecreeError('cancelled', 'the watch was cancelled', { cause: signal?.reason }))
     const forget = signal && onAbort(signal, cancel)
     after.then(
-      (revision) => watching.start(revision),
+      (revision) => watching.start(revision, cluster),
       (error: unknown) => watching.end(DecreeError.from(error)),
     )
     if (this.#isClosed) watching.end(closed())

@@ -6,15 +6,18 @@ import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
 import { type InProcessWatch, watchCall } from './in-process.ts'
+import type { LiveRunner } from './live.ts'
 import type { Rejection } from './response-stream.ts'
 import { WatchCalls } from './watch.ts'
 
 let node: TestNode
 let calls: WatchCalls
+const submit = vi.fn<LiveRunner['submit']>()
 
 beforeEach(async () => {
   node = await TestNode.open()
-  calls = new WatchCalls(node.watches, { submit: vi.fn(), nowMs: () => 0 })
+  submit.mockClear()
+  calls = new WatchCalls(node.watches, { submit, nowMs: () => 0 })
 })
 
 /**
@@ -58,6 +61,30 @@ test('a client can start and cancel watches', async () => {
   await until(() => expect(node.watches.size).toBe(1))
   client.call.cancel()
   expect(node.watches.size).toBe(0)
+})
+
+test('a watch that is ahead of its node resets only if it is also ahead of the leader', async () => {
+  node.write({ a: 'x' })
+  const client = open()
+  const batches = () => client.responses.flatMap(({ batches }) => batches)
+  const tickUntil = (condition: () => void) =>
+    until(() => {
+      node.watches.tick(null)
+      condition()
+    })
+  client.call.send({ begin: [begin(1, 'a', 50), begin(2, 'a', 51), { ...begin(3, 'a', 51), exact: true }], end: [] })
+  await until(() => expect(batches()).toMatchObject([{ watch: 3, revision: 51, reset: false }]))
+  expect(submit).toHaveBeenCalledOnce()
+  submit.mock.lastCall?.[1]({ type: 'redirect', leader: null, proposed: false })
+  await tickUntil(() => expect(submit).toHaveBeenCalledTimes(2))
+  expect(batches()).toHaveLength(1)
+  submit.mock.lastCall?.[1]({ type: 'committed', revision: 50, value: null, reads: new Map(), complete: true })
+  await tickUntil(() =>
+    expect(batches().slice(1)).toMatchObject([
+      { watch: 1, revision: 50, reset: false, changes: [] },
+      { watch: 2, reset: true, changes: [{ key: 'a' }] },
+    ]),
+  )
 })
 
 test('a request with many watches is processed over several event loop turns', async () => {

@@ -10,7 +10,7 @@ import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import type { LiveProgram, ServedCall, WatchService } from '../watch/index.ts'
+import { type LiveProgram, RevisionProbe, type ServedCall, type WatchService } from '../watch/index.ts'
 import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
 import { type LiveRunner, SubscribedProgram } from './live.ts'
@@ -177,10 +177,12 @@ function* processRequest(
     stream.remove(id)
     yield
   }
+  const probe = new RevisionProbe((done) => programOf(new Uint8Array()).run(done))
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous, program } of begins) {
     // The client's last known revision may belong to a different cluster, e.g. one that used to run at this address. In
     // that case, restart the watch from 0, because revisions are not comparable across clusters.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
+    const detail = exact ? { exact: after === known, previous } : { previous, probe }
     const problem = stream.has(id) ? `the call already has a watch ${id}.` : program ? null : validatePrefix(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
@@ -188,7 +190,7 @@ function* processRequest(
     if (program !== undefined) watches.subscribe(stream, id, programOf(program))
     else if (prefix === ALL_ENTRIES && !watches.servesBackups)
       stream.deny(id, 'continuous backups are not available on PostgreSQL')
-    else if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
+    else if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, detail)
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
     yield
   }

@@ -23,6 +23,8 @@ export type PostgresWatch = ReturnType<typeof postgresWatch>
 /**
  * Creates a watch. `after` is the last revision that the client has seen. Pass 0 to receive all entries first, or null
  * for future changes only. `wake` is called when the watch has data to send, and `failed` is called if a read fails.
+ *
+ * If the store has not reached `after`, the watch starts with all entries, unless `mayBeFuture` is set.
  */
 export function postgresWatch(
   prefix: string,
@@ -30,6 +32,7 @@ export function postgresWatch(
   reader: ChangeReader,
   failed: (error: unknown) => void,
   wake: () => void,
+  mayBeFuture = false,
 ) {
   let chunk: Batch | null = null
   let isReading = false
@@ -51,15 +54,19 @@ export function postgresWatch(
    * Yields one batch with all changes that are new to the client, and returns a record of what the client has now seen.
    * An empty batch is skipped unless `sendIfEmpty` is set.
    *
-   * Returns null if the client needs tombstones that have already been dropped. The caller must then resend all
-   * entries.
+   * Returns null if the client needs tombstones that have already been dropped, or if the revision `claimed` does not
+   * exist yet. The caller must then resend all entries.
    */
-  async function* changes(before: SeenChanges, sendIfEmpty: boolean): AsyncGenerator<Batch, SeenChanges | null> {
+  async function* changes(
+    before: SeenChanges,
+    sendIfEmpty: boolean,
+    claimed = 0,
+  ): AsyncGenerator<Batch, SeenChanges | null> {
     let seen = before
     for (let isBegun = sendIfEmpty; ; isBegun = true) {
       const first = await changesIn(seen.unseen)
       const { horizon, rows } = first
-      if (seen.ended < first.forgotten) return null
+      if (seen.ended < first.forgotten || claimed >= horizon.unassigned) return null
       if (rows.length < ROWS_MAX) {
         if (rows.length > 0 || isBegun) yield { ...batchOf(horizon.ended, rows), merged: rows.length > 0 }
         return horizon
@@ -101,7 +108,7 @@ export function postgresWatch(
     // A client that only wants future changes is treated as having seen everything so far.
     const now = async (): Promise<SeenChanges> => (await changesIn([])).horizon
     known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
-    if (known !== null) known = yield* changes(known, true)
+    if (known !== null) known = yield* changes(known, true, mayBeFuture ? 0 : (after ?? 0))
     while (!isClosed) {
       if (known === null) {
         known = yield* entries()

@@ -8,6 +8,7 @@ import {
   STALE_MS,
   type StreamHub,
   type WatchCall,
+  type WatchDetail,
   WatchStream,
 } from '../watch/index.ts'
 import { changeReader, pageAfter } from './change-reader.ts'
@@ -128,6 +129,7 @@ export function postgresWatches(connector: Connector) {
   }
 
   return {
+    cluster: connector.store,
     get size(): number {
       return watches.size + live.size
     },
@@ -142,9 +144,15 @@ export function postgresWatches(connector: Connector) {
       streams.set(stream, own)
       return stream
     },
-    begin: (stream: WatchStream<PostgresWatch>, id: number, prefix: string, after: number | null): void => {
+    begin: (
+      stream: WatchStream<PostgresWatch>,
+      id: number,
+      prefix: string,
+      after: number | null,
+      detail?: WatchDetail,
+    ): void => {
       stream.add(id, (wake) => {
-        const watch = postgresWatch(prefix, after, reader, fail, wake)
+        const watch = postgresWatch(prefix, after, reader, fail, wake, detail?.exact)
         watches.add(watch)
         streams.get(stream)?.add(watch)
         return watch

@@ -13,6 +13,8 @@ import { Watch, type WatchDetail } from './watch.ts'
 
 /** The hub yields to the event loop after this many steps of work. A step is `WatchOptions.rowsAtOnce` rows. */
 const STEPS_PER_TURN = 4
+/** How often a watch looks for the answer to its `RevisionProbe`. */
+const PROBE_TICKS = 5
 
 /** The node's progress in merging chosen decrees, that is, applying them to the store. */
 export interface MergeProgress {
@@ -138,6 +140,7 @@ export class WatchHub {
     if (this.ticks % this.options.lagTicks === 0) this.cache.clear()
     this.mergedBatches.dropUnused()
     this.live.tick(TICK_MS)
+    if (this.ticks % PROBE_TICKS === 0) for (const watch of this.#waiting) if (watch.isProbing) watch.wake()
     this.#quietTicks = this.size > 0 ? 0 : this.#quietTicks + 1
     if (!this.isActive || this.#quietTicks < this.options.quietTicksMax) return
     this.isActive = false

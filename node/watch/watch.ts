@@ -8,6 +8,7 @@ import type { DecreeChanges } from './decree-changes.ts'
 import { readHistory } from './history-batches.ts'
 import type { HubState } from './hub-state.ts'
 import type { MergedBatches, MergedReader } from './merged-batches.ts'
+import type { RevisionProbe } from './revision-probe.ts'
 
 /** What a watch needs from its hub. */
 interface WatchSource extends HubState {
@@ -22,6 +23,8 @@ interface WatchSource extends HubState {
 export interface WatchDetail {
   readonly exact?: boolean | undefined
   readonly previous?: boolean | undefined
+  /** Without a probe, a watch that starts at a future revision skips the changes up to it, as in etcd. */
+  readonly probe?: RevisionProbe | undefined
 }
 
 /**
@@ -40,7 +43,9 @@ export class Watch {
   #revision: number | null
   readonly #unreadRevision: number
   /** Whether the client wants all existing entries before it receives changes. */
-  readonly #wantsAll: boolean
+  #wantsAll: boolean
+  /** Undefined once the starting revision has been checked. */
+  #probe: RevisionProbe | undefined
   readonly #detail: WatchDetail
   /**
    * How many of the current transaction's changes we have read from the history. A large transaction takes several
@@ -81,6 +86,7 @@ export class Watch {
     this.#revision = after
     this.#unreadRevision = unreadRevision
     this.#wantsAll = after === 0
+    this.#probe = detail.probe
     // A continuous backup needs the time of each change, so it cannot be served from the history, which records none.
     this.#detail = prefix === ALL_ENTRIES ? {} : detail
     this.#openedTick = source.ticks
@@ -89,6 +95,11 @@ export class Watch {
   /** Whether the watch has a backlog to send. Always false until the first batch is complete. */
   get isBehind(): boolean {
     return !this.#isNew && !this.#isIdle
+  }
+
+  /** Whether the starting revision has yet to be checked. The hub must wake such a watch even without a new decree. */
+  get isProbing(): boolean {
+    return this.#probe !== undefined
   }
 
   /** How much of its work budget the last `read` used, where 1 is the whole budget. */
@@ -112,7 +123,7 @@ export class Watch {
   read(bytesMax: number): Progress {
     this.#work.rows = 0
     if (this.#isIdle) return 'idle'
-    if (!this.#source.isReady) return 'waiting'
+    if (!this.#source.isReady || !this.#checkStart()) return 'waiting'
     const progress = this.#next(bytesMax)
     if (typeof progress === 'string') return progress
     this.#isBatchOpen = progress.more
@@ -124,6 +135,26 @@ export class Watch {
   release(): void {
     this.#mergedReader?.close()
     this.#mergedReader = null
+  }
+
+  /**
+   * Starts over with all entries if the cluster has not reached the client's revision, which must then come from another
+   * store. Returns false while it is unknown whether this node merely lags.
+   */
+  #checkStart(): boolean {
+    const probe = this.#probe
+    if (probe === undefined) return true
+    const after = this.#revision ?? 0
+    if (after > this.#source.recent.revision) {
+      probe.ask(this.#source.ticks)
+      if (probe.revision === undefined) return false
+    }
+    if (after > (probe.revision ?? after)) {
+      this.#revision = 0
+      this.#wantsAll = true
+    }
+    this.#probe = undefined
+    return true
   }
 
   #next(bytesMax: number): Progress {

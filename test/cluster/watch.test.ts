@@ -60,12 +60,20 @@ it('a watch resets when its cluster is replaced by an empty one at the same addr
       })()
       for (let n = 0; n < 20; n += 1) await db.put('flag/lost', n)
       await waitFor('the changes', () => known.get('flag/lost') === 19)
+      const firstBatch = async (after: string | number) =>
+        (await db.watch('flag/', { after, signal: leaving.signal })[Symbol.asyncIterator]().next()).value
+      const saved = await firstBatch(0)
+      expect(await firstBatch(saved.position)).toMatchObject({ reset: false, changes: [] })
       await cluster.kill(address)
       cluster.loseDisk(address)
       cluster.start(address)
       await waitFor('the new cluster', () => known.size === 0)
       await db.put('flag/new', 1)
       await waitFor('a change with a lower revision', () => known.get('flag/new') === 1)
+      const listing = { reset: true, changes: [{ key: 'flag/new' }] }
+      expect(await firstBatch(saved.revision)).toMatchObject(listing)
+      while ((await db.revision()) <= saved.revision) await db.put('other', 1)
+      expect(await firstBatch(saved.position)).toMatchObject(listing)
       leaving.abort()
       await expect(following).rejects.toMatchObject({ code: 'cancelled' })
     },

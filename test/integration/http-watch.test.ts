@@ -70,8 +70,8 @@ it('streams changes under a prefix, starting at the current revision', async () 
   await put('other', 'x')
   const revision = await put('w/a', 'new')
   const change = `{"key":"w/a","value":"new","version":1,"revision":${revision}}`
-  expect((await follower.waitForEvents(2))[1]).toBe(
-    `id: ${revision}\ndata: {"revision":${revision},"changes":[${change}],"merged":false,"reset":false}`,
+  expect((await follower.waitForEvents(2))[1]?.replace(/@\w{64}/, '@ID')).toBe(
+    `id: ${revision}\ndata: {"revision":${revision},"changes":[${change}],"merged":false,"reset":false,"position":"${revision}@ID"}`,
   )
   follower.end()
 })
@@ -93,6 +93,29 @@ it('resumes where the client left off', async () => {
   // `lastEventId` query parameter instead of the header.
   expect(await ids(`?prefix=c/&after=${first}&lastEventId=${second}`)).toEqual(['c/c'])
   expect(third).toBe(second + 1)
+})
+
+it("resumes from a position, and resets after another cluster's position or an unreached revision", async () => {
+  const firstEvent = async (query: string, headers = {}) => {
+    const follower = await WatchClient.open(`?prefix=p/&${query}`, headers)
+    const [event = ''] = await follower.waitForEvents(1)
+    follower.end()
+    const [id = '', data = '{}'] = event.slice('id: '.length).split('\ndata: ')
+    return { id, ...JSON.parse(data) }
+  }
+  const before = await put('p/a', '1')
+  const { id } = await firstEvent('ids=position')
+  const revision = await put('p/b', '2')
+  const position = id.replace(`${before}@`, `${revision}@`)
+  const all = [{ key: 'p/a' }, { key: 'p/b' }]
+  for (const [after, expected] of [
+    [id, { id: position, reset: false, changes: all.slice(1) }],
+    [`${before}@other`, { id: position, reset: true, changes: all }],
+    [`${revision + 1}`, { id: `${revision}`, reset: true, changes: all }],
+  ]) {
+    expect(await firstEvent(`after=${after}`)).toMatchObject({ ...expected, position })
+    expect(await firstEvent('after=0', { 'last-event-id': after })).toMatchObject({ ...expected, position })
+  }
 })
 
 it('sends heartbeat comments while idle, and stays open', async () => {
@@ -151,6 +174,8 @@ it('rejects invalid watch requests', async () => {
     return [response.statusCode, (response.json() as { readonly detail: string }).detail]
   }
   expect(await refused('?after=-1')).toEqual([400, 'after must be >= 0.'])
+  for (const after of ['1@', `1@${'a'.repeat(65)}`, `${2 ** 53}@a`])
+    expect(await refused(`?after=${after}`)).toEqual([400, expect.stringContaining('after')])
   expect(await refused('?prefix=%00')).toEqual([400, expect.stringContaining('U+0000')])
   expect(await refused('', { 'last-event-id': 'x' })).toEqual([400, expect.stringContaining('Last-Event-ID')])
 })

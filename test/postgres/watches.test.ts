@@ -51,6 +51,23 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     expect(changes.flatMap(({ changes }) => changes.map(({ key }) => key)).sort()).toEqual(rooms.toSorted())
   })
 
+  test("a watch resets after another store's position or an unreached revision, even if the store is empty", async () => {
+    const [{ db: old }, { db }] = [await open('rehearsal'), await open('rebuilt')]
+    const firstBatch = async (store: typeof db, after: bigint | string) => {
+      for await (const batch of store.watch('k', { after })) return batch
+      throw new Error('the watch ended')
+    }
+    const { position: foreign } = await firstBatch(old, 0n)
+    for (const after of [foreign, 2n ** 40n - 1n, 2n ** 40n + 1n])
+      expect(await firstBatch(db, after)).toMatchObject({ reset: true, changes: [] })
+    const { position } = await firstBatch(db, 0n)
+    const { revision } = await db.put('k', 1)
+    expect(await firstBatch(db, foreign)).toMatchObject({ reset: true, changes: [{ key: 'k' }] })
+    expect(await firstBatch(db, revision)).toMatchObject({ reset: false })
+    const { db: second } = await open('rebuilt')
+    expect(await firstBatch(second, position)).toMatchObject({ reset: false, changes: [{ key: 'k' }] })
+  })
+
   test('watches of the same prefix receive one copy of a change', async () => {
     const { db, engine } = await open('crowd')
     const responses = await watchAll(engine, ['k', 'k', 'k'])

@@ -857,6 +857,13 @@ export const MUTANTS: readonly Mutant[] = [
     '    this.#revision = after\n',
     '    this.#revision = after === null || after === 0 ? after : after + 1\n',
   ),
+  mutant('a watch trusts an unreached revision', 'node/watch/watch.ts', 'after > (probe.revision ?? after)', 'false'),
+  mutant(
+    'a lagging node takes its own revision for the latest',
+    'node/watch/watch.ts',
+    'probe.ask(this.#source.ticks)',
+    'probe.revision = this.#source.recent.revision',
+  ),
   mutant(
     'a watch trusts tombstones that may be gone',
     'node/watch/catch-up.ts',
@@ -1155,7 +1162,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'failure counts omit redacted lines',
     'node/exec/monitoring/program-failures.ts',
-    'position = redactedPosition',
+    'position = ran?.redactedPosition',
     'position',
   ),
   mutant(

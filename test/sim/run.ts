@@ -20,6 +20,7 @@ import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.
 import { drawSwarm, type Swarm, withPostponing, withUnlimitedReadStreaks } from './swarm.ts'
 import { Tenants } from './tenants.ts'
 import type { Truth } from './truth.ts'
+import { RESUMER_SHARE, WatchResumer } from './watch-resumer.ts'
 import { Watcher } from './watcher.ts'
 import type { WitnessName } from './witness.ts'
 import { World } from './world.ts'
@@ -96,6 +97,7 @@ class Run {
   readonly #workloads: readonly Workload[]
   readonly #clients: Client[]
   readonly #controlClient: Client
+  readonly #resumer: WatchResumer | null
   readonly #watchers: readonly Watcher[]
   readonly #historyReader: HistoryReader
   readonly #faults = new Map<string, number>()
@@ -154,6 +156,8 @@ class Run {
         previous,
       })
     })
+    const resumes = random.stream('watch resumer')
+    this.#resumer = resumes.chance(RESUMER_SHARE) ? new WatchResumer(this.#world, resumes) : null
     this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'), bounds.renewalMs === 0)
     const patient = {
       thinkMs: 0,
@@ -203,6 +207,7 @@ class Run {
     else begin()
     for (const watcher of this.#watchers) watcher.begin()
     for (const subscriber of this.#liveUsers?.subscribers ?? []) subscriber.connect()
+    this.#resumer?.begin()
     if (this.#swarm.hasHistory) this.#historyReader.begin()
     for (const { fault, everyMs } of this.#swarm.faults) this.#scheduleFault(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)

@@ -96,6 +96,8 @@ export const WITNESSES = [
   'watch resumed with all entries',
   'watch resumed from the oldest revision with tombstones',
   'watch of a lost cluster got all entries of the restored one',
+  'watch ahead of the cluster got all entries',
+  'watch ahead of a lagging node resumed without a reset',
   'slow watch got latest states',
   'lagging watch got the state after an earlier slot',
   'transaction sent to a watch in parts',

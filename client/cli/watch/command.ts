@@ -1,3 +1,4 @@
+import { type Position, parsePosition } from '../../watch/position.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
@@ -5,7 +6,7 @@ import { UsageError } from '../usage.ts'
 
 export function addWatchCommand(define: Define, streams: Streams): void {
   const description = 'prints the changes to the keys that start with PREFIX, or to all keys, until Ctrl-C'
-  define<SharedOptions & { readonly after?: number }>('watch [prefix]', description, async (given, [prefix = '']) => {
+  define<SharedOptions & { readonly after?: Position }>('watch [prefix]', description, async (given, [prefix = '']) => {
     const watch = { prefix: checkArgument(prefix, 'the prefix'), after: given.after, json: given.json ?? false }
     // Loaded lazily, so that other commands start faster.
     const { watchChanges } = await import('./watch.ts')
@@ -21,14 +22,14 @@ export function addWatchCommand(define: Define, streams: Streams): void {
     process.off('SIGINT', stop)
     return status
   }).option(
-    '--after <revision>',
-    'start with the changes after this revision; 0 starts with all entries',
-    parseRevision,
+    '--after <position>',
+    'start with the changes after this position or revision; 0 starts with all entries',
+    parseAfter,
   )
 }
 
-function parseRevision(text: string): number {
-  const revision = Number(text)
-  if (/^\d+$/.test(text) && Number.isSafeInteger(revision)) return revision
-  throw new UsageError(`--after takes a revision, which is a whole number, not ${JSON.stringify(text)}.`)
+function parseAfter(text: string): Position {
+  const position = parsePosition(text)
+  if (position !== undefined) return position
+  throw new UsageError(`--after takes a revision, or a position that --json has printed, not ${JSON.stringify(text)}.`)
 }

@@ -115,14 +115,14 @@ describe('client watch', () => {
 
   test('--json prints a line for each batch, with exact numbers', async () => {
     const { server, requests } = await serving(BATCHES)
-    const { output, stop } = start(server, { after: 5, json: true })
+    const { output, stop } = start(server, { after: { revision: 5 }, json: true })
     await vi.waitFor(() => expect(output.stdout).toContain('"c"'))
     const { stdout } = await stop()
     expect(stdout.split('\n')).toEqual([
-      '{"revision":6,"changes":[],"merged":false,"reset":true}',
-      '{"revision":7,"changes":[{"key":"a\\"b","value":1152921504606846976,"version":2,"revision":7},{"key":"b","value":null,"version":2,"revision":7}],"merged":false,"reset":false}',
-      '{"revision":9,"changes":[{"key":"a","value":[4.0,1152921504606846976],"version":2,"revision":8}],"merged":true,"reset":false}',
-      '{"revision":12,"changes":[{"key":"a","value":4.0,"version":2,"revision":8},{"key":"c","value":4.0,"version":2,"revision":11}],"merged":false,"reset":true}',
+      '{"revision":6,"changes":[],"merged":false,"reset":true,"position":"6"}',
+      '{"revision":7,"changes":[{"key":"a\\"b","value":1152921504606846976,"version":2,"revision":7},{"key":"b","value":null,"version":2,"revision":7}],"merged":false,"reset":false,"position":"7"}',
+      '{"revision":9,"changes":[{"key":"a","value":[4.0,1152921504606846976],"version":2,"revision":8}],"merged":true,"reset":false,"position":"9"}',
+      '{"revision":12,"changes":[{"key":"a","value":4.0,"version":2,"revision":8},{"key":"c","value":4.0,"version":2,"revision":11}],"merged":false,"reset":true,"position":"12"}',
       '',
     ])
     expect(requests).toEqual([{ begin: [{ id: 1, prefix: '', after: 5 }], end: [] }])
@@ -143,8 +143,8 @@ describe('client watch', () => {
 
   test('rejects an invalid revision, and options that apply only to programs', async () => {
     for (const [args, why] of [
-      [['--after', 'x'], '--after takes a revision, which is a whole number, not "x".'],
-      [['--after', '-1'], '--after takes a revision, which is a whole number, not "-1".'],
+      [['--after', 'x'], '--after takes a revision, or a position that --json has printed, not "x".'],
+      [['--after', '-1'], '--after takes a revision, or a position that --json has printed, not "-1".'],
       [['-e', 'get "k";'], 'watch does not run a program.'],
       [['--param', 'a=1'], '--param cannot be used with watch.'],
     ] as const) {

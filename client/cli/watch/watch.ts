@@ -9,14 +9,15 @@ import { batchJson, joinIntoChunks } from '../../json/response.ts'
 import { formatValue } from '../../json/value.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
+import type { Position } from '../../watch/position.ts'
 import { Watches } from '../../watch/watches.ts'
 import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
 
 export interface WatchCommand {
   readonly prefix: string
-  /** Print the changes after this revision. See `WatchOptions.after`. */
-  readonly after: number | undefined
+  /** Print the changes after this position. See `WatchOptions.after`. */
+  readonly after: Position | undefined
   /** Whether to print each batch as one line of JSON. */
   readonly json: boolean
 }
@@ -34,7 +35,7 @@ export async function watchChanges(
   let connection: ClusterConnection | undefined
   let outage: ReturnType<typeof createOutageReporter> | undefined
   try {
-    checkWatch(prefix, { after })
+    checkWatch(prefix, {})
     const connected = await connect()
     connection = connected
     const { session } = connected
@@ -42,8 +43,8 @@ export async function watchChanges(
       assessHealth(await fetchClusterStatus(accessOf(connected), { timeoutMs: DIAGNOSIS_TIMEOUT_MS }))
     outage = createOutageReporter(examine, (sentence) => void stderr.write(`${sentence}\n`))
     const watches = new Watches(session, outage)
-    const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
-    const watching = watches.begin(prefix, { after: start, deliversEmptyFirstBatch: after !== undefined, signal })
+    const start = watches.startAt(after, signal)
+    const watching = watches.begin(prefix, { ...start, deliversEmptyFirstBatch: after !== undefined })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
       for (const chunk of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(chunk)
     }

@@ -10,12 +10,14 @@ const SILENCE_MS_MAX = 60_000
 interface Watch {
   readonly prefix: string
   /**
-   * The watch delivers the changes after this revision. Pass 0 to receive all existing entries first. Defaults to the
+   * The watch delivers the changes after this position. Pass 0 to receive all existing entries first. Defaults to the
    * current revision.
    */
-  readonly after?: number | undefined
+  readonly after?: number | string | undefined
   /** Called with the data of each event. Must not throw. */
   readonly onData: (data: string) => void
+  /** Called with each position from which the watch can resume. */
+  readonly onPosition?: (position: string) => void
   /** Called each time the watch connects. The new stream delivers the changes after revision `after`. */
   readonly onOpen?: (after: number) => void
   /** Called when the connection is lost, before reconnecting. */
@@ -32,8 +34,9 @@ interface Watch {
  * Watches the keys under `prefix` until `signal` is aborted. Reconnects after an interruption, and throws if retrying
  * would not help.
  */
-export async function followKeys({ prefix, after, onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
-  let at = after
+export async function followKeys(watch: Watch): Promise<void> {
+  const { prefix, onData, onPosition, onOpen, onLost, onGap, signal } = watch
+  let at = watch.after
   let lastEventMs = performance.now()
   await follow({
     next: async () => {
@@ -45,16 +48,17 @@ export async function followKeys({ prefix, after, onData, onOpen, onLost, onGap,
       // Always start from an explicit revision. Otherwise, if the connection broke before the first event, we would not
       // know where to resume. Running an empty program returns the current revision.
       at ??= Number((await read('', {}, signal)).get('revision'))
-      return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
+      return `v1/watch?${new URLSearchParams({ prefix, after: String(at), ids: 'position' })}`
     },
     onEvent: ({ data, id }) => {
-      // The event id is the revision that the watch has reached. When nothing has changed, the node reports progress by
+      // The event id is the position that the watch has reached. When nothing has changed, the node reports progress by
       // sending an id without data.
-      at = Number(id)
+      at = id
+      onPosition?.(id)
       lastEventMs = performance.now()
       if (data !== '') onData(data)
     },
-    onOpen: () => onOpen?.(at ?? 0),
+    onOpen: () => onOpen?.(Number.parseInt(String(at), 10)),
     onLost: (why) => onLost?.(why),
     signal,
   })

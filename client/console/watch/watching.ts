@@ -22,23 +22,19 @@ export const watched = signal('')
 const received = new Collector<{ readonly data: string; readonly at: Date }>((events) => {
   let now = lines.value
   // Parse only the newest events, because older ones would be dropped from the list anyway.
-  for (const { data, at } of events.slice(-LINES_MAX)) {
-    const batch = parseBatch(data)
-    revision = batch.revision
-    now = withBatch(now, batch, at)
-  }
+  for (const { data, at } of events.slice(-LINES_MAX)) now = withBatch(now, parseBatch(data), at)
   lines.value = now
 })
 let stopping = new AbortController()
-/** The revision after which the watch resumes, or undefined if it is not known yet. */
-let revision: number | undefined
+/** The position or revision after which the watch resumes, or undefined if it is not known yet. */
+let position: number | string | undefined
 
 /** Starts watching a new prefix. */
 export function begin(prefix: string, after: number | undefined): void {
   pause()
   watched.value = prefix
   lines.value = []
-  revision = after
+  position = after
   resume()
 }
 
@@ -49,11 +45,14 @@ export function resume(): void {
   state.value = { is: 'connecting' }
   followKeys({
     prefix: watched.value,
-    after: revision,
+    after: position,
     signal,
     onData: (data) => received.add({ data, at: new Date() }),
+    onPosition: (latest) => {
+      position = latest
+    },
     onOpen: (after) => {
-      revision = after
+      position ??= after
       if (isLost) {
         received.show()
         lines.value = withRemark(

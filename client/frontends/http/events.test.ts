@@ -24,9 +24,9 @@ test('equal results share one buffer, and different results do not', () => {
 })
 
 test('equal batches share one buffer', () => {
-  const [chunk] = batchEvent(batch())
+  const [chunk] = batchEvent(batch(), '1')
   expect(chunk).toBeInstanceOf(Buffer)
-  expect(batchEvent(batch()).next().value).toBe(chunk)
+  expect(batchEvent(batch(), '1').next().value).toBe(chunk)
 })
 
 test('a batch never receives the text of a similar batch', () => {
@@ -35,9 +35,11 @@ test('a batch never receives the text of a similar batch', () => {
   const changes = [{ key: 'l' }, { revision: 2 }, { version: 1 }, ...values, ...previous].map(change)
   const batches = [
     ...[0, 1, 2, 3, 6].map((length) => batch({ changes: Array.from({ length }, () => change()) })),
-    ...[{ revision: 2 }, { merged: true }, { reset: true }].map(batch),
+    ...[{ revision: 2 }, { cluster: 'c' }, { merged: true }, { reset: true }].map(batch),
     ...changes.map((one) => batch({ changes: [one] })),
   ]
   for (const one of batches)
-    expect([...batchEvent(one)].join('')).toBe(`id: ${one.revision}\ndata: ${[...batchJson(one)].join('')}\n\n`)
+    expect([...batchEvent(one, String(one.revision))].join('')).toBe(
+      `id: ${one.revision}\ndata: ${[...batchJson(one)].join('')}\n\n`,
+    )
 })

@@ -65,12 +65,12 @@ export function resultEvent(result: EncodedLiveResult): Chunk {
 }
 
 /** Formats a watch's batch as one event. */
-export function* batchEvent(batch: WholeBatch): Generator<Chunk, undefined> {
+export function* batchEvent(batch: WholeBatch, id: string): Generator<Chunk, undefined> {
   const [opening, closing] = batchFrame(batch)
   const isSmall = batch.bytes < CACHED_BYTES_MIN
   const groups = isSmall ? [batch.changes] : groupsOf(batch.changes)
   for (const group of groups) {
-    const before = group === groups[0] ? `id: ${batch.revision}\ndata: ${opening}` : ','
+    const before = group === groups[0] ? `id: ${id}\ndata: ${opening}` : ','
     const after = group === groups.at(-1) ? `${closing}\n\n` : ''
     const format = () => before + group.map(changeJson).join() + after
     yield isSmall ? format() : cached(before + digestOfGroup(group) + after, format)

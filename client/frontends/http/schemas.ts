@@ -136,6 +136,7 @@ export const CHANGES = {
     },
     merged: { ...BOOLEAN, description: 'The latest states of keys that several transactions have changed.' },
     reset: { ...BOOLEAN, description: 'All entries with the prefix. Other keys do not exist.' },
+    position: { ...TEXT, description: 'Names the revision and its cluster. Pass it as `after` to resume.' },
   }),
 } as const
 

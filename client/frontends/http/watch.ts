@@ -1,6 +1,7 @@
 import { within } from '../../session/deadline.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
+import { formatPosition, POSITION, type Position, parsePosition } from '../../watch/position.ts'
 import type { Watching } from '../../watch/watching.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
@@ -16,11 +17,17 @@ const SCHEMA = {
   querystring: optionalFields({
     ...PREFIX,
     after: {
-      type: 'integer',
-      format: 'int64',
-      minimum: 0,
+      anyOf: [
+        { type: 'integer', format: 'int64', minimum: 0 },
+        { type: 'string', pattern: POSITION.source },
+      ],
       description:
-        'Start with the changes after this revision; 0 starts with all entries. Default: only changes from now on.',
+        'Start with the changes after this revision or position; 0 starts with all entries. Default: only changes from now on.',
+    },
+    ids: {
+      type: 'string',
+      enum: ['revision', 'position'],
+      description: "What an event's `id` contains. Default: `position` if the watch resumes from one, else `revision`.",
     },
     previous: {
       type: 'string',
@@ -37,7 +44,7 @@ const SCHEMA = {
   response: responses({
     200: {
       description:
-        'Events whose `data` is a `Changes` and whose `id` is its revision. An event of the type `problem` has a `Problem`, and is the last one.',
+        'Events whose `data` is a `Changes` and whose `id` is its revision or position. An event of the type `problem` has a `Problem`, and is the last one.',
       content: { 'text/event-stream': { schema: TEXT } },
     },
   }),
@@ -47,15 +54,18 @@ const SCHEMA = {
 export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams }: HttpContext): void {
   app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
     const { prefix, after: given, lastEventId } = request.query
-    const after = parseLastEventId(request.headers['last-event-id']) ?? parseLastEventId(lastEventId) ?? given
+    const after =
+      parseLastEventId(request.headers['last-event-id']) ?? parseLastEventId(lastEventId) ?? parsePosition(given)
+    // Applications may parse an id as a number, and nodes up to 0.7.0 reject any other id.
+    const { ids = after?.cluster === undefined ? 'revision' : 'position' } = request.query
     const previous = (request.query.previous ?? 'false') !== 'false'
-    checkWatch(prefix, { after })
+    checkWatch(prefix, { after: given === undefined ? undefined : String(given) })
     const signal = disconnectSignal(reply)
     await sessions.withStream(tokenOf(request), ({ watches }) =>
       streams.serve(reply, () => {
-        const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
-        const watching = watches.begin(prefix, { after: start, deliversEmptyFirstBatch: true, signal, previous })
-        return eventsOf(watching, limits.watchOpenMs)
+        const start = watches.startAt(after, signal)
+        const watching = watches.begin(prefix, { ...start, deliversEmptyFirstBatch: true, previous })
+        return eventsOf(watching, limits.watchOpenMs, ids)
       }),
     )
   })
@@ -64,16 +74,17 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams
 /** The heap that a change or a batch takes in addition to its `bytes`. */
 const OBJECT_BYTES = 300
 
-function eventsOf(watching: Watching, openMs: number): EventSource {
+function eventsOf(watching: Watching, openMs: number, ids: string): EventSource {
   let sending: { readonly batch: WholeBatch; readonly chunks: Iterator<Chunk, undefined> } | undefined
   let opening: Promise<void> | undefined
   const read = async (isFirst: boolean) => {
     sending = undefined
     const batch = await watching.next()
     if (batch === undefined) return
+    const id = ids === 'position' ? formatPosition(batch) : String(batch.revision)
     // An `id` line alone fires no event in the client, but sets the revision from which the client resumes.
     const isEmpty = isFirst && batch.changes.length === 0 && !batch.reset
-    sending = { batch, chunks: isEmpty ? [`id: ${batch.revision}\n\n`].values() : batchEvent(batch) }
+    sending = { batch, chunks: isEmpty ? [`id: ${id}\n\n`].values() : batchEvent(batch, id) }
   }
   const take = () => sending?.chunks.next().value
   return {
@@ -101,10 +112,10 @@ function eventsOf(watching: Watching, openMs: number): EventSource {
   }
 }
 
-/** Parses the revision that a browser sends to resume a watch. Returns undefined for a new watch. */
-function parseLastEventId(id: string | readonly string[] | undefined): number | undefined {
+/** Parses the id that a browser sends to resume a watch. Returns undefined for a new watch. */
+function parseLastEventId(id: string | readonly string[] | undefined): Position | undefined {
   if (id === undefined || id === '') return undefined
-  const revision = Number(id)
-  if (/^\d+$/.test(String(id)) && Number.isSafeInteger(revision)) return revision
-  throw invalid('Last-Event-ID must be the id of an event, which is a revision.')
+  const position = parsePosition(id)
+  if (position !== undefined) return position
+  throw invalid('Last-Event-ID must be the id of an event, which is a revision or a position.')
 }
