@@ -156,7 +156,7 @@ class Run {
         previous,
       })
     })
-    const resumes = random.stream('watch resumer')
+    const resumes = random.stream('resuming')
     this.#resumer = resumes.chance(RESUMER_SHARE) ? new WatchResumer(this.#world, resumes) : null
     this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'), bounds.renewalMs === 0)
     const patient = {

@@ -8,7 +8,7 @@ import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 
 /** The share of runs that have a `WatchResumer`. */
-export const RESUMER_SHARE = 0.15
+export const RESUMER_SHARE = 0.05
 /** No run reaches this revision, even after a restore. */
 const UNREACHED = Number.MAX_SAFE_INTEGER
 const PATIENCE_MS = 1_500
@@ -22,6 +22,7 @@ export class WatchResumer {
   readonly #random: Random
   /** The highest revision that a node has reported. */
   #latest = 0
+  #wantsLaggingNode = false
 
   constructor(world: World, random: Random) {
     this.#world = world
@@ -30,9 +31,18 @@ export class WatchResumer {
 
   begin(): void {
     const { schedule, machines, isStorm } = this.#world
+    this.#wantsLaggingNode = isStorm
     if (!isStorm) return
     this.#resume(this.#random.pick(machines), this.#random.chance(0.2) ? UNREACHED : this.#latest)
-    schedule.after(this.#random.between(0, 200), () => this.begin())
+    schedule.after(this.#random.between(0, 400), () => this.begin())
+  }
+
+  /** A revision that has just been reported for the first time has probably not reached every node. */
+  #advance(revision: number): void {
+    this.#latest = revision
+    if (!this.#wantsLaggingNode) return
+    this.#wantsLaggingNode = false
+    for (const machine of this.#world.machines) this.#resume(machine, revision)
   }
 
   #resume(machine: Machine, after: number): void {
@@ -46,7 +56,7 @@ export class WatchResumer {
     const probe = new RevisionProbe((done) => program.run(done))
     let hasBegun = false
     const received = ({ batches, revision }: WatchResponse): void => {
-      this.#latest = Math.max(this.#latest, revision)
+      if (revision > this.#latest) this.#advance(revision)
       const first = batches.find(({ more }) => !more)
       if (hasBegun || first === undefined) return
       hasBegun = true
