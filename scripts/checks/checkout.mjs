@@ -11,4 +11,17 @@ export const checkout = {
   },
   /** @param {string} commit */
   contains: (commit) => git('merge-base', '--is-ancestor', commit, 'HEAD').status === 0,
+  /**
+   * Lists the files that have changed since the branch left `base`, whether or not they are committed. A moved file
+   * appears under both paths. Returns null if git cannot compare with `base`.
+   * @param {string} base
+   */
+  changedFiles(base) {
+    const lists = [
+      git('diff', '--name-only', '--no-renames', '-z', '--merge-base', '--end-of-options', base, '--'),
+      git('ls-files', '--others', '--exclude-standard', '-z'),
+    ]
+    if (lists.some(({ status }) => status !== 0)) return null
+    return lists.flatMap(({ stdout }) => stdout.split('\0').filter((file) => file !== ''))
+  },
 }

@@ -57,6 +57,14 @@ export class Journal {
   }
 
   /**
+   * Whether the job has passed on exactly the code under test.
+   * @param {Job} job
+   */
+  hasPassedOnThisCommit(job) {
+    return !this.isDirty && this.hasPassed(job) && this.#linesOf(job).at(-1)?.commit === this.#commit
+  }
+
+  /**
    * Returns the job's line in the summary.
    * @param {Job} job
    */

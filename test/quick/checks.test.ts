@@ -1,13 +1,19 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 
 const load = (name: string) => import(resolve(`scripts/checks/${name}.mjs`))
-const [{ releaseJobs }, { Journal }, { runJobs }, { testFiles, tierOf }] = await Promise.all(
-  ['jobs', 'journal', 'run', 'tiers'].map(load),
-)
-const jobs: { suite: string; command: string }[] = releaseJobs()
+const [
+  { affectedJobs, SUITES_BY_PATH },
+  { checkout },
+  { releaseJobs },
+  { Journal },
+  { runJobs },
+  { testFiles, tierOf },
+] = await Promise.all(['affected', 'checkout', 'jobs', 'journal', 'run', 'tiers'].map(load))
+const jobs: { name: string; suite: string; command: string }[] = releaseJobs()
 
 let directory: string
 const journalAt = (commit: string, current = () => commit) =>
@@ -36,9 +42,56 @@ it('the release check names every test file once', () => {
   expect(named.sort()).toEqual(testFiles())
 })
 
-it('CONTRIBUTING.md mentions every suite', () => {
-  const page = readFileSync('docs/CONTRIBUTING.md', 'utf8')
-  expect(jobs.map(({ suite }) => suite).filter((suite) => !page.includes(`\`${suite}\``))).toEqual([])
+it('the table of paths names existing paths, and every suite', () => {
+  const rows: { prefixes: string[]; suites: string[] }[] = SUITES_BY_PATH
+  expect(rows.flatMap(({ prefixes }) => prefixes).filter((path) => !existsSync(path))).toEqual([])
+  expect(new Set(['merge', ...rows.flatMap(({ suites }) => suites)])).toEqual(new Set(jobs.map(({ suite }) => suite)))
+})
+
+it.each([
+  ['node/exec/a.ts', 'postgres', 'redis'],
+  ['node/store/a.ts', 'cluster', 'proto'],
+  ['client/cli/a.ts', 'cluster', 'indexes'],
+  ['client/a.ts', 'indexes', 'browser'],
+  ['test/etcd/a.ts', 'etcd', 'cluster'],
+])('a change to %s selects the suite %s, but not %s', (file, wanted, other) => {
+  const both = jobs.filter(({ suite }) => suite === wanted || suite === other)
+  expect(affectedJobs(both, [file])).toEqual(jobs.filter(({ suite }) => suite === wanted))
+})
+
+it('a changed test selects only its own job', () => {
+  const files = ['test/sim/sim.release.test.ts', 'test/quick/checks.test.ts', 'node/deleted.test.ts', 'CHANGELOG.md']
+  expect(affectedJobs(jobs, files)).toMatchObject([{ name: files[0] }, { name: 'quick: long forms' }])
+})
+
+it('the changed files include moved and uncommitted ones, but not the later changes of the base', () => {
+  // A git hook sets variables that point to the real repository.
+  for (const name of Object.keys(process.env)) if (name.startsWith('GIT_')) vi.stubEnv(name, undefined)
+  vi.stubEnv('GIT_CONFIG_GLOBAL', '/dev/null')
+  vi.stubEnv('GIT_DIR', join(directory, '.git'))
+  vi.stubEnv('GIT_WORK_TREE', directory)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const script = `commit() { git add .; git -c user.name=test -c user.email=test@example.com commit -qm change; }
+    git init -qb main; for name in edited moved kept; do echo $name > $name; done; commit
+    git branch topic; echo later > kept; commit
+    git checkout -q topic; mv moved renamed; commit; echo again > edited; touch 'new ß'`
+  execFileSync('sh', ['-ec', script], { cwd: directory })
+  expect(checkout.changedFiles('main')).toEqual(['edited', 'moved', 'renamed', 'new ß'])
+  expect(spawnSync('.ci/run', ['changed', 'mian'], { encoding: 'utf8' })).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('cannot compare with mian'),
+  })
+})
+
+it('only a pass on the same commit, without uncommitted changes, covers a change', () => {
+  const job = jobOf('a')
+  const covered = () => ['one', 'one-dirty', 'two'].filter((commit) => journalAt(commit).hasPassedOnThisCommit(job))
+  journalAt('one').record(job, 'FAILED')
+  expect(covered()).toEqual([])
+  journalAt('one').record(job, 'passed')
+  expect(covered()).toEqual(['one'])
+  journalAt('one-dirty').record(job, 'passed')
+  expect(covered()).toEqual([])
 })
 
 it('a failed job is not retried, does not stop the others, and keeps its seed until it passes', async () => {

@@ -1,0 +1,42 @@
+// Which jobs of the release check a change needs.
+import { suiteOf } from './tiers.mjs'
+
+/** Path prefixes and their suites, both separated by spaces. The first matching row applies. */
+export const SUITES_BY_PATH = Object.entries({
+  'lang/': 'lang language conformance indexes',
+  'node/core/ spec/': 'node sim walk explore spec chaos',
+  'node/exec/': 'node sim cluster indexes postgres',
+  'node/engine/': 'node sim cluster indexes',
+  'node/watch/ node/history/': 'node sim live etcd',
+  'node/store/': 'node sim cluster damage redis released',
+  'node/postgres/': 'postgres cockroach indexes live',
+  'node/ proto/': 'node proto cluster integration',
+  'client/console/': 'browser',
+  'client/frontends/etcd/': 'etcd kubernetes',
+  'client/cli/': 'client cluster integration terminal docs',
+  'client/': 'client quick integration cluster indexes',
+  'docs/ README.md compose.yaml': 'docs',
+  'scripts/checks/ .ci/ vitest.config.ts': 'quick',
+  'scripts/ package.json package-lock.json tsconfig.json Dockerfile': 'package newest',
+  'test/released/': 'released cluster language docs',
+  'test/check/ test/workload/': 'check workload sim chaos',
+  'test/support/': 'cluster integration',
+  'bench/ test/harness/': 'bench harness',
+}).map(([prefixes, suites]) => ({ prefixes: prefixes.split(' '), suites: suites.split(' ') }))
+
+/**
+ * A changed test file selects only the job that runs it. Other files select whole suites.
+ * @param {readonly import('./jobs.mjs').Job[]} jobs
+ * @param {readonly string[]} files Paths relative to the repository's root.
+ */
+export function affectedJobs(jobs, files) {
+  const tests = new Set(files.filter((file) => file.endsWith('.test.ts')))
+  const suites = new Set(files.filter((file) => !tests.has(file)).flatMap(suitesFor))
+  return jobs.filter(({ suite, command }) => suites.has(suite) || command.split(' ').some((word) => tests.has(word)))
+}
+
+/** @param {string} file */
+function suitesFor(file) {
+  const row = SUITES_BY_PATH.find(({ prefixes }) => prefixes.some((prefix) => file.startsWith(prefix)))
+  return row?.suites ?? (file.startsWith('test/') ? [suiteOf(file)] : [])
+}
