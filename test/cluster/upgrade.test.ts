@@ -5,6 +5,7 @@ import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
 import { RELEASED, unpackServer } from '../released/released.ts'
+import { afterAdding, RENEWALS } from '../released/renewals.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
 import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
@@ -157,6 +158,21 @@ async function counters({ modules }: Admin, servers: readonly string[], token: s
   }
 }
 
+async function calendars({ modules }: Admin, servers: readonly string[], token: string): Promise<Feature> {
+  await modules.deploy(RENEWALS)
+  let plans = 0
+  return {
+    async use() {
+      await using db = await connect({ servers, token })
+      expect((await db.call('renewals.add', { id: ++plans })).value).toEqual(afterAdding(plans))
+    },
+    async finish() {
+      await modules.remove('renewals')
+      expect(await modules.removeIndex('renewals.byDue')).toBe(true)
+    },
+  }
+}
+
 /** Writes new keys during and after `step`, and waits until the watch has reported them. */
 type WhileWriting = (step: Promise<unknown>) => Promise<void>
 
@@ -218,13 +234,15 @@ it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
     const prefixes = version === '78228cdf' ? ['app/', 'etcd/lease/'] : ['app/']
     const { secret: token } = await admin.tokens.add({ name: 'app', read: prefixes, write: prefixes })
     await using db = await connect({ servers, token })
+    const isAtLeast = (first: typeof version) => RELEASED.indexOf(version) >= RELEASED.indexOf(first)
     const features = [
       await restrictedToken(admin, servers),
       await expiringKey(db),
       await owner(db),
       await etcdLease(db, servers, token),
       ...(version === '78228cdf' ? [] : [await storedModule(admin, servers)]),
-      ...(version === '0.6.0' ? [await counters(admin, servers, secret)] : []),
+      ...(isAtLeast('0.6.0') ? [await counters(admin, servers, secret)] : []),
+      ...(isAtLeast('0.7.0') ? [await calendars(admin, servers, secret)] : []),
     ]
 
     await withWatch(db, async (whileWriting) => {

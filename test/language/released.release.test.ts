@@ -39,6 +39,27 @@ const RELEASES = [
     newer: ['groups', 'columns', 'offset', 'count'],
     words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep', 'continue', 'page'],
   },
+  // The grammar of 0.6.0 and 0.7.0. No keyword is newer yet, so `newer` contains likely candidates.
+  {
+    file: '6.ohm',
+    newer: ['import', 'const'],
+    words: [
+      'after',
+      'limit',
+      'ttl',
+      'expires',
+      'from',
+      'to',
+      'reverse',
+      'break',
+      'keep',
+      'continue',
+      'page',
+      'groups',
+      'columns',
+      'offset',
+    ],
+  },
 ].map(({ file, newer, words }) => {
   const grammar = ohm.grammar(readFileSync(new URL(`./released/${file}`, import.meta.url), 'utf8'))
   return { file, newer, words, read: parserFor(grammar) }

@@ -2,7 +2,9 @@ import { expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
 import { RELEASED, unpackServer } from './released.ts'
+import { checkRenewalsAfterUpgrade } from './renewals.ts'
 
 const CONTENTS = 'return [[k, v, version k, revision k] for k, v in scan ""];'
 
@@ -27,4 +29,12 @@ it.each(RELEASED)('the checkpoint and the log of release %s open completely', as
   node.start(address)
   await using db = await connect(address)
   expect((await db.run(CONTENTS)).value).toEqual([...expected.keys()].sort().map((key) => expected.get(key)))
+})
+
+it('a data directory of 0.7.0 keeps its calendar module and its counters', () => checkRenewalsAfterUpgrade())
+
+it('a PostgreSQL store of 0.7.0 keeps its calendar module and its counters', async () => {
+  await using postgres = await PostgresServer.start()
+  await checkRenewalsAfterUpgrade(postgres.url())
+  expect(postgres.query('SELECT format FROM decree.meta')).toBe('7')
 })

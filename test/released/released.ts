@@ -6,7 +6,17 @@ import { brotliDecompressSync } from 'node:zlib'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released versions from which upgrades are supported. */
-export const RELEASED = ['0.1.0', '0.2.0-dev', '78228cdf', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const
+export const RELEASED = [
+  '0.1.0',
+  '0.2.0-dev',
+  '78228cdf',
+  '0.2.0',
+  '0.3.0',
+  '0.4.0',
+  '0.5.0',
+  '0.6.0',
+  '0.7.0',
+] as const
 
 type Release = (typeof RELEASED)[number]
 
@@ -18,6 +28,7 @@ const ETCD_THREADS: Partial<Record<Release, string>> = {
   '0.4.0': 'client/frontends/etcd/thread.js',
   '0.5.0': 'client/frontends/etcd/thread.js',
   '0.6.0': 'client/frontends/etcd/thread.js',
+  '0.7.0': 'client/frontends/etcd/thread.js',
 }
 
 /** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
@@ -35,7 +46,7 @@ export function unpackServer(version: Release, directory: string): string {
 }
 
 /** Unpacks the module compiler of a release into an empty directory. Returns the script, which exports `compileModule`. */
-export function unpackChecker(version: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0', directory: string): string {
+export function unpackChecker(version: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0', directory: string): string {
   return unpackLibrary(`${version}-checker`, directory)
 }
 

@@ -3,31 +3,36 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { compileModule } from '../../lang/module/module.ts'
-import { unpackChecker } from '../released/released.ts'
+import { RELEASED, unpackChecker } from '../released/released.ts'
 import { Random } from '../support/random.ts'
-import { rounds } from '../support/rounds.ts'
+import { IS_SHORT, rounds } from '../support/rounds.ts'
 import { expand, HELPERS, KEYS, PARAMETERS, TYPES } from './typed-grammar.ts'
 
 /** Declarations that need the release's syntax, and that a later release warns about. */
-const INDEXES: Readonly<Record<string, string>> = {
+const DECLARATIONS: Readonly<Record<string, string>> = {
   '0.5.0': 'unique index byId of row(id);',
   '0.6.0': 'key bill("bill", id: int): {dueAt: int?}; index byDue of bill(dueAt) count();',
+  '0.7.0': 'export program due(): int { return addDays(now(), 30d); }',
 }
 
-test.each([
+const CHECKERS = [
   ['0.3.0', false],
   ['0.4.0', false],
   ['0.4.0', true],
   ['0.5.0', true],
   ['0.6.0', true],
-] as const)(
+  ['0.7.0', true],
+] as const
+
+// The short form takes the oldest checker and the newest.
+test.each(IS_SHORT ? [CHECKERS[0], ...CHECKERS.slice(-1)] : CHECKERS)(
   'a module that %s could deploy remains deployable (declared keys: %s)',
   async (release, hasKeys) => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-checker-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const released: { compileModule: typeof compileModule } = await import(unpackChecker(release, directory))
-    const index = INDEXES[release] ?? ''
-    const head = `${TYPES} ${hasKeys ? KEYS : ''} ${index} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
+    const declarations = DECLARATIONS[release] ?? ''
+    const head = `${TYPES} ${hasKeys ? KEYS : ''} ${declarations} ${HELPERS} export program f(${PARAMETERS}) { _a = 1; _b = 1; _l = l; _r = r;`
     const textOf = (lines: readonly string[]) => {
       const text = [head, ...lines, '}'].join('\n')
       return hasKeys ? text : text.replace(/\b(row|tally)\(/g, 'key("$1", ').replaceAll('scan key(', 'scan keyPrefix(')
@@ -48,7 +53,8 @@ test.each([
       expect([...notes, ...errors], textOf(lines)).toEqual([])
       newer += findings.filter(({ since }) => since > release).length
     }
-    expect(newer).toBeGreaterThan(0)
+    // There may be no rule yet that is newer than the latest release.
+    if (release !== RELEASED.at(-1)) expect(newer).toBeGreaterThan(0)
   },
   600_000,
 )
