@@ -1,10 +1,9 @@
-import { cpSync, existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { ACCESS_KEY } from '../../node/access/index.ts'
-import { keysOfModule } from '../../node/codec/modules.ts'
 import { changeFile, changeTable, damageEntry, flipBitIn } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
@@ -150,30 +149,6 @@ it('damaged access tokens are repaired, and admit no client without a token', ()
     await agree()
     expect(cluster.strays).toEqual([])
   }))
-
-it('an operator can replace access tokens and modules that a single node has lost', () =>
-  withCluster(
-    [],
-    async (cluster) => {
-      const [address = ''] = cluster.addresses
-      const data = cluster.dataDirectory(address)
-      const module = { name: 'bank', source: 'module bank; export program one(): int { return 1; }' }
-      await administer(address).modules.deploy(module.source)
-      await administer(address).tokens.add({ name: 'root', admin: true })
-      const local = () =>
-        administer({ servers: address, token: readFileSync(join(data, 'admin-token'), 'utf8').trim() })
-      await local().backup(`${data}.gz`)
-      await cluster.kill(address, 'SIGTERM')
-      for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'remove')
-      cluster.start(address)
-      await logged(cluster, address, 'no other node could supply a copy')
-      await expect(statusOf(address)).rejects.toThrow('access token')
-      await local().tokens.add({ name: 'new', admin: true })
-      await local().modules.remove(module.name)
-      await logged(cluster, address, 'all damaged records have been replaced')
-    },
-    1,
-  ))
 
 /** Copies a node's data directory, and returns a function that stops the node and puts the copy back. */
 async function snapshotDisk(cluster: ProcessCluster, address: string): Promise<() => Promise<void>> {

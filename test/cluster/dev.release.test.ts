@@ -1,31 +1,17 @@
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
-import { freeAddress, freePort } from '../../proto/testing/addresses.ts'
+import { freePort } from '../../proto/testing/addresses.ts'
 import { portOf } from '../../proto/transport/address.ts'
 import { killAndWait } from '../support/commands.ts'
 import { startDev } from '../support/dev.ts'
 import { connect } from '../support/patience.ts'
-import { waitFor } from '../support/wait.ts'
-
-const ADDRESS = /running at (\S+),/
-const UNIQUE = 'unique index byEmail of user(email);'
-const moduleOf = (name: string, more = '') => `module ${name};
-key user("user", id: string): {email: string};
-export program add(id: string, n: int): int {
-  log("adding", id);
-  if n < 0 { abort "negative"; }
-  put user(id) {email: "same"};
-  return 6 / n;
-}
-${more}`
-const withAge = (source: string) => source.replace('string}', 'string, age: int}').replace('"same"', '"same", age: n')
+import { ADDRESS, moduleOf, namesOf, saveIn, UNIQUE, withAge } from './dev-project.ts'
 
 let directory: string
 beforeEach(() => {
@@ -33,54 +19,7 @@ beforeEach(() => {
   return () => rmSync(directory, { recursive: true })
 })
 
-function save(file: string, source: string): void {
-  writeFileSync(join(directory, 'saving'), source)
-  renameSync(join(directory, 'saving'), join(directory, file))
-}
-
-async function startCluster() {
-  const address = await freeAddress()
-  return startServer({ myIp: address, nodeIps: address, memory: true, logLevel: 'silent' })
-}
-
-const namesOf = async (list: Promise<readonly { readonly name: string }[]>) => (await list).map(({ name }) => name)
-
-it('follows saves on its own node, whatever the environment names', async () => {
-  await using production = await startCluster()
-  const file = 'src/app.decree'
-  await using dev = await startDev(directory, [file, 'copy.decree'], { DECREE_SERVER_IP: production.address })
-  const address = await dev.take(ADDRESS)
-  await dev.take(/your application needs DECREE_SERVER_IP/)
-  await dev.take(/waiting for src\/app.decree/)
-  mkdirSync(join(directory, 'src'))
-  save(file, moduleOf('app', `${UNIQUE} export program all() { return scan user(); }`))
-  await dev.take(/app is deployed/)
-  await dev.take(/app.decree:9:\d+: warning: .*\[\S*grow\S*\]/)
-  await using db = await connect(address)
-  await db.call('app.add', { id: 'a', n: 1 })
-
-  save(file, moduleOf('app', 'export program broken( {'))
-  await dev.take(/app.decree:9:\d+: error/)
-  await dev.take(/the last good version stays deployed/)
-  await expect(db.call('app.add', { id: 'b', n: 1 })).rejects.toMatchObject({ code: 'duplicate' })
-
-  // The second save arrives while the first is being deployed.
-  const last = withAge(moduleOf('app', 'export program last() {}'))
-  dev.child.stdout.once('data', () => writeFileSync(join(directory, file), last))
-  save(file, moduleOf('app'))
-  await dev.take(/the index app.byEmail .* is removed/)
-  await dev.take(/"user\/a": the value.age must be int/)
-  await waitFor('the client', () => readFileSync(join(directory, 'src/app.gen.ts'), 'utf8').includes('last('))
-  await db.call('app.add', { id: 'b', n: 1 })
-  expect(await db.count('user/')).toBe(2)
-
-  save('copy.decree', 'module app; export program other() {}')
-  await dev.take(/also declares the module app/)
-  save(file, last.replace('module app', 'module shop'))
-  await dev.take(/wrote copy.gen.ts/)
-  expect(await namesOf(administer(address).modules.list())).toEqual(['app', 'shop'])
-  expect(await administer(production.address).modules.list()).toEqual([])
-})
+const save = (file: string, source: string) => saveIn(directory, file, source)
 
 it('warns about an index that leaves out records, and about modules that disagree', async () => {
   for (const name of ['app', 'other']) save(`${name}.decree`, moduleOf(name))
@@ -151,26 +90,6 @@ it('prints the log of each call once, including those that the caller may not se
   expect(dev.rest().match(/(?<=app.decree:4: log: adding )./g)).toEqual([...'abcdefgh'])
   expect(dev.rest().match(/app.decree:\d+: app.add aborted/g)).toEqual(Array(2).fill('app.decree:5: app.add aborted'))
   expect(dev.rest().match(/app.decree:7:12: error: division_by_zero.*\n {2}return 6 \/ n;/g)).toHaveLength(3)
-})
-
-it("on an existing cluster, protects the records and other modules' indexes", async () => {
-  await using server = await startCluster()
-  const { modules } = administer(server.address)
-  await modules.deploy('module apps; key a("a", id: int): {n: int}; unique index unused of a(n);')
-  await modules.remove('apps')
-  await modules.deploy(moduleOf('other', UNIQUE))
-  await modules.deploy(moduleOf('app', `${UNIQUE} unique index own of user(email, id);`), { noteWarnings: false })
-  save('app.decree', moduleOf('app'))
-  await using dev = await startDev(directory, ['app.decree', '--server-ip', server.address])
-  await dev.take(/app is deployed/)
-  expect(await namesOf(modules.listIndexes())).toEqual(['apps.unused', 'other.byEmail'])
-  await runClient(['--server-ip', server.address, 'call', 'app.add', 'id=a', 'n=1'])
-  save('app.decree', withAge(moduleOf('app')))
-  await dev.take(/error: .*cannot read some stored records/)
-  save('app.decree', moduleOf('shop'))
-  await dev.take(/app stays deployed/)
-  expect((await modules.get('app'))?.source).toBe(moduleOf('app'))
-  expect(existsSync(join(directory, '.decree'))).toBe(false)
 })
 
 it('follows the files of a directory as they are added, renamed and deleted', async () => {

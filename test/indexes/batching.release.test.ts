@@ -1,4 +1,5 @@
 // Compares the methods that combine or split writes with a model that applies one write at a time.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,17 +15,11 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
-import { waitFor } from '../support/wait.ts'
+import { BOARD, type Card, cards } from './board.ts'
 import { PATIENT } from './suite.ts'
 
-type Card = { place: number }
 type Write = readonly [key: string, value: Card | null]
 
-const BOARD = `module board;
-key card("card", id: string): {place: int};
-key seat("seat", room: string, name: string): string;
-unique index byPlace of card(place);
-unique index byName of seat(name);`
 const HOUR_MS = 3_600_000
 
 let node: NodeWithFrontends
@@ -60,9 +55,6 @@ const succeeds = (call: Promise<unknown>) =>
     () => true,
     (error) => (DecreeError.from(error).code === 'duplicate' ? false : Promise.reject(error)),
   )
-
-const cards = (count: number, placeOf = (n: number) => n) =>
-  Array.from({ length: count }, (_, n): [string, Card] => [`card/c${1_000 + n}`, { place: placeOf(n) }])
 
 const randomWrites = (random: Random, count: number) =>
   Array.from(
@@ -200,28 +192,6 @@ it('a change cannot create a duplicate key, even if the next change deletes it',
   await node.db.put('seat/a/ann', 'x')
   const calls = [null, 'x', 'y', null].map((value) => succeeds(node.db.change('seat/b/ann', () => value)))
   expect(await Promise.all(calls)).toEqual([true, false, false, true])
-})
-
-it('a resumed load does not write a rejected entry after its successors', async () => {
-  const entries = [...cards(2, () => 0), ['card/c1000', { place: 1 }] as const]
-  const options = { progressKey: 'progress', onRejected: () => undefined }
-  const onProgress = ({ stored }: { stored: number }) => stored === 2 && expect.fail('interrupted')
-  await expect(node.db.load(entries, { ...options, onProgress })).rejects.toThrow('interrupted')
-  await node.db.load(entries, options)
-  expect(await stored()).toEqual({ 'card/c1000': { place: 1 } })
-})
-
-it("a resumable load skips nothing if another client writes a rejected batch's last key", async () => {
-  const entries = cards(3_000, (n) => (n === 600 ? 0 : n))
-  async function* source() {
-    yield* entries.slice(0, 990)
-    await waitFor('the first batch', () => node.db.has(entries[0]![0]))
-    await node.db.put(...entries[999]!)
-    yield* entries.slice(990)
-  }
-  const options = { ...PATIENT, progressKey: 'progress', onRejected: () => undefined }
-  expect(await node.db.load(source(), options)).toMatchObject({ stored: 2_999, rejected: 1 })
-  expect(await node.db.count('card/')).toBe(2_999)
 })
 
 async function interruptRestore(prefix: string, afterWrites: number): Promise<void> {

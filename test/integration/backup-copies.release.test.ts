@@ -2,21 +2,18 @@ import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import {
   cpSync,
-  existsSync,
   mkdtempSync,
   promises,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Archive } from '../../client/admin/backup/archive.ts'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
@@ -29,40 +26,16 @@ import { killAndWait, runCommand } from '../support/commands.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
+import { copyTo, finishedIn, get, logOf, metric, namesIn, recordings } from './recordings.ts'
 
 const MiB = 2 ** 20
-const root = mkdtempSync(join(tmpdir(), 'decree-copies-'))
-// File names must never reach a shell.
-const newDirectory = () => mkdtempSync(join(root, `$(d) '`))
-const namesIn = (directory: string, pattern: RegExp) => readdirSync(directory).filter((name) => pattern.test(name))
-const finishedIn = (directory: string) => namesIn(directory, /changes-\d+$/)
-const get = async (key: string, from: string) => (await runClient(['get', key, '--from', from])).stdout.trim()
-const metric = (directory: string, name: string) =>
-  Number(
-    new RegExp(`^decree_backup_${name}.* (.*)`, 'm').exec(
-      readFileSync(join(directory, 'decree-backup.prom'), 'utf8'),
-    )?.[1],
-  )
-
 let node: NodeWithFrontends
-const record = (directory: string, options: Parameters<typeof startWriter>[2] = {}) =>
-  startWriter(node.address, directory, { continuous: true, fileMs: 0, ...options })
-
 beforeAll(async () => {
   node = await startWithFrontends()
   await node.db.put('k', 0)
+  return node.stop
 })
-afterAll(async () => {
-  await node.stop()
-  rmSync(root, { recursive: true })
-})
-
-/** Writes `k`, and waits until another change file is finished. */
-async function finishFile(directory: string, value: number): Promise<void> {
-  const before = finishedIn(directory).length
-  await node.db.put('k', value)
-  await waitFor('a finished file', () => finishedIn(directory).length > before)
-}
+const { root, newDirectory, record, finishFile } = recordings(() => node)
 
 describe('finished change files', () => {
   const original = newDirectory()
@@ -162,38 +135,6 @@ describe('finished change files', () => {
 })
 
 describe('the archive command', () => {
-  /** Copies to `bucket` unless it contains the file `down`, and lists the copied names in its file `log`. */
-  const copyTo = (bucket: string) => {
-    const script = 'if [ -e "$0/down" ]; then echo no route >&2; exit 3; fi; cp "$1" "$0" && echo "$2" >> "$0/log"'
-    return ['sh', '-c', script, bucket, '{path}', '{name}']
-  }
-  const logOf = (bucket: string) => readFileSync(join(bucket, 'log'), 'utf8').trim().split('\n')
-
-  it('copies each file once and in order, despite failures and restarts', async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
-    const options = { archiveCommand: copyTo(bucket) }
-    writeFileSync(join(bucket, 'down'), '')
-    const writer = record(directory, options)
-    onTestFinished(async () => void (await Promise.allSettled([writer.stop()])))
-    await waitFor('a failure', () => writer.events.join().includes('ended with status 3: no route'))
-    for (const value of [1, 2]) await finishFile(directory, value)
-    expect(metric(directory, 'archived')).toBe(0)
-    await expect(writer.stop()).rejects.toThrow('before it could copy all files')
-
-    rmSync(join(bucket, 'down'))
-    for (const value of [3, 4]) {
-      await using next = record(directory, options)
-      await node.db.put('k', value)
-      await next.stop()
-      expect([await get('k', bucket), next.events]).toEqual([String(value), []])
-    }
-    expect(logOf(bucket)).toEqual(namesIn(directory, /gz/).sort((a, b) => a.localeCompare(b, 'en', { numeric: true })))
-
-    const other = newDirectory()
-    await record(directory, { archiveCommand: copyTo(other) }).stop()
-    expect(await get('k', other)).toBe('4')
-  })
-
   it("keeps an idle cluster's copy current without new files, but not past an open change", async () => {
     const [directory, bucket] = [newDirectory(), newDirectory()]
     await using writer = record(directory, { archiveCommand: copyTo(bucket), fileMs: 600_000 })
@@ -320,19 +261,6 @@ describe('the archive command', () => {
     const copying = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
     await expect(copying).rejects.toMatchObject({ name: 'AbortError' })
     expect(archive.has(file)).toBe(true)
-  })
-
-  it('makes --keep wait for the copies', async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
-    writeFileSync(join(bucket, 'down'), '')
-    await using writer = record(directory, { archiveCommand: copyTo(bucket), everyMs: 1_000, keep: 1 })
-    const made = () => writer.events.flatMap((event) => ('file' in event ? [event] : []))
-    await waitFor('three backups', () => made().length >= 3)
-    expect(made().filter(({ file }) => !existsSync(file))).toEqual([])
-    rmSync(join(bucket, 'down'))
-    await waitFor('a deletion', () => made().some(({ deleted }) => deleted > 0))
-    await writer.stop()
-    expect(namesIn(bucket, /gz$/).length).toBeGreaterThanOrEqual(made().length)
   })
 
   it.each([

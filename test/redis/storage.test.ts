@@ -10,7 +10,7 @@ beforeAll(async () => {
 afterAll(() => server.remove())
 
 // This fixture has no `crash` method. Killing Redis would not simulate a power loss, because the node would simply
-// reconnect and continue writing. Redis crashes are tested in loss.release.test.ts instead.
+// reconnect and continue writing. Redis crashes are tested in loss.test.ts instead.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }
