@@ -138,7 +138,7 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
       // object-storage.release.test.ts uses these files.
       return expect(page.path).toBe('docs/operating/object-storage.md')
     case 'lua':
-      // test/terminal/neovim.test.ts runs this configuration.
+      // test/terminal/neovim.release.test.ts runs this configuration.
       return expect(page.path).toBe('docs/reference/modules.md')
     case 'text':
       // Nothing to check. A text block is either an illustration, or output that is checked together with the preceding
