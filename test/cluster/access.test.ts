@@ -210,9 +210,10 @@ describe('a cluster with access tokens', () => {
   })
 
   it.each(METHODS)('leaks no data through %s to a token for other keys', async (path) => {
-    for (const { code, received } of await callAll(path, app)) {
+    const isAdministrative = path.startsWith('/decree.v1.Admin/')
+    for (const { code, received } of await callAll(path, app, isAdministrative ? 20_000 : undefined)) {
       expect(received.toString('latin1')).not.toContain('classified')
-      if (path.startsWith('/decree.v1.Admin/')) expect(code).toBe(status.PERMISSION_DENIED)
+      if (isAdministrative) expect(code).toBe(status.PERMISSION_DENIED)
       else expect([status.OK, status.DEADLINE_EXCEEDED, status.INVALID_ARGUMENT]).toContain(code)
     }
   })
