@@ -20,7 +20,7 @@ import { KEYS_PER_TRANSFER, LEDGER_MODULE, transferOf, writeHistory } from './le
 import { outputOf, WAIT_MS_MAX } from './store.ts'
 import { callDuring, secondsOf } from './trial.ts'
 
-const DISK_BYTES_PER_KEY = 320
+const DISK_BYTES_PER_KEY = 340
 const PATIENT = { timeoutMs: 120_000 }
 /** Runs inside each node. On SIGUSR2, it prints the longest pause of the event loop since the previous signal. */
 const PAUSE_PROBE = `data:text/javascript,${encodeURIComponent(`
@@ -58,7 +58,7 @@ export const ledgerCommand = new Command('ledger')
   .option('--keys <number>', 'keys in a new ledger, three for each transfer', wholeNumber(0, 1e9), 10_000_000)
   .option('--nodes <number>', 'nodes of a new ledger', wholeNumber(1, 7), 1)
   .option('--ordered', 'give a new ledger ascending ids instead of random ones')
-  .option('--rate <number>', 'transfers per second in the steady phase', wholeNumber(1, 1e6), 1_000)
+  .option('--rate <number>', 'transfers per second before the peak phase', wholeNumber(1, 1e6), 1_000)
   .option('--warm-up-seconds <number>', 'length of the warm-up', seconds, 15)
   .option('--peak-seconds <number>', 'length of the peak phase', seconds, 60)
   .option('--steady-seconds <number>', 'length of the steady phase; the default spans three checkpoints', seconds, 70)
@@ -154,9 +154,9 @@ async function measure(
     if ((await db.get(`entry/${transferOf(n, hasOrderedIds).id}`)) !== null) next = n + 1
   const transfer = () => db.call('ledger.transfer', transferOf(next++, hasOrderedIds), PATIENT).then(() => (total += 1))
   const phases = [
-    ['warm-up', options.warmUpSeconds],
-    ['peak', options.peakSeconds],
+    ['warm-up', options.warmUpSeconds, options.rate],
     ['steady', options.steadySeconds, options.rate],
+    ['peak', options.peakSeconds],
   ] as const
   for (const [name, length, rate] of phases)
     if (length > 0)

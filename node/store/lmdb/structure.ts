@@ -257,8 +257,10 @@ class KeyList {
   /** Compares a node's key with the key at `index`. */
   compareNode(page: Buffer, node: number, index: number): number {
     const offset = this.#offsets.get(index)
-    const slab = this.#slabs[Math.floor(offset / this.#slabBytes)] as Buffer
-    const start = (offset % this.#slabBytes) + 2
+    const number = Math.floor(offset / this.#slabBytes)
+    const slab = this.#slabs[number] as Buffer
+    // `| 0` keeps V8 from indexing the bytes with a floating-point number.
+    const start = (offset - number * this.#slabBytes + 2) | 0
     return compareKey(page, node, slab, start, start + slab.readUInt16LE(start - 2))
   }
 }
