@@ -146,17 +146,21 @@ export const ROW_FAULTS: readonly Fault[] = [
   },
 ]
 
-/** Restarts a node with damage both to its manifest and to some entries. */
+/** Restarts a node with damage to some entries, and to an unrelated block of its manifest. */
 export const MANIFEST_AND_ROWS_DAMAGED: Fault = {
   name: 'manifest and rows damaged',
   strike: (world, random) => {
     const machine = random.pick(world.machines)
-    if (machine.engine === null || machine.disk.rowFile === null || !mayLoseStore(world, machine)) return false
+    const file = machine.disk.rowFile
+    if (machine.engine === null || !file?.targets('entries', 'row hidden').length || !mayLoseStore(world, machine))
+      return false
     machine.crash()
-    world.schedule.after(random.between(5, 500), () => machine.start())
-    return (['entries', 'manifest'] as const).every((table) =>
-      damageRows(world, machine, random.pick(ROW_DAMAGES.slice(0, 4)), random, table),
-    )
+    world.schedule.after(1, () => machine.start())
+    const damage = random.pick(['value damaged', 'key damaged', 'row hidden'] as const)
+    const blocks = file.targets('manifest', damage).filter((key) => FILE_TABLES[key.charCodeAt(0)] !== 'entries')
+    if (blocks.length === 0 || !damageRows(world, machine, damage, random, 'entries')) return false
+    file.damage('manifest', random.pick(blocks), damage)
+    return true
   },
 }
 
