@@ -1,4 +1,4 @@
-import { salvageBackup } from '../node/runtime/local.ts'
+import { DirectoryRestore, hasData, salvageBackup } from '../node/runtime/local.ts'
 import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
@@ -34,6 +34,36 @@ export async function openLocalData(directory: string) {
      */
     connect: () => connectSession({ servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial),
     close: () => cluster.close(),
+  }
+}
+
+/**
+ * Opens a directory as the target of a full restore. A directory without data is written directly, and is not touched before the
+ * first chunk.
+ */
+export async function openRestoreTarget(directory: string) {
+  if (hasData(directory)) {
+    const { restore, close } = await openLocalData(directory)
+    return { write: restore, close, isDirect: false }
+  }
+  const restore = new DirectoryRestore(directory, restoreOnNode)
+  const write = (request: RestoreRequest): Promise<number> =>
+    restore.write(request).catch((cause: Error) => {
+      throw new DecreeError('invalid_argument', `nothing was restored into ${directory}: ${cause.message}`, { cause })
+    })
+  return { write, close: () => restore.close(), isDirect: true }
+}
+
+async function restoreOnNode(directory: string, request: RestoreRequest): Promise<void> {
+  const data = await openLocalData(directory)
+  try {
+    await data.restore(request)
+    // Opening a session takes another decree, and a backup waits until the node has merged it.
+    const session = await data.connect()
+    await session.execute({ text: '', parameters: [] }, true, { timeoutMs: 60_000 }).finally(() => session.close())
+    for await (const _ of data.backup());
+  } finally {
+    await data.close()
   }
 }
 

@@ -71,7 +71,7 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
 }
 
 /** Returns the source of the last restore that was complete at `revision`. */
-function readSource({ view }: Store, revision: number): BackupState['restoredFrom'] {
+export function readSource({ view }: Store, revision: number): BackupState['restoredFrom'] {
   const ids: string[] = []
   for (const [id] of view.sessionTimes(sessionName('source', ''))) {
     if (!isOfKind('source', id)) break

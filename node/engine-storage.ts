@@ -1,7 +1,7 @@
 import { Pacer } from '../proto/util/pacer.ts'
 import type { EngineHost } from './engine/engine.ts'
 import { EVENT_LOOP, rest } from './shared/event-loop.ts'
-import { type Store, StoreError, TooManySnapshotsError } from './store/index.ts'
+import { SnapshotLimitError, type Store, StoreError } from './store/index.ts'
 
 /** What the engine's storage needs from its node. */
 export interface StorageOwner {
@@ -90,7 +90,7 @@ export function storageOf(
     storedChunk: ({ cursor, slotMin }, done) => {
       storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
         // The peer asks another member if it receives no response.
-        if (!isDamage(error) && !(error instanceof TooManySnapshotsError)) failReading('the disk failed', error)
+        if (!isDamage(error) && !(error instanceof SnapshotLimitError)) failReading('the disk failed', error)
       })
     },
     files: {

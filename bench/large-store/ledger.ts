@@ -1,53 +1,26 @@
 // Measures transfers in a ledger that already has a long history. The data stays on disk for the next run.
 
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Command } from 'commander'
-import { administer } from '../../client/admin.ts'
-import { connect, type Database } from '../../client/index.ts'
+import { connect } from '../../client/index.ts'
 import { memoryOf } from '../../node/runtime/process-memory.ts'
-import { diskSpaceAt } from '../../node/store/directory/directory.ts'
-import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { cpuTimeUs } from '../../test/harness/cpu-time.ts'
 import { listOf, number, wholeNumber } from '../../test/harness/option-values.ts'
-import { ProcessCluster } from '../../test/support/cluster.ts'
-import { projectRoot } from '../../test/support/commands.ts'
-import { leaderOf, statusOf } from '../../test/support/status.ts'
-import { waitFor } from '../../test/support/wait.ts'
 import { mebibytes } from '../resource-usage.ts'
-import { KEYS_PER_TRANSFER, LEDGER_MODULE, transferOf, writeHistory } from './ledger-data.ts'
-import { outputOf, WAIT_MS_MAX } from './store.ts'
+import { KEYS_PER_TRANSFER, transferOf } from './ledger-data.ts'
+import { type Description, LedgerNodes, openLedger, PATIENT, type Shape, totalOf } from './ledger-nodes.ts'
+import { outputOf } from './store.ts'
 import { callDuring, secondsOf } from './trial.ts'
 
-const DISK_BYTES_PER_KEY = 340
-const PATIENT = { timeoutMs: 120_000 }
-/** Runs inside each node. On SIGUSR2, it prints the longest pause of the event loop since the previous signal. */
-const PAUSE_PROBE = `data:text/javascript,${encodeURIComponent(`
-  import { monitorEventLoopDelay } from 'node:perf_hooks'
-  const delays = monitorEventLoopDelay()
-  delays.enable()
-  process.on('SIGUSR2', () => (console.log('longest pause', Math.round(delays.max / 1e6)), delays.reset()))`).replaceAll(
-  "'",
-  '%27',
-)}`
-
-interface Options {
+interface Options extends Shape {
   readonly systems: readonly string[]
-  readonly keys: number
-  readonly nodes: number
-  readonly ordered?: boolean
   readonly rate: number
   readonly warmUpSeconds: number
   readonly peakSeconds: number
   readonly steadySeconds: number
   readonly kill?: boolean
-}
-
-/** The content of `ledger.json`, which is written once the ledger is complete. */
-interface Description {
-  readonly addresses: readonly string[]
-  readonly hasOrderedIds: boolean
 }
 
 const seconds = number(0, 86_400)
@@ -64,70 +37,10 @@ export const ledgerCommand = new Command('ledger')
   .option('--steady-seconds <number>', 'length of the steady phase; the default spans three checkpoints', seconds, 70)
   .option('--kill', 'finally kill the nodes, and measure their start-up again')
   .action(async (directory: string, options: Options) => {
-    const path = join(directory, 'ledger.json')
     console.log('| system | measurement | result |\n|---|---|---|')
-    if (!existsSync(path)) writeFileSync(path, JSON.stringify(await create(directory, options)))
-    for (const system of options.systems)
-      await measure(system, directory, JSON.parse(readFileSync(path, 'utf8')), options)
+    const description = await openLedger(directory, options, ledgerCommand)
+    for (const system of options.systems) await measure(system, directory, description, options)
   })
-
-class LedgerNodes extends ProcessCluster {
-  readonly #directory: string
-  readonly #server: string
-
-  constructor(addresses: readonly string[], directory: string, system = 'decree') {
-    super(addresses, () => ({
-      prefix: ['env', `NODE_OPTIONS=${process.env.NODE_OPTIONS ?? ''} --import=${PAUSE_PROBE}`],
-      options: [],
-    }))
-    this.#directory = directory
-    this.#server = resolve(system === 'decree' ? projectRoot() : system, 'dist/node/main.js')
-  }
-
-  override dataDirectory(address: string): string {
-    return resolve(this.#directory, String(this.addresses.indexOf(address)))
-  }
-
-  async startAll(): Promise<void> {
-    for (const address of this.addresses) this.start(address, { server: this.#server })
-    const statuses = () => Promise.all(this.addresses.map((address) => statusOf(address, false)))
-    await Promise.race([waitFor('the nodes to start', statuses, WAIT_MS_MAX), this.died])
-    await leaderOf(this.addresses)
-  }
-
-  async shutDown(): Promise<void> {
-    await Promise.all(this.addresses.map((address) => this.kill(address, 'SIGTERM')))
-  }
-
-  /** The longest pause of any node since the previous call, in ms. */
-  async longestPause(): Promise<number> {
-    const pauses = this.addresses.map((address) => {
-      const { length } = this.output(address)
-      this.signal(address, 'SIGUSR2')
-      return waitFor('the probe', () => /longest pause (\d+)\n/.exec(this.output(address).slice(length))?.[1])
-    })
-    return Math.max(...(await Promise.all(pauses)).map(Number))
-  }
-}
-
-async function create(directory: string, options: Options): Promise<Description> {
-  if (mkdirSync(directory, { recursive: true }) === undefined)
-    ledgerCommand.error(`${directory} exists, but contains no complete ledger.`)
-  const neededBytes = options.nodes * options.keys * DISK_BYTES_PER_KEY
-  if (diskSpaceAt(directory).freeBytes < neededBytes)
-    ledgerCommand.error(`The ledger needs ${mebibytes(neededBytes)} MiB of free disk space.`)
-  const [addresses, hasOrderedIds] = [await freeAddresses(options.nodes), options.ordered === true]
-  await using nodes = new LedgerNodes(addresses, directory)
-  await nodes.startAll()
-  await administer(addresses).modules.deploy(LEDGER_MODULE)
-  await nodes.shutDown()
-  const history = { transfers: Math.floor(options.keys / KEYS_PER_TRANSFER), hasOrderedIds }
-  for (const address of addresses) {
-    const took = await secondsOf(() => writeHistory(nodes.dataDirectory(address), history))
-    console.log(`| | writing ${history.transfers} transfers | ${took.toFixed(0)} s |`)
-  }
-  return { addresses, hasOrderedIds }
-}
 
 async function measure(
   system: string,
@@ -168,10 +81,6 @@ async function measure(
   const stored = await totalOf(db)
   if (stored !== total) throw new Error(`The ledger has ${stored} transfers instead of ${total}.`)
   await nodes.shutDown()
-}
-
-async function totalOf(db: Database): Promise<number> {
-  return Number(await db.get('total', PATIENT))
 }
 
 async function runPhase(

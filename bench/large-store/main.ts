@@ -8,6 +8,7 @@ import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { projectRoot } from '../../test/support/commands.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
 import { DecreeStore } from './decree.ts'
+import { drillCommand } from './drill.ts'
 import { EtcdStore } from './etcd.ts'
 import { ledgerCommand } from './ledger.ts'
 import { PHASES, timed } from './phases.ts'
@@ -34,6 +35,7 @@ const command = new Command('npm run large-store --')
   .option('--rest-seconds <number>', 'pause before each phase', seconds, 5)
   .enablePositionalOptions()
   .addCommand(ledgerCommand)
+  .addCommand(drillCommand)
   .action(compare)
 
 const stores: Store[] = []

@@ -1,6 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto'
+import { readSource } from '../backup.ts'
 import type { Config, Member, NodeId } from '../core/index.ts'
 import type { EngineOptions } from '../engine/engine.ts'
+import type { Store } from '../store/index.ts'
 
 /** A new node id: 63 random bits in hexadecimal, never zero. */
 export function newIdentity(): NodeId {
@@ -22,13 +24,20 @@ export function sha256(text: string): string {
  * unknown addresses only cause a warning.
  */
 export function checkMembership(
-  { members }: Config,
+  { members, version }: Config,
   self: Member,
-  { address, addresses, log }: Pick<EngineOptions, 'address' | 'addresses' | 'log'>,
+  { address, addresses, log, store }: Pick<EngineOptions, 'address' | 'addresses' | 'log'> & { readonly store: Store },
 ): void {
   const known = members.map((member) => member.address).sort()
   const unknownAddresses = addresses.filter((each) => each !== address && !known.includes(each))
   if (unknownAddresses.length === 0) return
+  // An operator who has restored a directory for each node would otherwise run separate clusters with the same data.
+  const isUnserved = version === 1 && members.length === 1 && self.address !== address
+  if (isUnserved && readSource(store, store.view.revision) !== undefined) {
+    throw new Error(
+      `this restored data is a new cluster of one node. Start one node on it with --node-ips ${address}, and the others with --join and empty directories.`,
+    )
+  }
   const mismatch = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
   // If `--node-ips` lists none of the stored peers, assume that the data belongs to another cluster, except in two

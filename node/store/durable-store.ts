@@ -7,8 +7,8 @@ import {
   closedError,
   ReplacedError,
   RewrittenError,
+  SnapshotLimitError,
   StoreError,
-  TooManySnapshotsError,
   unreadable,
   WriteError,
 } from './errors.ts'
@@ -47,7 +47,7 @@ const OFFERED_REUSABLE_MAX = 3
 /** The checkpoint for a new node gives way to clients for at most this long. */
 const OFFER_PATIENCE_MS = 25_000
 const SAVE_RETRY_DELAY_MS = 10_000
-/** Each open snapshot can occupy one of lmdb's 126 readers, and ordinary reads need one too. */
+/** Every write must be recorded for each open snapshot. */
 const SNAPSHOTS_MAX = 100
 
 /**
@@ -239,9 +239,7 @@ export class DurableStore {
     const { overlay } = this.checkpointer
     const take = (): StoreSnapshot => {
       if (this.#snapshots.size >= SNAPSHOTS_MAX)
-        throw new TooManySnapshotsError(
-          `${SNAPSHOTS_MAX} snapshots of this node's data are being read; try again later`,
-        )
+        throw new SnapshotLimitError(`${SNAPSHOTS_MAX} snapshots of this node's data are being read; try again later`)
       const read = <T>(work: Pausable<T>): Promise<T> => this.#read(work)
       const taken: StoreSnapshot = takeSnapshot(this.#storage.tables, overlay, read, () =>
         this.#snapshots.delete(taken),

@@ -97,8 +97,13 @@ export class RewrittenError extends WriteError {}
 /** Thrown after another member's data file has replaced the store's own. Reopen the store to use the new file. */
 export class ReplacedError extends RewrittenError {}
 
-/** Thrown if the limit on open snapshots is reached. The store is unaffected. */
-export class TooManySnapshotsError extends Error {}
+/** Thrown if too many snapshots are open, or if one needs too much disk space. The store is unaffected. */
+export class SnapshotLimitError extends StoreError {
+  constructor(message: string) {
+    super('unusable', message)
+  }
+}
+brand(SnapshotLimitError, 'SnapshotLimitError')
 
 /** Wraps a read error in a StoreError whose message begins with `what`. */
 export function unreadable(what: string, thrown: unknown): StoreError {

@@ -5,9 +5,9 @@ export {
   DamagedRowError,
   ReplacedError,
   RewrittenError,
+  SnapshotLimitError,
   StoreError,
   type StoreErrorCode,
-  TooManySnapshotsError,
   unlessDamaged,
   WriteError,
 } from './errors.ts'
@@ -31,10 +31,12 @@ export {
   type Session,
   withAttributes,
 } from './format/rows.ts'
+export { BulkLoad } from './lmdb/bulk-load.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { Salvage } from './lmdb/salvage.ts'
-export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
+export { beginStaging, type Staging } from './lmdb/staging.ts'
+export { hasData, lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export type { Backend, OpenBackend, Pair } from './memory/backend.ts'
 export { createStorage } from './memory/backend-storage.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory/memory-store.ts'

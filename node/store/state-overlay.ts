@@ -459,7 +459,7 @@ export class StateOverlay {
  * Creates a stored entry from a patch entry and its slot. The fields are listed explicitly because object spread is
  * five times slower.
  */
-function toStoredEntry(slot: number, entry: PatchEntry): Entry {
+export function toStoredEntry(slot: number, entry: PatchEntry): Entry {
   const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
   return withAttributes({ slot, revision, version, value }, expiresMs, created, owner)
 }

@@ -47,9 +47,19 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     "send.some(({ body }) => body.type === 'heartbeat')",
   ]),
   mutant('a backlogged node keeps accepting', ['node/engine/replica.ts', 'this.#host.isBacklogged()', 'false']),
+  mutant('a snapshot keeps the latest replaced value', [
+    'node/store/checked/undo-log.ts',
+    '!== UNCHANGED) return',
+    '!== UNCHANGED && isDeletion) return',
+  ]),
+  mutant('a snapshot skips the rows after a new key', [
+    'node/store/checked/undo-log.ts',
+    'kept.set(next.key, UNCHANGED)',
+    'return',
+  ]),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
-    ' || summaryOf(counts, sum) !== manifest.summary',
+    ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',
     '',
   ]),
 ]

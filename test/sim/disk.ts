@@ -15,6 +15,7 @@ import type { Random } from '../support/random.ts'
 import { ReadAhead } from './catching-up.ts'
 import { type FileRows, offeredFile, receivedFile, rowsOfFile } from './file-copy.ts'
 import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
+import { LongReader } from './long-reader.ts'
 import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
 import type { Witness } from './witness.ts'
@@ -116,7 +117,7 @@ export class SimDisk {
     const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const files = this.#files.open(take, user, isHeld, failed)
     return {
-      tables: this.#rowFile?.open(write, failed) ?? {
+      tables: this.#rowFile?.open(write, failed, this.#longReader()) ?? {
         ...tables.committedBy(rejectWrite),
         scan: this.readAhead.observe(tables),
         commit,
@@ -134,6 +135,14 @@ export class SimDisk {
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),
       close: async () => undefined,
     }
+  }
+
+  #longReader(): LongReader {
+    return new LongReader(this.#random.stream(`long reader ${this.#generation}`), this.#witness, (failure) =>
+      this.#schedule.after(0, () => {
+        throw failure
+      }),
+    )
   }
 
   #transfer(user: DiskUser, write: ScheduleWrite, isHeld: () => boolean): FileTransfer {
@@ -181,7 +190,10 @@ export class SimDisk {
       this.isReceiving = false
       user.installed()
     }
-    return { tables: rowFile?.open(write, rejectWrite) ?? { ...tables.committedBy(rejectWrite), commit }, install }
+    return {
+      tables: rowFile?.open(write, rejectWrite, this.#longReader()) ?? { ...tables.committedBy(rejectWrite), commit },
+      install,
+    }
   }
 
   /**

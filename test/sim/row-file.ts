@@ -1,5 +1,5 @@
 import { FILE_TABLES, type FileChange, type FileTable, verifyChecksum } from '../../node/store/checked/checksum.ts'
-import { loadManifest, verifyRows } from '../../node/store/checked/loading.ts'
+import { loadManifest, RowVerifier } from '../../node/store/checked/loading.ts'
 import { SUMMARY_KEY } from '../../node/store/checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../../node/store/checked/tables.ts'
 import { StoreError } from '../../node/store/errors.ts'
@@ -8,6 +8,7 @@ import type { Row } from '../../node/store/tables.ts'
 import { isUnknownRow, runToCompletion, TABLES } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 import { type FileRows, rowsOfFile } from './file-copy.ts'
+import type { LongReader } from './long-reader.ts'
 
 export const ROW_DAMAGES = ['value damaged', 'key damaged', 'row hidden', 'row outdated', 'row resurrected'] as const
 export type RowDamage = (typeof ROW_DAMAGES)[number]
@@ -29,8 +30,6 @@ export class SimRowFile {
   /** What reads return instead of the written rows. */
   readonly #wrong: Rows
   readonly #blank: Rows
-  /** For each valid snapshot, the original contents of the rows that have been written since. */
-  readonly #snapshots = new Set<Rows>()
   /** Whether the damage also affects the file's structure. Commits then fail until the file has been rewritten. */
   #isBroken = false
 
@@ -43,15 +42,15 @@ export class SimRowFile {
   }
 
   /** Opens the file for a new process. Throws a StoreError `corrupt` if the manifest cannot be recovered. */
-  open(write: ScheduleWrite, failed: (failure: unknown) => void): CheckedTables {
+  open(write: ScheduleWrite, failed: (failure: unknown) => void, reader: LongReader): CheckedTables {
     const { place, bytes } = this.#intact
-    this.#snapshots.clear()
     const file: RowFile = {
       place,
       bytes,
       get: (table, key) => this.#read(table, nameOf(key)),
-      snapshot: () => this.#snapshot(),
+      scratch: () => reader.scratch(),
       commit: (changes, done) => {
+        reader.step(tables, this.#isIntact)
         if (!this.#isBroken) return write(() => this.#apply(changes), done)
         const reject = () => done(new StoreError('corrupt', `the data file in ${place} is damaged.`))
         write(() => undefined, reject)
@@ -68,7 +67,12 @@ export class SimRowFile {
     const deletions = obsolete.map(
       (key): FileChange => ({ table: 'manifest', key: Buffer.from(key, 'latin1'), value: null }),
     )
-    return new CheckedTables(file, { ...loaded, changes: [...deletions, ...changes] }, failed)
+    const tables = new CheckedTables(file, { ...loaded, changes: [...deletions, ...changes] }, failed)
+    return tables
+  }
+
+  get #isIntact(): boolean {
+    return TABLES.every((table) => this.#wrong[table].size + this.#blank[table].size === 0)
   }
 
   /** The rows as a read of the whole file returns them, including any damage. */
@@ -88,7 +92,9 @@ export class SimRowFile {
     const { place } = this.#intact
     const rowsOf = (table: FileTable) => this.#rows(table)
     this.#apply(rows)
-    runToCompletion(verifyRows(place, runToCompletion(loadManifest(place, rowsOf)), rowsOf))
+    const verifier = new RowVerifier()
+    for (const table of TABLES) for (const row of rowsOf(table)) verifier.add(table, row)
+    verifier.finish(place, runToCompletion(loadManifest(place, rowsOf)))
   }
 
   /** The keys to which `damage` can be applied. */
@@ -167,23 +173,9 @@ export class SimRowFile {
     }
   }
 
-  #snapshot(): ReturnType<RowFile['snapshot']> {
-    const kept = copyOf()
-    this.#snapshots.add(kept)
-    return {
-      get: (table, key) => {
-        if (!this.#snapshots.has(kept)) return undefined
-        const name = nameOf(key)
-        return kept[table].has(name) ? kept[table].get(name) : this.#read(table, name)
-      },
-      release: () => void this.#snapshots.delete(kept),
-    }
-  }
-
   #apply(changes: readonly FileChange[]): void {
     for (const { table, key, value } of changes) {
       const name = nameOf(key)
-      for (const kept of this.#snapshots) if (!kept[table].has(name)) kept[table].set(name, this.#read(table, name))
       const before = this.#written[table].get(name)
       if (before !== undefined && (value === null || Buffer.compare(before, value) !== 0)) {
         this.#previous[table].set(name, before)
@@ -199,10 +191,9 @@ export class SimRowFile {
     }
   }
 
-  /** Like a real rewrite, this drops the unlisted rows, recovers some damaged rows, and invalidates the snapshots. */
+  /** Like a real rewrite, this drops the unlisted rows, and recovers some damaged rows. */
   #rewrite(changes: readonly FileChange[]): void {
     this.#isBroken = false
-    this.#snapshots.clear()
     this.#apply(changes)
     for (const table of FILE_TABLES) {
       const lost = this.unreadable(table).filter(() => this.#random.chance(0.7))

@@ -92,6 +92,8 @@ export const WITNESSES = [
   'crash between checkpoint and truncation',
   'writes waited for a checkpoint',
   'decree reached a backlogged node',
+  'snapshot read after its rows were replaced',
+  'snapshot abandoned for lack of space',
   'watch resumed from memory',
   'watch resumed with latest states',
   'watch resumed with all entries',

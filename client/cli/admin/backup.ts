@@ -18,7 +18,7 @@ import {
   type Progress,
   runAndReport,
 } from '../command-result.ts'
-import { openCluster, openDirectory } from '../copy/place.ts'
+import { type CopyTarget, openCluster } from '../copy/place.ts'
 import {
   clusterOf,
   type Define,
@@ -112,7 +112,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
     .option('--yes', 'do not ask, even if the state is approximate, is from a different cluster or lacks the prefix')
     .option('--undo', 'delete what an unfinished restore has written')
-    .option('--directory <path>', 'restore into an openLocal data directory instead of a cluster')
+    .option('--directory <path>', 'write the data directory of a new cluster’s first node, or of openLocal')
   addBackupListings(define, streams)
 }
 
@@ -267,7 +267,11 @@ async function restore(
   const patienceMs = explicitTimeoutOf(given)
   if (file !== undefined) progress.show(`checking ${file}`)
   const { directory } = given
-  const target = await (directory === undefined ? openCluster(clusterOf(given), patienceMs) : openDirectory(directory))
+  // `local-data.ts` loads the server's code, which other commands do not need.
+  const target: Omit<CopyTarget, 'name' | 'read'> & { readonly isDirect?: boolean } =
+    directory === undefined
+      ? openCluster(clusterOf(given), patienceMs)
+      : await (await import('../../local-data.ts')).openRestoreTarget(directory)
   const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
@@ -277,12 +281,11 @@ async function restore(
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
     const onChecked = (entries: number) => progress.show(`checking ${file}: ${entriesText(entries)}`)
     const point = { ...pointOf(given, 'restore it', streams, progress), onChecked }
-    const fields = await trackRestore(
-      'restored',
-      onProgress,
-      (report) => restoreFile(file, point, target.write, report, aheadMs, isPostgres),
-      reportOnSignal(streams),
-    )
+    const run = (report: typeof onProgress) => restoreFile(file, point, target.write, report, aheadMs, isPostgres)
+    // A direct restore leaves no partial result to report.
+    const fields = await (target.isDirect
+      ? run(onProgress)
+      : trackRestore('restored', onProgress, run, reportOnSignal(streams)))
     const state = fields.time === undefined ? '' : ` as of ${fields.time.toISOString()}, revision ${fields.revision}`
     const warning = fields.warning === undefined ? '' : `\nwarning: ${fields.warning}`
     return { text: `${entriesText(fields.entries)} restored from ${file}${state}${warning}`, fields }

@@ -82,7 +82,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
     leaderState.reads.add(respond, response, layers.newestUnchosen)
   const { backup, cluster, entries, from } = chunk
   const current = latest !== null && isRestoreInProgress(latest) ? latest : null
-  const patch = decodeChunk(chunk)
+  const patch = decodeRestoreChunk(chunk)
   if ('code' in patch) return respondWhenChosen(patch)
   if (current !== null) {
     if (current.backup !== backup || current.undoing) return respondWhenChosen(restoreConflict(current))
@@ -282,7 +282,7 @@ function sourceRevisionMax({ revision, timeMs }: Patch, nowMs: number): number {
 }
 
 /** Decodes and validates a chunk's patch. Returns a failure if the chunk cannot be restored. */
-function decodeChunk({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
+export function decodeRestoreChunk({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
   let patch: Patch
   try {
     patch = decodePatch(bytes, readUntrusted)

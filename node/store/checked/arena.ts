@@ -4,26 +4,16 @@ import { compareBytes } from '../tables.ts'
 // A slot contains a header with these fields, then the block's lower bound, and then its items.
 const ID_AT = 0
 const ITEMS_LENGTH_AT = 4
-const GENERATION_AT = 8
-const GENERATION_BYTES = 6
-const LOW_LENGTH_AT = 14
-const HEADER_BYTES = 16
+const LOW_LENGTH_AT = 8
+const HEADER_BYTES = 10
 
 const CHUNK_BITS = 7
 const CHUNK_SLOTS = 2 ** CHUNK_BITS
-/** The number of blocks that one call to `reclaim` frees by default, which takes about a millisecond. */
-const RECLAIMED_MAX = 500
 
 /** All slots of one size. The first `count` of them are in use. */
 interface Shelf {
   readonly chunks: number[]
   count: number
-}
-
-interface Pin {
-  readonly generation: number
-  /** The removed blocks that this snapshot can read, but no later one. */
-  readonly removed: number[]
 }
 
 /**
@@ -33,8 +23,6 @@ interface Pin {
  * fragments. **Any change can therefore move any block**: an id stays valid, but a view of a block's bytes does not.
  */
 export class Arena {
-  /** The number of snapshots so far. Whatever is created in a generation is visible to all later snapshots. */
-  generation = 0
   /** The size of all chunks. */
   bytes = 0
   readonly #shelves = new Map<number, Shelf>()
@@ -44,9 +32,6 @@ export class Arena {
   readonly #addresses = new NumberColumn()
   readonly #unusedIds: number[] = []
   #ids = 0
-  /** The open snapshots, oldest first. */
-  #pins: Pin[] = []
-  readonly #released: Pin[] = []
 
   /** Copies a block into the arena, and returns its id. Moves no other block. */
   add(low: Uint8Array, items: Uint8Array): number {
@@ -56,7 +41,6 @@ export class Arena {
     const at = this.#offsetOf(id, chunk)
     chunk.writeUInt32LE(id, at + ID_AT)
     chunk.writeUInt32LE(items.length, at + ITEMS_LENGTH_AT)
-    chunk.writeUIntLE(this.generation, at + GENERATION_AT, GENERATION_BYTES)
     chunk.writeUInt16LE(low.length, at + LOW_LENGTH_AT)
     chunk.set(low, at + HEADER_BYTES)
     chunk.set(items, at + HEADER_BYTES + low.length)
@@ -85,7 +69,7 @@ export class Arena {
     return chunk.subarray(start, start + chunk.readUInt32LE(at + ITEMS_LENGTH_AT))
   }
 
-  /** Implements `Splice` for a block that no snapshot can read. */
+  /** Implements `Splice`. */
   splice(id: number, start: number, end: number, size: number): Buffer {
     const address = this.#addresses.get(id)
     const chunk = this.#chunkOf(id)
@@ -107,45 +91,9 @@ export class Arena {
     return this.items(id)
   }
 
-  generationOf(id: number): number {
-    const chunk = this.#chunkOf(id)
-    return chunk.readUIntLE(this.#offsetOf(id, chunk) + GENERATION_AT, GENERATION_BYTES)
-  }
-
-  /** Whether an open snapshot can read what was created in `generation`, which must then be copied before it changes. */
-  isPinned(generation: number): boolean {
-    return generation <= (this.#pins.at(-1)?.generation ?? -1)
-  }
-
-  /** Frees a block as soon as no snapshot can read it. `lastGeneration` is that of the last snapshot that could. */
-  remove(id: number, lastGeneration = this.generation): void {
-    const pin = this.#pins.findLast(({ generation }) => generation <= lastGeneration)
-    if (pin !== undefined && this.generationOf(id) <= pin.generation) pin.removed.push(id)
-    else {
-      this.#vacate(this.#addresses.get(id))
-      this.#unusedIds.push(id)
-    }
-  }
-
-  /** Keeps the current blocks for a snapshot, until the returned function is called. */
-  pin(): () => void {
-    const pin: Pin = { generation: this.generation++, removed: [] }
-    this.#pins.push(pin)
-    return () => {
-      this.#pins = this.#pins.filter((each) => each !== pin)
-      this.#released.push(pin)
-      this.reclaim()
-    }
-  }
-
-  /** Frees some of the blocks that released snapshots have kept. A long backup leaves too many for one step. */
-  reclaim(count = RECLAIMED_MAX): void {
-    for (let left = count; left > 0 && this.#released.length > 0; left -= 1) {
-      const { removed, generation } = this.#released.at(-1) as Pin
-      const id = removed.pop()
-      if (id === undefined) this.#released.pop()
-      else this.remove(id, generation)
-    }
+  remove(id: number): void {
+    this.#vacate(this.#addresses.get(id))
+    this.#unusedIds.push(id)
   }
 
   #chunkOf(id: number): Buffer {

@@ -8,7 +8,6 @@ const PAGE_BLOCKS = 2 ** PAGE_BITS
 interface Page {
   /** The lower bound of the page's first block, with one character per byte. */
   readonly low: string
-  readonly generation: number
   /** The number of leading bytes that the lower bounds of all the page's blocks have in common. */
   readonly shared: number
   /**
@@ -25,24 +24,19 @@ export const FIRST = 0
 export const NOWHERE = -1
 
 /**
- * The ids of one table's blocks, in key order. The ids are divided into pages, so that an insertion moves only a few,
- * and a snapshot shares all pages that have not changed.
+ * The ids of one table's blocks, in key order. The ids are divided into pages, so that an insertion moves only a few.
  *
  * A **position** combines the index of a page with an index in that page. Positions ascend with the keys, and are valid
  * until the next insertion or removal.
  */
 export class BlockDirectory {
   readonly #arena: Arena
-  #pages: Page[]
-  /** The generation in which the array `#pages` was created. */
-  #generation: number
+  readonly #pages: Page[]
 
-  /** If `original` is given, creates a snapshot of it. The caller must then pin the arena. */
-  constructor(arena: Arena, original?: BlockDirectory) {
+  constructor(arena: Arena) {
     this.#arena = arena
-    this.#generation = arena.generation
     const nothing = new Uint8Array()
-    this.#pages = original === undefined ? [this.#pageOf([arena.add(nothing, nothing)])] : original.#pages
+    this.#pages = [this.#pageOf([arena.add(nothing, nothing)])]
   }
 
   idAt(position: number): number {
@@ -97,11 +91,11 @@ export class BlockDirectory {
 
   /** Replaces a block by one with the same lower bound. */
   replace(position: number, id: number): void {
-    this.#writablePageAt(position).pairs[2 * indexOf(position)] = id
+    this.#pageAt(position).pairs[2 * indexOf(position)] = id
   }
 
   insertAfter(position: number, id: number): void {
-    const page = this.#writablePageAt(position)
+    const page = this.#pageAt(position)
     const low = this.#arena.low(id)
     const at = 2 * (indexOf(position) + 1)
     page.pairs.copyWithin(at + 2, at, 2 * page.length++)
@@ -112,13 +106,13 @@ export class BlockDirectory {
 
   /** Removes any block but the first. Its range of keys passes to the previous block. */
   remove(position: number): void {
-    const page = this.#writablePageAt(position)
+    const page = this.#pageAt(position)
     const index = indexOf(position)
     page.pairs.copyWithin(2 * index, 2 * index + 2, 2 * page.length--)
     if (index === 0) this.#rebuildPageAt(position)
   }
 
-  /** Recomputes the fields of a writable page. Splits the page if it is full, and drops it if it is empty. */
+  /** Recomputes the fields of a page. Splits the page if it is full, and drops it if it is empty. */
   #rebuildPageAt(position: number): void {
     const { pairs, length } = this.#pageAt(position)
     const ids = Array.from({ length }, (_, index) => pairs[2 * index] as number)
@@ -130,23 +124,6 @@ export class BlockDirectory {
     return this.#pages[position >> PAGE_BITS] as Page
   }
 
-  #writablePageAt(position: number): Page {
-    if (this.#arena.isPinned(this.#generation)) {
-      this.#pages = [...this.#pages]
-      this.#generation = this.#arena.generation
-    }
-    const { low, generation, shared, pairs, length } = this.#pageAt(position)
-    if (this.#arena.isPinned(generation))
-      this.#pages[position >> PAGE_BITS] = {
-        low,
-        generation: this.#arena.generation,
-        shared,
-        pairs: pairs.slice(),
-        length,
-      }
-    return this.#pageAt(position)
-  }
-
   #pageOf(ids: readonly number[]): Page {
     const lows = ids.map((id) => this.#arena.low(id))
     const low = latin1Of(lows[0] as Buffer)
@@ -156,7 +133,7 @@ export class BlockDirectory {
       pairs[2 * index] = ids[index] as number
       pairs[2 * index + 1] = headOf(lows[index] as Buffer, shared)
     }
-    return { low, generation: this.#arena.generation, shared, pairs, length: ids.length }
+    return { low, shared, pairs, length: ids.length }
   }
 }
 

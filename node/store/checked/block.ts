@@ -7,10 +7,23 @@
 // - the remaining bytes of the key
 // - 4 bytes: the checksum
 
+import { LIMITS } from '../../shared/limits.ts'
+
+/**
+ * A block is split when it exceeds this size, at which two blocks fit into a page. Lookups search a block linearly, and
+ * every insertion moves part of it. But smaller blocks take more memory.
+ */
+export const BLOCK_BYTES_MAX = 1_900
 const LENGTHS_BYTES = 3
 const CHECKSUM_BYTES = 4
 /** Each block repeats the keys' common prefix twice, so even the longest keys must share a block. */
 const SPLIT_ITEMS_MIN = 16
+
+export interface Block {
+  /** The lowest key that belongs in the block. It is empty in a table's first block. */
+  readonly low: Uint8Array
+  readonly items: Buffer
+}
 
 export interface Item {
   readonly key: Uint8Array
@@ -211,4 +224,35 @@ export function totalsOf(block: Buffer, end = block.length): { readonly count: n
     if (at === end) break
   }
   return { count, sum }
+}
+
+/** Packs ascending keys into full blocks. */
+export class BlockBuilder {
+  /** Large enough for the longest keys, and for a run of keys that no short enough separator can split. */
+  readonly #items = Buffer.allocUnsafeSlow(2 * SPLIT_ITEMS_MIN * LIMITS.rowKeyBytesMax)
+  #low: Uint8Array = new Uint8Array()
+  #previous = this.#low
+  #bytes = 0
+  #count = 0
+
+  /** A copy of the unfinished block. */
+  get current(): Block {
+    return { low: this.#low, items: Buffer.from(this.#items.subarray(0, this.#bytes)) }
+  }
+
+  /** Returns the previous block if the key begins a new one. The key's bytes must not change. */
+  add(key: Uint8Array, checksum: number): Block | null {
+    const previous = this.#previous
+    let shared = 0
+    while (shared < previous.length && previous[shared] === key[shared]) shared += 1
+    if ((key[shared] ?? -1) <= (previous[shared] ?? -1)) throw new Error('the keys are out of order')
+    const fits = this.#bytes + LENGTHS_BYTES + key.length - shared + CHECKSUM_BYTES <= BLOCK_BYTES_MAX
+    const full = fits || this.#count < SPLIT_ITEMS_MIN || shared + 1 >= LIMITS.rowKeyBytesMax ? null : this.current
+    if (full !== null) [this.#low, this.#bytes, this.#count, shared] = [key.subarray(0, shared + 1), 0, 0, 0]
+    const end = writeHead(this.#items, this.#bytes, shared, key.length, key, key.length)
+    this.#bytes = this.#items.writeUInt32LE(checksum, end)
+    this.#count += 1
+    this.#previous = key
+    return full
+  }
 }

@@ -2,23 +2,22 @@ import { LIMITS } from '../../shared/limits.ts'
 import { NumberColumn } from '../../shared/number-column.ts'
 import { type Pausable, pauseCounter } from '../tables.ts'
 import { Arena } from './arena.ts'
-import { type Item, itemsOf, Seeker, seek, setChecksum, split, totalsOf, withItem, withoutItem } from './block.ts'
+import {
+  BLOCK_BYTES_MAX,
+  type Block,
+  type Item,
+  itemsOf,
+  Seeker,
+  seek,
+  setChecksum,
+  split,
+  totalsOf,
+  withItem,
+  withoutItem,
+} from './block.ts'
 import { BlockDirectory, FIRST, NOWHERE } from './block-directory.ts'
 
-/**
- * A block is split when it exceeds this size, at which two blocks fit into a page. Lookups search a block linearly, and
- * every insertion moves part of it. But smaller blocks take more memory.
- */
-const BLOCK_BYTES_MAX = 1_900
 const NOTHING = Buffer.alloc(0)
-
-export interface Block {
-  /** The lowest key that belongs in the block. It is empty in a table's first block. */
-  readonly low: Uint8Array
-  readonly items: Buffer
-}
-
-export type ListingSnapshot = Pick<Listing, 'get' | 'items'>
 
 /** The keys and checksums of one table: a sorted map from bytes to 32-bit numbers, outside the JavaScript heap. */
 export class Listing {
@@ -35,14 +34,9 @@ export class Listing {
   /** Stays valid across `set`, which changes nothing before the place that it has just found, unless it splits the block. */
   readonly #seeker = new Seeker()
 
-  constructor(arena = new Arena(), directory = new BlockDirectory(arena)) {
+  constructor(arena = new Arena()) {
     this.#arena = arena
-    this.#directory = directory
-  }
-
-  /** The caller must pin the arena immediately, and for as long as it uses the result. */
-  snapshot(): ListingSnapshot {
-    return new Listing(this.#arena, new BlockDirectory(this.#arena, this.#directory))
+    this.#directory = new BlockDirectory(arena)
   }
 
   /** The checksum of the key's row, or undefined if there is no such row. */
@@ -114,18 +108,12 @@ export class Listing {
   /** Records a row's checksum, or its deletion if `checksum` is undefined. */
   set(key: Uint8Array, checksum: number | undefined): void {
     const arena = this.#arena
-    let id = this.blockOf(key)
+    const id = this.blockOf(key)
     let items = arena.items(id)
     const place = this.#seeker.seek(items, key)
     if (place.checksum === checksum) return
     this.count += Number(checksum !== undefined) - Number(place.checksum !== undefined)
     this.sum = (this.sum + (checksum ?? 0) - (place.checksum ?? 0)) >>> 0
-    if (arena.isPinned(arena.generationOf(id))) {
-      // Free faster than we copy, so that a series of snapshots cannot accumulate blocks.
-      arena.reclaim(2)
-      id = this.#replaceItems(arena.items(id))
-      items = arena.items(id)
-    }
     this.#changed.add(id)
     if (place.checksum !== undefined && checksum !== undefined) return setChecksum(items, place, checksum)
     // Keys that arrive in order, as in a snapshot or a restore, leave full blocks behind.

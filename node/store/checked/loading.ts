@@ -107,27 +107,24 @@ function* buildManifest(rowsOf: RowsOf): Pausable<Omit<LoadedManifest, 'isNew'>>
   return { manifest, changes }
 }
 
-/** Throws a StoreError `corrupt` unless the file contains exactly the rows of its stored manifest, all of them intact. */
-export function* verifyRows(
-  place: string,
-  { manifest, changes, isNew }: LoadedManifest,
-  rowsOf: RowsOf,
-): Pausable<void> {
-  const counts = { ...forEachTable(() => 0) }
-  const isPauseDue = pauseCounter()
-  let sum = 0
-  for (const table of TABLES) {
-    for (const { key, value: sealed } of rowsOf(table)) {
-      if (isPauseDue(sealed)) yield
-      if (table === 'state' && SUMMARY_KEY.equals(key)) continue
-      counts[table] += 1
-      const value = verifyChecksum(table, key, sealed)
-      if (value === null || isUnknownRow(value)) continue
-      sum = (sum + listedChecksum(table, key, value, sealed)) >>> 0
-    }
+/** Verifies all stored rows of a file, in any order. */
+export class RowVerifier {
+  readonly #counts = { ...forEachTable(() => 0) }
+  #sum = 0
+
+  add(table: Table, { key, value: sealed }: Row): void {
+    if (table === 'state' && SUMMARY_KEY.equals(key)) return
+    this.#counts[table] += 1
+    const value = verifyChecksum(table, key, sealed)
+    if (value !== null && !isUnknownRow(value))
+      this.#sum = (this.#sum + listedChecksum(table, key, value, sealed)) >>> 0
   }
-  if (isNew || changes.length > 0 || summaryOf(counts, sum) !== manifest.summary)
-    throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
+
+  /** Throws a StoreError `corrupt` unless the rows were exactly those of the stored manifest, all of them intact. */
+  finish(place: string, { manifest, changes, isNew }: LoadedManifest): void {
+    if (isNew || changes.length > 0 || summaryOf(this.#counts, this.#sum) !== manifest.summary)
+      throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
+  }
 }
 
 /**

@@ -4,7 +4,7 @@ import { Random } from '../../../test/support/random.ts'
 import { SEED } from '../../../test/support/rounds.ts'
 import { runToCompletion } from '../tables.ts'
 import { seek, withItem, withoutItem } from './block.ts'
-import type { ListingSnapshot } from './listing.ts'
+import type { Listing } from './listing.ts'
 import { Manifest } from './manifest.ts'
 
 /** Keys from a small alphabet, so that many are prefixes of others. The padding makes blocks split. */
@@ -18,14 +18,14 @@ const CHANGES = fc.array(fc.tuple(KEY, fc.option(fc.nat(2 ** 32 - 1), { nil: und
 
 const bytesOf = (key: string): Buffer => Buffer.from(key, 'hex')
 
-function list(listing: ListingSnapshot, from = '', to = '', isReverse = false) {
+function list(listing: Listing, from = '', to = '', isReverse = false) {
   return Array.from(listing.items(bytesOf(from), bytesOf(to), isReverse), ({ key, checksum }) => [
     Buffer.from(key).toString('hex'),
     checksum,
   ])
 }
 
-it('behaves like a sorted map, in snapshots and after being stored', () => {
+it('behaves like a sorted map, even after being stored', () => {
   fc.assert(
     fc.property(fc.array(CHANGES, { minLength: 2, maxLength: 3 }), KEY, KEY, (commits, from, to) => {
       let manifest = new Manifest()
@@ -33,14 +33,12 @@ it('behaves like a sorted map, in snapshots and after being stored', () => {
       const sorted = () => [...model].sort(([a], [b]) => (a < b ? -1 : 1))
       const stored = new Map<string, Uint8Array>()
       for (const changes of commits) {
-        const [snapshot, before] = [manifest.snapshot(), sorted()]
         for (const [key, checksum] of changes) {
           expect(manifest.get('entries', bytesOf(key))).toBe(model.get(key))
           manifest.set('entries', bytesOf(key), checksum)
           if (checksum === undefined) model.delete(key)
           else model.set(key, checksum)
         }
-        expect(list(snapshot.listings.entries)).toEqual(before)
         for (const { key, value } of manifest.takeChanges().filter(({ table }) => table === 'manifest')) {
           if (value === null) stored.delete(Buffer.from(key).toString('hex'))
           else stored.set(Buffer.from(key).toString('hex'), value)
@@ -90,7 +88,7 @@ it('encodes a block in the same way, whatever the order of the changes', () => {
   )
 })
 
-it('resumes searches correctly in ascending runs, across changes, splits and snapshots', () => {
+it('resumes searches correctly in ascending runs, across changes and splits', () => {
   const RUN = fc.tuple(fc.constantFrom('entries' as const, 'sessions' as const), CHANGES, KEY)
   fc.assert(
     fc.property(fc.array(RUN, { minLength: 4 }), (runs) => {
@@ -102,7 +100,6 @@ it('resumes searches correctly in ascending runs, across changes, splits and sna
           manifest.set(table, bytesOf(key), checksum)
           model.set(table + key, checksum)
           if (n % 7 === 3) check(probe)
-          if (n % 29 === 5) manifest.snapshot()
         }
         for (const [key] of [...sorted, ...changes]) check(key)
       }
@@ -116,9 +113,8 @@ const longKey = (n: number): Buffer => Buffer.from(String(100_000 + n).padEnd(20
 const numbersIn = (items: Iterable<{ key: Uint8Array; checksum: number }>): string =>
   Array.from(items, ({ key, checksum }) => [Number.parseInt(String(key), 10) - 100_000, checksum]).join(' ')
 
-it('keeps overlapping snapshots intact while the directory grows and shrinks', () => {
+it('stays sorted while the directory grows and shrinks', () => {
   const [manifest, model, random] = [new Manifest(), new Map<number, number>(), new Random(SEED)]
-  const open = new Map<ReturnType<Manifest['snapshot']>, string>()
   const stored = new Map<string, { key: Uint8Array; value: Uint8Array }>()
   for (let round = 0; round < 30; round += 1) {
     const [first, isDeleting] = [random.below(10_000), round % 4 === 3]
@@ -128,13 +124,8 @@ it('keeps overlapping snapshots intact while the directory grows and shrinks', (
       if (isDeleting) model.delete(n)
       else model.set(n, round)
     }
-    for (const [snapshot, expected] of [...open].filter(() => random.chance(0.3))) {
-      expect(numbersIn(snapshot.listings.entries.items())).toBe(expected)
-      snapshot.release()
-      open.delete(snapshot)
-    }
     const sorted = [...model].sort(([a], [b]) => a - b)
-    open.set(manifest.snapshot(), sorted.join(' '))
+    expect(numbersIn(manifest.of('entries').items())).toBe(sorted.join(' '))
     const range = sorted.filter(([n]) => n >= first && n < first + 4_000).reverse()
     expect(numbersIn(manifest.of('entries').items(longKey(first), longKey(first + 4_000), true))).toBe(range.join(' '))
     for (const { key, value } of manifest.takeChanges().slice(1))
@@ -143,27 +134,18 @@ it('keeps overlapping snapshots intact while the directory grows and shrinks', (
   }
   expect(stored.size).toBeGreaterThan(512)
   const loaded = runToCompletion(Manifest.load(stored.values())).of('entries')
-  expect(numbersIn(loaded.items())).toBe([...open.values()].at(-1))
+  expect(numbersIn(loaded.items())).toBe(numbersIn(manifest.of('entries').items()))
   const rankOf = runToCompletion(loaded.ranking())
   expect([...loaded.items()].every(({ key }, rank) => rankOf(key) === rank)).toBe(true)
 })
 
-it('keeps only the blocks that a snapshot can read, and returns their memory afterwards', () => {
+it('returns the memory of deleted keys', () => {
   const manifest = new Manifest()
   const write = (checksum: number | undefined) => {
     for (let n = 0; n < 50_000; n += 1) manifest.set('entries', longKey(n), checksum)
   }
   write(0)
-  const [{ bytes }, backup] = [manifest.arena, manifest.snapshot()]
-  for (let round = 1; round <= 4; round += 1) {
-    const { release } = manifest.snapshot()
-    write(round)
-    release()
-  }
-  manifest.arena.reclaim(Number.POSITIVE_INFINITY)
-  expect(manifest.arena.bytes).toBeLessThan(2 * bytes)
-  backup.release()
+  const { bytes } = manifest.arena
   write(undefined)
-  manifest.arena.reclaim(Number.POSITIVE_INFINITY)
   expect(manifest.arena.bytes).toBeLessThan(bytes / 3)
 })

@@ -1,8 +1,9 @@
 import { asBuffer } from '../../codec/records.ts'
 import { forEachTable, type Pausable, pauseCounter, type Row, TABLES, type Table } from '../tables.ts'
 import { Arena } from './arena.ts'
+import type { Block } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
-import { type Block, Listing, type ListingSnapshot } from './listing.ts'
+import { Listing } from './listing.ts'
 
 /** The key of `Manifest.summary` in the table `state`, which shares no page with the blocks or the entries. */
 export const SUMMARY_KEY = Buffer.from('manifest')
@@ -51,11 +52,6 @@ export class Manifest {
 
   of(table: Table): Listing {
     return this.#listings[table]
-  }
-
-  /** Until the snapshot is released, it keeps the old version of each block that changes. */
-  snapshot(): { readonly listings: Readonly<Record<Table, ListingSnapshot>>; release(): void } {
-    return { listings: forEachTable((table) => this.of(table).snapshot()), release: this.arena.pin() }
   }
 
   /** See `Listing.get`. */

@@ -24,18 +24,18 @@ import {
 } from './checksum.ts'
 import type { LoadedManifest } from './loading.ts'
 import { type Manifest, rowOfBlock } from './manifest.ts'
-
-/** Reads stored rows, including their checksums. */
-export interface RowReader {
-  /** Returns undefined if the row cannot be found for any reason. The next call may overwrite the returned bytes. */
-  get(table: FileTable, key: Uint8Array): Uint8Array | undefined
-}
+import { type Scratch, type SnapshotItem, successorOf, UndoLog } from './undo-log.ts'
 
 /** A file of rows that may return wrong data. Only one call to `commit` or `mend` is in progress at a time. */
-export interface RowFile extends RowReader {
+export interface RowFile {
   readonly place: string
+  /**
+   * Returns a stored row including its checksum, or undefined if it cannot be found for any reason. The next call may
+   * overwrite the returned bytes.
+   */
+  get(table: FileTable, key: Uint8Array): Uint8Array | undefined
   bytes(): TableBytes
-  snapshot(): RowReader & { release(): void }
+  scratch(): Scratch
   /** A hint that a scan has reached this key, and will probably continue. */
   readAhead?(table: FileTable, key: Uint8Array): void
   /** Like `Tables.commit`. Fails with a StoreError `corrupt` if the file must be mended first. */
@@ -90,6 +90,8 @@ export class CheckedTables implements Tables, Integrity {
   /** The expected checksums of the rows that are known to be damaged. Each of them triggers only one `mend`. */
   readonly #damaged = new Set<number>()
   #scrubbing = this.#scrubAll()
+  /** One for each open snapshot. */
+  readonly #undoLogs = new Set<UndoLog>()
 
   /** `failed` is called if a write fails while no commit is waiting for it. */
   constructor(
@@ -116,7 +118,7 @@ export class CheckedTables implements Tables, Integrity {
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
     const checksum = this.#manifest.get(table, key)
-    return checksum === undefined ? undefined : this.#read(table, { key, checksum }, this.#file)
+    return checksum === undefined ? undefined : this.#read(table, { key, checksum })
   }
 
   count(table: Table): number {
@@ -130,41 +132,44 @@ export class CheckedTables implements Tables, Integrity {
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
     const start = Buffer.compare(from, prefix) > 0 ? from : prefix
     const end = prefix.length === 0 ? NOTHING : prefixUpperBound(prefix)
-    return this.#rows(table, this.#manifest.of(table).items(start, end), this.#file)
+    return this.#rows(table, this.#manifest.of(table).items(start, end), (item) => this.#read(table, item))
   }
 
   scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
     const bound = prefix.length === 0 ? to : prefixUpperBound(prefix)
     const end = to.length === 0 || Buffer.compare(bound, to) < 0 ? bound : to
-    return this.#rows(table, this.#manifest.of(table).items(prefix, end, true), this.#file)
+    return this.#rows(table, this.#manifest.of(table).items(prefix, end, true), (item) => this.#read(table, item))
   }
 
   snapshot(): Snapshot {
-    const [{ listings, release }, reader, unwritten] = [
-      this.#manifest.snapshot(),
-      this.#file.snapshot(),
-      this.#unwritten,
-    ]
+    const log = new UndoLog(this.place, this.#manifest, this.#file.scratch())
+    this.#undoLogs.add(log)
+    const read = (table: Table, item: SnapshotItem): Uint8Array => {
+      const value = 'index' in item ? log.oldValue(table, item.key, item.index) : this.#read(table, item)
+      if (isUnknownRow(value)) throw new DamagedRowError(this.place, table, item.key)
+      return value
+    }
     return {
       get: (table, key) => {
-        const checksum = listings[table].get(key)
-        return checksum === undefined ? undefined : Buffer.from(this.#read(table, { key, checksum }, reader, unwritten))
+        const [item] = log.items(table, key)
+        return item && Buffer.compare(item.key, key) === 0 ? Buffer.from(read(table, item)) : undefined
       },
-      rows: (table, after) => {
-        const from = after.length === 0 ? after : Buffer.concat([after, Buffer.of(0)])
-        return this.#rows(table, listings[table].items(from), reader, unwritten)
-      },
-      release: () => {
-        reader.release()
-        release()
-      },
+      rows: (table, after) =>
+        this.#rows(table, log.items(table, after.length === 0 ? after : successorOf(after)), (item) =>
+          read(table, item),
+        ),
+      release: () => this.#release(log),
     }
   }
 
-  *#rows(table: Table, items: Iterable<Item>, reader: RowReader, unwritten = this.#unwritten): Iterable<Row> {
+  #release(log: UndoLog): void {
+    if (this.#undoLogs.delete(log)) log.close()
+  }
+
+  *#rows<T extends SnapshotItem>(table: Table, items: Iterable<T>, readItem: (item: T) => Uint8Array): Iterable<Row> {
     let bytes = 0
-    const read = (item: Item): Uint8Array => {
-      const value = this.#read(table, item, reader, unwritten)
+    const read = (item: T): Uint8Array => {
+      const value = readItem(item)
       bytes = (bytes % READ_AHEAD_STEP_BYTES) + LOOKUP_BYTES + value.length
       if (bytes >= READ_AHEAD_STEP_BYTES) this.#file.readAhead?.(table, item.key)
       return value
@@ -172,30 +177,31 @@ export class CheckedTables implements Tables, Integrity {
     for (const item of items) yield new LazyRow(item, read)
   }
 
-  #read(table: Table, item: Item, reader: RowReader, unwritten = this.#unwritten): Uint8Array {
-    const value = this.#find(table, item, reader, unwritten)
+  #read(table: Table, item: Item): Uint8Array {
+    const value = this.#find(table, item)
     if (value === null) throw new DamagedRowError(this.place, table, item.key)
     return value
   }
 
   /** Returns the row's value, or reports the damage and returns null. */
-  #find(table: Table, item: Item, reader: RowReader, unwritten: readonly FileChange[]): Uint8Array | null {
-    const value =
-      matching(table, item, reader.get(table, item.key)) ??
-      findIn(unwritten, table, item) ??
-      this.#findAgain(table, item)
+  #find(table: Table, item: Item): Uint8Array | null {
+    const value = this.#lookUp(table, item) ?? this.#findAgain(table, item)
     if (value !== null && !isUnknownRow(value)) return value
     this.onDamage(table, item.key)
     return null
   }
 
-  /** Handles a failed read. The reader may have been a snapshot that damage to another row has invalidated. */
+  #lookUp(table: Table, item: Item): Uint8Array | null {
+    return matching(table, item, this.#file.get(table, item.key)) ?? findIn(this.#unwritten, table, item)
+  }
+
+  /** Handles a failed read. Damage to another row can make lmdb fail once. */
   #findAgain(table: Table, item: Item): Uint8Array | null {
     const { key, checksum } = item
     if (this.#manifest.get(table, key) !== checksum) {
       throw new StoreError('corrupt', `a snapshot of ${this.place} is damaged; try again.`)
     }
-    const value = matching(table, item, this.#file.get(table, key))
+    const value = this.#lookUp(table, item)
     if (value !== null) return value
     const isEmpty = checksum === checksumOf(table, key, NOTHING)
     if (isEmpty) this.#rewrite(sealedRow(table, key, NOTHING))
@@ -226,7 +232,6 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   scrub(bytesMax: number): void {
-    this.#manifest.arena.reclaim()
     for (let bytes = 0; bytes < bytesMax && !this.#isBusy; ) {
       const pass = this.#scrubbing
       const step = pass.next()
@@ -254,8 +259,7 @@ export class CheckedTables implements Tables, Integrity {
         for (const { key } of itemsOf(block.items, NOTHING)) {
           // Look up the checksum again, because the row may have changed since the previous step.
           const checksum = this.#manifest.get(table, key)
-          const value =
-            checksum === undefined ? null : this.#find(table, { key, checksum }, this.#file, this.#unwritten)
+          const value = checksum === undefined ? null : this.#find(table, { key, checksum })
           yield LOOKUP_BYTES + key.length + (value?.length ?? 0)
         }
       }
@@ -276,6 +280,7 @@ export class CheckedTables implements Tables, Integrity {
         changes.map((change) => this.#list(change)),
       )
       this.#waiting.push(done)
+      for (const log of this.#undoLogs) if (!log.settle()) this.#release(log)
     }
     this.#writeNext()
   }
@@ -285,8 +290,21 @@ export class CheckedTables implements Tables, Integrity {
     const { table, key, value } = change
     if (this.#damaged.size > 0) this.#damaged.delete(this.#manifest.get(table, key) ?? -1)
     const row = value === null ? null : sealedRow(table, key, value)
-    this.#manifest.set(table, key, row === null ? undefined : storedChecksum(row.value))
+    const checksum = row === null ? undefined : storedChecksum(row.value)
+    if (this.#undoLogs.size > 0) this.#recordUndo(table, key, checksum)
+    this.#manifest.set(table, key, checksum)
     return row ?? change
+  }
+
+  #recordUndo(table: Table, key: Uint8Array, newChecksum: number | undefined): void {
+    const checksum = this.#manifest.get(table, key)
+    const read = () => (checksum === undefined ? null : this.#lookUp(table, { key, checksum }))
+    // Neither the deletion of an absent row nor the repair of a damaged one changes what a snapshot should contain.
+    if (checksum === newChecksum && read() === null) return
+    for (const log of this.#undoLogs) {
+      if (checksum === undefined) log.adding(table, key)
+      else log.replacing(table, key, newChecksum === undefined, read)
+    }
   }
 
   #writeNext(isRetry = false): void {
@@ -343,13 +361,13 @@ function matching(table: FileTable, { key, checksum }: Item, sealed: Uint8Array 
 }
 
 /** A row whose value is read on demand, so that a scan can skip a row even if it is damaged. */
-class LazyRow implements Row {
+class LazyRow<T extends SnapshotItem> implements Row {
   readonly key: Uint8Array
-  readonly #item: Item
-  readonly #read: (item: Item) => Uint8Array
+  readonly #item: T
+  readonly #read: (item: T) => Uint8Array
   #value: Uint8Array | null = null
 
-  constructor(item: Item, read: (item: Item) => Uint8Array) {
+  constructor(item: T, read: (item: T) => Uint8Array) {
     this.key = item.key
     this.#item = item
     this.#read = read

@@ -1,11 +1,10 @@
 import { type Accepted as AcceptedMark, State as WireState } from '../../../proto/gen/decree/v1/record.ts'
 import { FEATURES, featuresWhere, LATEST, newestOf, SYNTAX_FEATURES } from '../../../proto/wire/features.ts'
 import { asBuffer, decodeBallot, decodeConfig, decodeNodeId, encodeConfig } from '../../codec/records.ts'
-import type { Accepted } from '../../core/index.ts'
 import { NO_BALLOT, NO_MARKS } from '../../core/types.ts'
 import { StoreError } from '../errors.ts'
 import type { ReadView, Restored } from '../store.ts'
-import type { RowChange, Snapshot } from '../tables.ts'
+import type { Row, RowChange, Snapshot } from '../tables.ts'
 import { STORE_ID_BYTES } from '../wal/frame.ts'
 import type { LogPosition } from '../wal/log.ts'
 
@@ -52,7 +51,7 @@ export interface StoreLog {
   readonly position: LogPosition
 }
 
-export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
+export function stateChange(state: NodeState, accepted: AcceptedMark | null, log: StoreLog): RowChange & Row {
   const { identity, pledge, config, promised, marks, sync, revision, timeMs, features } = state
   const format = newestOf(features).disk
   const record: WireState = {

@@ -1,7 +1,8 @@
 import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
+import { sizeText } from '../../../proto/util/size.ts'
+import { diskSpaceAt, OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
 import type { TableBytes } from '../tables.ts'
 
 /** lmdb's name for its data file. */
@@ -20,6 +21,13 @@ const REUSABLE_BYTES_MIN = 4 * MIB
 const SMALL_FILE_BYTES_MAX = 128 * MIB
 /** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
 export const FREE_BYTES_MIN = 256 * MIB
+
+/** Throws unless the free disk space is `factor` times the amount below which a node rejects writes. */
+export function checkReserve(directory: string, factor: number): void {
+  const { freeBytes, diskBytes } = diskSpaceAt(directory)
+  if (freeBytes < factor * Math.min(FREE_BYTES_MIN, diskBytes / 4))
+    throw new Error(`only ${sizeText(freeBytes)} of disk space is left, which the node needs as its reserve`)
+}
 
 /**
  * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system. The

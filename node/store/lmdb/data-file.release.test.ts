@@ -7,7 +7,7 @@ import { Random } from '../../../test/support/random.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { appendChecksum } from '../checked/checksum.ts'
 import { encodeEntry } from '../format/rows.ts'
-import { openLmdbStore, type Store, TooManySnapshotsError, unlessDamaged } from '../index.ts'
+import { openLmdbStore, SnapshotLimitError, type Store, unlessDamaged } from '../index.ts'
 import { runToCompletion } from '../tables.ts'
 import { accepted, decree, marks, merge, type PatchParts } from '../testing/conformance.ts'
 import {
@@ -225,7 +225,7 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (size) => {
       await write({ count: BigInt(count) })
       await store.snapshot()
     }
-    await expect(store.snapshot()).rejects.toThrow(TooManySnapshotsError)
+    await expect(store.snapshot()).rejects.toThrow(SnapshotLimitError)
     expect(damagedKeys()).toEqual([])
   })
 

@@ -4,7 +4,7 @@ import { reasonOf } from '../../shared/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
-import { CheckedTables, type RowFile, type RowReader } from '../checked/tables.ts'
+import { CheckedTables, type RowFile } from '../checked/tables.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
@@ -19,9 +19,10 @@ import type { DataFileEvents } from './progress.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { recoverManifest } from './recover-manifest.ts'
 import { rewrite } from './rewrite.ts'
+import { ScratchFile } from './scratch-file.ts'
 import { inSteps } from './steps.ts'
 import { checkAndLoad, checkStructure } from './structure.ts'
-import type { LmdbSnapshot, LmdbTables } from './tables.ts'
+import type { LmdbTables } from './tables.ts'
 
 /** The file that `trustOnce` has described, until the next file is opened. */
 let trusted: { readonly identity: string; readonly manifest: Manifest } | null = null
@@ -172,12 +173,8 @@ export class DataFile implements RowFile {
   }
 
   get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
-    return this.#get(this.lmdb, table, key)
-  }
-
-  #get(reader: RowReader, table: FileTable, key: Uint8Array): Uint8Array | undefined {
     this.#readAhead.beforeLookup(table, key)
-    const value = this.#crashes.read(() => reader.get(table, key))
+    const value = this.#crashes.read(() => this.lmdb.get(table, key))
     this.#readAhead.afterLookup(value?.length ?? 0)
     return value
   }
@@ -198,9 +195,8 @@ export class DataFile implements RowFile {
     return this.#bytes
   }
 
-  snapshot(): LmdbSnapshot {
-    const snapshot = this.lmdb.snapshot()
-    return { ...snapshot, get: (table, key) => this.#get(snapshot, table, key) }
+  scratch(): ScratchFile {
+    return new ScratchFile(this.place)
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {

@@ -172,7 +172,7 @@ function createOpenStorage(
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
-      const { log, snapshot } = await checkpoint(() => ({ ...readState(tables, path), snapshot: file.snapshot() }))
+      const { log, snapshot } = await checkpoint(() => ({ ...readState(tables, path), snapshot: file.lmdb.snapshot() }))
       try {
         if (log !== null) await rewriteLog(log)
         await rewriteTables(file.lmdb, snapshot)
@@ -202,7 +202,7 @@ function createOpenStorage(
   }
 }
 
-function hasData(path: string): boolean {
+export function hasData(path: string): boolean {
   return !isMissing(join(path, DATA_FILE))
 }
 
@@ -236,10 +236,17 @@ const IGNORED_FILES = new Set([
   '.DS_Store',
 ])
 
+/** The subdirectory in which a restore builds the store. See `beginStaging`. */
+export const STAGING_DIRECTORY = 'restoring.tmp'
+
 /** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
-function checkDirectoryContents(path: string, { isExpectedFile }: Partial<LmdbStoreOptions>): void {
+export function checkDirectoryContents(path: string, { isExpectedFile }: Partial<LmdbStoreOptions>): void {
   const names = readdirSync(path)
   if (names.includes(DATA_FILE)) return
+  if (names.includes(STAGING_DIRECTORY)) {
+    const remedy = `repeat it, or cancel it with \`decree-client restore --undo --directory ${path}\``
+    throw new StoreError('unusable', `a restore into ${path} has not finished; ${remedy}.`)
+  }
   if (names.some(isSegmentFile)) {
     throw new StoreError(
       'corrupt',

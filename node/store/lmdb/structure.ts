@@ -1,7 +1,7 @@
 import { NumberColumn } from '../../shared/number-column.ts'
 import { FILE_TABLES } from '../checked/checksum.ts'
 import { Manifest } from '../checked/manifest.ts'
-import type { Pausable, Row } from '../tables.ts'
+import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
 import { checkMetaPages, HEADER_BYTES, META_PAGES, type Meta } from './meta.ts'
 import {
   BIG_VALUE,
@@ -31,24 +31,32 @@ export interface Structure {
   readonly orphans: readonly number[]
 }
 
+/** By table, a function that receives its rows in any order, and must copy what it keeps. */
+type Visitors = ReadonlyMap<string, (row: Row) => void>
+
 /**
  * Checks the header, the trees and the free list of a data file, and that the disk can read every page in use.
  *
  * The branches, which are a few percent of the file, say what each leaf must look like. The leaves are then checked in
- * one sequential pass, which is fast even if the file exceeds the memory. `onBlock` receives the rows of the table
- * `manifest` during that pass, and must copy what it keeps.
+ * one sequential pass, which is fast even if the file exceeds the memory. The `visitors` run during that pass.
  */
-export function* checkStructure(file: PageFile, onBlock?: (row: Row) => void): Pausable<Structure> {
+export function* checkStructure(file: PageFile, visitors: Visitors = new Map()): Pausable<Structure> {
   const fault = checkMetaPages(file.descriptor)
-  if (fault === null && file.meta !== null) return yield* new Check(file, file.meta, onBlock).run()
+  if (fault === null && file.meta !== null) return yield* new Check(file, file.meta, visitors).run()
+  const onBlock = visitors.get('manifest')
   if (onBlock !== undefined) for (const row of file.rows('manifest')) yield void onBlock(row)
   return { fault, orphans: [] }
 }
 
-/** Checks the structure, and loads the manifest's blocks in the same pass. */
-export function* checkAndLoad(file: PageFile): Pausable<Structure & { readonly blocks: Manifest }> {
+/** Checks the structure, and loads the manifest's blocks in the same pass. `onRow` receives all other rows. */
+export function* checkAndLoad(
+  file: PageFile,
+  onRow?: (table: Table, row: Row) => void,
+): Pausable<Structure & { readonly blocks: Manifest }> {
   const blocks = new Manifest()
-  return { blocks, ...(yield* checkStructure(file, (row) => blocks.loadRow(row))) }
+  const visitors = new Map([['manifest', (row: Row) => blocks.loadRow(row)]])
+  if (onRow !== undefined) for (const table of TABLES) visitors.set(table, (row) => onRow(table, row))
+  return { blocks, ...(yield* checkStructure(file, visitors)) }
 }
 
 /** The leaves of all trees are numbered in key order. Those of one tree end just before `end`. */
@@ -68,7 +76,7 @@ interface Run {
 class Check {
   readonly #file: PageFile
   readonly #meta: Meta
-  readonly #onBlock: ((row: Row) => void) | undefined
+  readonly #visitors: Visitors
   readonly #walk: Walk
   /** The catalog, and then the tables. */
   readonly #trees: TreeLeaves[] = []
@@ -80,10 +88,10 @@ class Check {
   readonly #statedPages = new NumberColumn()
   readonly #unreadable: number[] = []
 
-  constructor(file: PageFile, meta: Meta, onBlock: ((row: Row) => void) | undefined) {
+  constructor(file: PageFile, meta: Meta, visitors: Visitors) {
     this.#file = file
     this.#meta = meta
-    this.#onBlock = onBlock
+    this.#visitors = visitors
     this.#walk = file.newWalk()
     this.#lows = new KeyList(Math.min(SLAB_BYTES_MAX, file.pageBytes + 128 * file.pages))
   }
@@ -164,8 +172,8 @@ class Check {
     leaves.rows += nodes.length
     if (leaves !== this.#trees[0]) this.#claimValues(page)
     else if (nodes.some((node) => flagsOf(bytes, node) !== TABLE_VALUE)) return false
-    if (leaves.name === 'manifest' && this.#onBlock !== undefined)
-      for (const row of this.#file.rowsIn(page)) this.#onBlock(row)
+    const visit = this.#visitors.get(leaves.name)
+    if (visit !== undefined) for (const row of this.#file.rowsIn(page)) visit(row)
     const isAbove = this.#lows.compareNode(bytes, nodes[0] as number, leaf) >= 0
     const isBelow = leaf + 1 === leaves.end || this.#lows.compareNode(bytes, nodes.at(-1) as number, leaf + 1) < 0
     return page.isIntact && isAbove && isBelow && isSorted(page)

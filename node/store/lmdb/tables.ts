@@ -2,7 +2,6 @@ import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../checked/checksum.ts'
-import type { RowReader } from '../checked/tables.ts'
 import { diskFullHint } from '../directory/directory.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../format/node-state.ts'
@@ -47,19 +46,15 @@ export class LmdbTables {
     this.pageBytes = this.#stats('state').pageSize
   }
 
-  /** See `RowReader.get`. */
-  get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
+  /** See `RowFile.get`. */
+  get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
     const padded = paddedKey(table, key)
-    const stored = this.#get(table, padded, reader) ?? (padded === key ? undefined : this.#get(table, key, reader))
+    const stored = this.#get(table, padded) ?? (padded === key ? undefined : this.#get(table, key))
     return table === 'state' && stored !== undefined ? unmarked(key, stored) : stored
   }
 
-  #get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
-    // lmdb has already closed the transaction of a snapshot that damage has invalidated.
-    if (reader !== undefined && !this.#readers.has(reader)) return undefined
-    // lmdb's type declarations omit the second parameter.
-    const rows: { getBinaryFast(key: Uint8Array, options: unknown): Buffer | undefined } = this.#tables[table]
-    return this.#attempt(() => readFresh(this.place, () => rows.getBinaryFast(key, reader)))
+  #get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
+    return this.#attempt(() => readFresh(this.place, () => this.#tables[table].getBinaryFast(key)))
   }
 
   /** Returns the result of `read`, or undefined if lmdb fails because of damage. */
@@ -140,11 +135,11 @@ export class LmdbTables {
     return this.#mark.addTo(changes, this.stored('state', STATE_KEY))
   }
 
+  /** Until the snapshot is released, no page is reused, so that every commit makes the file grow. */
   snapshot(): LmdbSnapshot {
     const reader = this.#attempt(() => ({ transaction: this.#root.useReadTransaction() }))
     if (reader !== undefined) this.#readers.add(reader)
     return {
-      get: (table, key) => (reader === undefined ? undefined : this.get(table, key, reader)),
       rows: (table, after) => {
         if (reader === undefined || !this.#readers.has(reader))
           throw new StoreError('corrupt', `the data file in ${this.place} is damaged.`)
@@ -193,7 +188,7 @@ export class LmdbTables {
   }
 }
 
-export interface LmdbSnapshot extends RowReader {
+export interface LmdbSnapshot {
   /** The rows whose keys are greater than `after`, as they are stored. */
   rows(table: FileTable, after: Uint8Array): Iterable<Row>
   release(): void

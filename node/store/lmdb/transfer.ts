@@ -2,13 +2,13 @@ import { fstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nextTurn } from '../../../proto/util/timers.ts'
-import { loadManifest, verifyRows } from '../checked/loading.ts'
+import { loadManifest, RowVerifier } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 import { closedError, StoreError } from '../errors.ts'
 import type { Pausable, Tables } from '../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
-import { DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
+import { checkReserve, DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
 import { type DataFile, openDataFile, trustOnce } from './data-file.ts'
 import { META_PAGES, read } from './meta.ts'
 import { PageFile } from './pages.ts'
@@ -21,6 +21,11 @@ export const RECEIVED_DIRECTORY = 'received.tmp'
 /** A received file is synced in steps of this size, because one large sync would stall all other users of the disk. */
 const UNSYNCED_BYTES_MAX = 2 * 2 ** 20
 
+/** An offered file grows with every commit. It is sent at full speed while it has grown by more than this share of the bytes sent. */
+const GROWTH_SHARE = 0.15
+/** The offer ends when the file has doubled, and has grown by this much. */
+const GROWTH_BYTES_MAX = 2 ** 30
+
 /**
  * Offers the data file as of now, without copying it. While a snapshot is open, lmdb overwrites none of its pages except
  * the meta pages, so only those are kept in memory. Free pages may change, but nothing refers to them.
@@ -29,10 +34,16 @@ export function offerDataFile({ lmdb, descriptor, place }: DataFile): OfferedFil
   const head = read(descriptor, 0, META_PAGES * lmdb.pageBytes) ?? Buffer.alloc(0)
   const snapshot = lmdb.snapshot()
   let handle: Promise<FileHandle> | undefined
+  const bytes = fstatSync(descriptor).size
+  let grownBytes = 0
   return {
-    bytes: fstatSync(descriptor).size,
+    bytes,
+    isUrgent: (offset) => grownBytes > GROWTH_SHARE * offset,
     read: async (offset, length) => {
       handle ??= open(join(place, DATA_FILE), 'r')
+      grownBytes = fstatSync((await handle).fd).size - bytes
+      if (grownBytes > Math.max(bytes, GROWTH_BYTES_MAX)) throw new Error('the file has doubled during the transfer')
+      if (grownBytes > 0) checkReserve(place, 2)
       const { buffer, bytesRead } = await (await handle).read(Buffer.allocUnsafe(length), 0, length, offset)
       if (offset < head.length) head.copy(buffer, 0, offset)
       return buffer.subarray(0, bytesRead)
@@ -79,9 +90,8 @@ export class ReceivedDataFile implements ReceivedFile {
     this.#replacing = replacing
   }
 
-  /** The checks read the file about twice: once for its structure, and once for its rows. */
   get verified(): number {
-    return Math.min(1, (this.#pages?.readBytes ?? 0) / (2 * this.#bytes))
+    return Math.min(1, (this.#pages?.readBytes ?? 0) / this.#bytes)
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
@@ -109,11 +119,11 @@ export class ReceivedDataFile implements ReceivedFile {
     this.#pages = pages
     const run = <T>(work: Pausable<T>) =>
       inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
-    const { fault, blocks } = await run(checkAndLoad(pages))
+    const verifier = new RowVerifier()
+    const { fault, blocks } = await run(checkAndLoad(pages, (table, row) => verifier.add(table, row)))
     if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
-    const rowsOf = pages.rows.bind(pages)
-    const loaded = await run(loadManifest(place, rowsOf, blocks))
-    await run(verifyRows(place, loaded, rowsOf))
+    const loaded = await run(loadManifest(place, (table) => pages.rows(table), blocks))
+    verifier.finish(place, loaded)
     return loaded.manifest
   }
 

@@ -23,7 +23,7 @@ const TIME_DIGITS = 15
  * The key of a marker row in the `expiries` table. If the marker is missing, the table was lost and the index must be
  * rebuilt. Older versions of Decree drop the table when they compact the data file.
  */
-const PRESENT = Buffer.from('present')
+export const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
 
 /**
@@ -201,7 +201,7 @@ const OWNERS_MAX = 500
  * Builds an index row key: the expiry time or owner, followed by `key`. The owner key is hashed, because two
  * maximum-length keys would not fit in one row key.
  */
-function rowOf(end: Lifetime, key: string): string {
+export function rowOf(end: Lifetime, key: string): string {
   return typeof end === 'string'
     ? `${OWNED_PREFIX}${hash('sha256', end, 'hex')}${key}`
     : `${String(end).padStart(TIME_DIGITS, '0')}${key}`

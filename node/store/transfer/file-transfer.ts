@@ -11,6 +11,8 @@ export interface FileTransfer {
 export interface OfferedFile {
   readonly bytes: number
   read(offset: number, length: number): Promise<Uint8Array>
+  /** Whether the offer has cost so much disk space that the part at `offset` must not give way to clients. */
+  isUrgent?(offset: number): boolean
   /** Lets the storage reuse the space of replaced rows. Idempotent. */
   release(): Promise<void>
 }
