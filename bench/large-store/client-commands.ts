@@ -14,13 +14,14 @@ export class ClientCommands implements AsyncDisposable {
     for (const { pid = 0 } of this.#running) this.#peakBytes = Math.max(this.#peakBytes, memoryOf(pid)?.ownBytes ?? 0)
   }, SAMPLE_INTERVAL_MS)
 
-  /** `output` rejects unless the command exits with 0. */
+  /** `output` rejects unless the command exits with 0, or ends with the signal that it was sent. */
   start(args: readonly string[], script = CLIENT) {
     const child = spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
     this.#running.add(child)
     const output = Promise.all([once(child, 'exit'), readAll(child.stdout)]).then(([[status, signal], text]) => {
       this.#running.delete(child)
-      if (status !== 0) throw new Error(`${args.join(' ')} exited with ${status ?? signal}: ${text}`)
+      if (status !== 0 && !(child.killed && status === null))
+        throw new Error(`${args.join(' ')} exited with ${status ?? signal}: ${text}`)
       return text
     })
     const stop = (): Promise<string> => {

@@ -1,8 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { readSource } from '../backup.ts'
 import type { Config, Member, NodeId } from '../core/index.ts'
 import type { EngineOptions } from '../engine/engine.ts'
-import type { Store } from '../store/index.ts'
 
 /** A new node id: 63 random bits in hexadecimal, never zero. */
 export function newIdentity(): NodeId {
@@ -26,14 +24,15 @@ export function sha256(text: string): string {
 export function checkMembership(
   { members, version }: Config,
   self: Member,
-  { address, addresses, log, store }: Pick<EngineOptions, 'address' | 'addresses' | 'log'> & { readonly store: Store },
+  { address, addresses, log }: Pick<EngineOptions, 'address' | 'addresses' | 'log'>,
+  wasRestored = () => false,
 ): void {
   const known = members.map((member) => member.address).sort()
   const unknownAddresses = addresses.filter((each) => each !== address && !known.includes(each))
   if (unknownAddresses.length === 0) return
   // An operator who has restored a directory for each node would otherwise run separate clusters with the same data.
   const isUnserved = version === 1 && members.length === 1 && self.address !== address
-  if (isUnserved && readSource(store, store.view.revision) !== undefined) {
+  if (isUnserved && wasRestored()) {
     throw new Error(
       `this restored data is a new cluster of one node. Start one node on it with --node-ips ${address}, and the others with --join and empty directories.`,
     )

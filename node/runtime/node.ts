@@ -11,6 +11,7 @@ import {
   type ProcessStatus,
   type RequestForwarder,
 } from '../api/index.ts'
+import { readSource } from '../backup.ts'
 import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
@@ -105,7 +106,8 @@ export class Node implements ApiHandler {
     if (self !== undefined && self.address !== options.address && (isTaken || options.mayMove !== true)) {
       throw new Error(`this data belongs to the node at ${self.address}, not to one at ${options.address}.`)
     }
-    if (config !== null && self !== undefined) checkMembership(config, self, options)
+    const wasRestored = () => readSource(store, store.view.revision) !== undefined
+    if (config !== null && self !== undefined) checkMembership(config, self, options, wasRestored)
     if (options.preloadsTimeZones) loadTimeZones()
     return new Node(options, id)
   }
