@@ -26,8 +26,8 @@ export default defineConfig(({ mode }) => {
       allowOnly: false,
     },
   })
-  // Many quick tests spend their time waiting, so an extra worker keeps the CPUs busy.
-  const workers = availableParallelism() + (mode === 'quick' ? 1 : 0)
+  // Many short forms spend their time waiting, as for an election, so an extra worker keeps the CPUs busy.
+  const workers = availableParallelism() + (['quick', 'merge'].includes(mode) ? 1 : 0)
   return {
     test: {
       projects: [
