@@ -37,20 +37,17 @@ export async function openLocalData(directory: string) {
   }
 }
 
-/**
- * Opens a directory as the target of a full restore. A directory without data is written directly, and is not touched before the
- * first chunk.
- */
+/** Opens a directory as the target of a full restore. A directory without data is written directly. */
 export async function openRestoreTarget(directory: string) {
   if (hasData(directory)) {
     const { restore, close } = await openLocalData(directory)
     return { write: restore, close, isDirect: false }
   }
-  const restore = new DirectoryRestore(directory, restoreOnNode)
-  const write = (request: RestoreRequest): Promise<number> =>
-    restore.write(request).catch((cause: Error) => {
-      throw new DecreeError('invalid_argument', `nothing was restored into ${directory}: ${cause.message}`, { cause })
-    })
+  const fail = (cause: Error): never => {
+    throw new DecreeError('invalid_argument', `nothing was restored into ${directory}: ${cause.message}`, { cause })
+  }
+  const restore = await DirectoryRestore.begin(directory, restoreOnNode).catch(fail)
+  const write = (request: RestoreRequest): Promise<number> => restore.write(request).catch(fail)
   return { write, close: () => restore.close(), isDirect: true }
 }
 

@@ -13,20 +13,23 @@ type RestoreOnNode = (directory: string, request: RestoreRequest) => Promise<unk
  * its entries, so the new cluster gets its id, revision, time and source as in any restore. The entries are then added to its file.
  */
 export class DirectoryRestore {
-  readonly #directory: string
+  readonly #staging: Staging
   readonly #restoreOnNode: RestoreOnNode
-  #staging: Staging | undefined
   #load: BulkLoad | undefined
 
-  constructor(directory: string, restoreOnNode: RestoreOnNode) {
-    this.#directory = resolve(directory)
+  static async begin(directory: string, restoreOnNode: RestoreOnNode): Promise<DirectoryRestore> {
+    return new DirectoryRestore(await beginStaging(resolve(directory)), restoreOnNode)
+  }
+
+  private constructor(staging: Staging, restoreOnNode: RestoreOnNode) {
+    this.#staging = staging
     this.#restoreOnNode = restoreOnNode
   }
 
   /** Takes the chunks in order, from the first one. Returns the number of entries so far. */
   async write(request: RestoreRequest): Promise<number> {
-    this.#staging ??= await beginStaging(this.#directory)
     if (request.undo) {
+      if (!this.#staging.wasInterrupted) throw new Error('no restore is in progress, so there is nothing to undo.')
       this.#staging.undo()
       return 0
     }
@@ -50,6 +53,8 @@ export class DirectoryRestore {
 
   async close(): Promise<void> {
     await this.#load?.close()
-    await this.#staging?.close()
+    // As in a cluster, a backup that is rejected at the outset needs no undo.
+    if (this.#load === undefined && !this.#staging.wasInterrupted) this.#staging.undo()
+    await this.#staging.close()
   }
 }

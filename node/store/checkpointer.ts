@@ -74,7 +74,7 @@ const RECORDS_PER_ROW = 10
 const SLICES_MS_MAX = 10
 
 /**
- * No checkpoint advances while the data file is being checked, which takes a minute if it is large. Writes may then exceed
+ * No checkpoint advances while the data file is being checked, which takes minutes if it is large. Writes may then exceed
  * their usual bound by this multiple of `checkpointBytes` or `checkpointRows`.
  */
 const LOAD_EXCUSED_MAX = 4
@@ -481,7 +481,7 @@ export class Checkpointer {
         continue
       }
       slice.push(change)
-      bytes += change.value?.length ?? 0
+      bytes += (change.value?.length ?? 0) + (this.#tables.copiedBytes?.(change.table, change.key) ?? 0)
       if (slice.length < sliceRows && bytes < sliceBytes) continue
       yield slice
       slice = []

@@ -121,6 +121,8 @@ export interface Tables {
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void
   snapshot(): Snapshot
+  /** The size of a large row that a commit would have to copy for open snapshots if it changed the row, and otherwise 0. */
+  copiedBytes?(table: Table, key: Uint8Array): number
   /** Present if the tables verify their rows. Custom storage does not need to provide it. */
   readonly integrity?: Integrity
 }

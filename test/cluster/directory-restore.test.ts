@@ -128,10 +128,12 @@ it('an interrupted restore leaves nothing to serve, and can be repeated or undon
   expect(contentOf(`${directory}.gz`).entries).toEqual(contentOf(backup).entries)
 })
 
-it('leaves a directory with other files alone, and creates none for a missing backup', async () => {
+it('leaves a directory with other files alone, and needs no undo after a missing backup', async () => {
   const before = readdirSync(place)
   const foreign = await runClient(['restore', backup, '--directory', place])
   expect(foreign).toMatchObject({ status: 1, stderr: expect.stringContaining('do not belong to Decree') })
-  expect(await runClient(['restore', `${backup}.typo`, '--directory', join(place, 'new')])).toMatchObject({ status: 1 })
   expect(readdirSync(place)).toEqual(before)
+  for (const argument of [`${backup}.typo`, '--undo'])
+    expect(await runClient(['restore', argument, '--directory', join(place, 'new')])).toMatchObject({ status: 1 })
+  expect(readdirSync(join(place, 'new'))).toEqual([])
 })

@@ -59,6 +59,8 @@ type ScrubPass = 'routine' | 'afterDamage' | 'foundMore'
 const NOTHING = new Uint8Array()
 /** The work of looking up a row, expressed as a number of bytes to read. */
 const LOOKUP_BYTES = 64
+/** A checkpoint's limit on the rows in one commit suffices for smaller rows. */
+const LARGE_ROW_BYTES = 8 * 1024
 /** A scan calls `RowFile.readAhead` whenever it has read this much. */
 const READ_AHEAD_STEP_BYTES = 16 * 1024
 
@@ -160,6 +162,12 @@ export class CheckedTables implements Tables, Integrity {
         ),
       release: () => this.#release(log),
     }
+  }
+
+  copiedBytes(table: Table, key: Uint8Array): number {
+    if (this.#undoLogs.size === 0 || this.#manifest.get(table, key) === undefined) return 0
+    const bytes = this.#file.get(table, key)?.length ?? 0
+    return bytes < LARGE_ROW_BYTES ? 0 : bytes * this.#undoLogs.size
   }
 
   #release(log: UndoLog): void {

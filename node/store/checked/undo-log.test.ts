@@ -81,7 +81,7 @@ it('a snapshot keeps each replaced row once, in a file without a name, and lets 
 
 it('abandons a snapshot whose rows cannot be kept, and keeps committing', async () => {
   await commit(version(0))
-  vi.spyOn(data.file, 'scratch').mockReturnValueOnce(new ScratchFile(join(directory, 'missing')))
+  vi.spyOn(data.file, 'scratch').mockReturnValueOnce(new ScratchFile(join(directory, 'missing'), () => 0))
   const [abandoned, other] = [data.tables.snapshot(), data.tables.snapshot()]
   for (const round of [1, 2]) await commit(version(round))
   expect(() => rowsOf(abandoned)).toThrow(SnapshotLimitError)
@@ -95,4 +95,13 @@ it('never returns an old row that the temporary file has damaged', async () => {
   await commit([['key', 'new']])
   vi.spyOn(ScratchFile.prototype, 'get').mockReturnValue(Buffer.from('something else'))
   expect(() => rowsOf(snapshot)).toThrow('is damaged; try again')
+})
+
+it('reports the large rows that a commit would have to copy', async () => {
+  await commit([['key', 'x'.repeat(100_000)]])
+  const copied = () => data.tables.copiedBytes('entries', Buffer.from('key'))
+  const snapshot = data.tables.snapshot()
+  expect(copied()).toBeGreaterThan(100_000)
+  snapshot.release()
+  expect(copied()).toBe(0)
 })

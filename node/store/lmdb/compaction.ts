@@ -22,10 +22,14 @@ const SMALL_FILE_BYTES_MAX = 128 * MIB
 /** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
 export const FREE_BYTES_MIN = 256 * MIB
 
-/** Throws unless the free disk space is `factor` times the amount below which a node rejects writes. */
-export function checkReserve(directory: string, factor: number): void {
+/**
+ * Throws unless the free space is `factor` times the amount below which a node rejects writes. The data file's free pages count
+ * too, but the log needs some space outside it.
+ */
+export function checkReserve(directory: string, factor: number, reusableBytes = 0): void {
   const { freeBytes, diskBytes } = diskSpaceAt(directory)
-  if (freeBytes < factor * Math.min(FREE_BYTES_MIN, diskBytes / 4))
+  const neededBytes = factor * Math.min(FREE_BYTES_MIN, diskBytes / 4)
+  if (freeBytes < Math.max(neededBytes - reusableBytes, neededBytes / 4))
     throw new Error(`only ${sizeText(freeBytes)} of disk space is left, which the node needs as its reserve`)
 }
 

@@ -196,7 +196,7 @@ export class DataFile implements RowFile {
   }
 
   scratch(): ScratchFile {
-    return new ScratchFile(this.place)
+    return new ScratchFile(this.place, () => this.#bytes.reusable)
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {

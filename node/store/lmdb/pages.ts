@@ -51,7 +51,7 @@ export function claim({ seen }: Walk, first: number, count: number): boolean {
 /** Reads an lmdb data file that may be damaged. The file must not change while this object is in use. */
 export class PageFile {
   readonly pageBytes: number
-  /** The total size of the reads so far. */
+  /** The total size of the sequential reads so far. */
   readBytes = 0
   /** The position and length of each read that the disk has failed. */
   readonly #failedReads = new Map<number, number>()
@@ -157,7 +157,6 @@ export class PageFile {
   }
 
   #read(position: number, length: number): Buffer | null {
-    this.readBytes += length
     return read(this.descriptor, position, length, () => this.#failedReads.set(position, length))
   }
 

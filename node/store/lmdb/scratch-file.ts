@@ -12,6 +12,7 @@ const BUFFERED_BYTES_MAX = 2 ** 20
 /** Keeps a snapshot's old values in a file without a name, which disappears with the process. */
 export class ScratchFile implements Scratch {
   readonly #directory: string
+  readonly #reusableBytes: () => number
   /** The offset of each value in the file, followed by the file's size. */
   readonly #offsets = new NumberColumn()
   #descriptor: number | null = null
@@ -19,7 +20,8 @@ export class ScratchFile implements Scratch {
   #written = 0
   #buffered: Uint8Array[] = []
 
-  constructor(directory: string) {
+  constructor(directory: string, reusableBytes: () => number) {
+    this.#reusableBytes = reusableBytes
     this.#directory = directory
   }
 
@@ -36,7 +38,8 @@ export class ScratchFile implements Scratch {
 
   settle(): void {
     const bytes = this.#bytesOf(this.#written, this.#buffered.length)
-    if (this.#descriptor !== null || bytes > BUFFERED_BYTES_MAX) checkReserve(this.#directory, 2)
+    if (this.#descriptor !== null || bytes > BUFFERED_BYTES_MAX)
+      checkReserve(this.#directory, 2, this.#reusableBytes() - bytes)
     if (bytes <= BUFFERED_BYTES_MAX) return
     if (this.#descriptor === null) {
       const path = join(this.#directory, 'snapshot.tmp')

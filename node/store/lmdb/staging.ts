@@ -25,9 +25,10 @@ export async function beginStaging(home: string) {
     for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true })
   }
   const remove = (): void => rmSync(path, { recursive: true })
+  const wasInterrupted = existsSync(path)
   try {
     if (hasData(home)) throw new StoreError('unusable', `a node has stored data in ${home} meanwhile.`)
-    if (existsSync(path)) clear()
+    if (wasInterrupted) clear()
     else checkDirectoryContents(home, {})
     prepareDirectory(path)
   } catch (thrown) {
@@ -36,6 +37,8 @@ export async function beginStaging(home: string) {
   }
   return {
     path,
+    /** Whether an earlier restore has left the subdirectory behind. */
+    wasInterrupted,
     /** Moves the closed store into the data directory. The data file comes last, and completes the restore. */
     install: (): void => {
       for (const name of [...logFilesIn(path), DATA_FILE]) {

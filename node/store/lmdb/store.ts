@@ -63,6 +63,7 @@ async function openDirectory(
     // checking for free space.
     removeCopy(path)
     removeReceived(path)
+    rmSync(join(path, STAGING_DIRECTORY), { recursive: true, force: true })
     checkFreeSpace(path)
     const fail = (failure: unknown): void => failed(hasData(path) ? failure : filesMovedError(path))
     const data = await openDataFile(path, options, fail)

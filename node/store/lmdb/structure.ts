@@ -86,6 +86,8 @@ class Check {
   /** For the first page of each large value, the number of pages according to its leaf, and according to its header. */
   readonly #claimedPages = new NumberColumn()
   readonly #statedPages = new NumberColumn()
+  /** The leaves of the current chunk that have a visitor. Their large values can far exceed the chunk. */
+  readonly #unvisited: (readonly [Page, (row: Row) => void])[] = []
   readonly #unreadable: number[] = []
 
   constructor(file: PageFile, meta: Meta, visitors: Visitors) {
@@ -151,6 +153,12 @@ class Check {
         done.add(first)
         const pages = this.#file.readPages(first, inUse.length, buffer)
         for (let index = 0; index < pages.length; index += 1) this.#checkPage(first + index, pages[index] ?? null)
+        for (const [page, visit] of this.#unvisited.splice(0)) {
+          for (const row of this.#file.rowsIn(page)) {
+            visit(row)
+            if (row.value.length > pageBytes) yield
+          }
+        }
         yield
       }
     }
@@ -173,7 +181,7 @@ class Check {
     if (leaves !== this.#trees[0]) this.#claimValues(page)
     else if (nodes.some((node) => flagsOf(bytes, node) !== TABLE_VALUE)) return false
     const visit = this.#visitors.get(leaves.name)
-    if (visit !== undefined) for (const row of this.#file.rowsIn(page)) visit(row)
+    if (visit !== undefined) this.#unvisited.push([page, visit])
     const isAbove = this.#lows.compareNode(bytes, nodes[0] as number, leaf) >= 0
     const isBelow = leaf + 1 === leaves.end || this.#lows.compareNode(bytes, nodes.at(-1) as number, leaf + 1) < 0
     return page.isIntact && isAbove && isBelow && isSorted(page)
