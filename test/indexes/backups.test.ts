@@ -124,7 +124,9 @@ it.each([
 
   let repeatsKey = false
   const revisions: number[] = []
-  await followChain((await readDirectory(directory)).chains[0]!, ({ revision, changes }) => {
+  await followChain((await readDirectory(directory)).chains[0]!, async ({ revision, parts }) => {
+    const changes = []
+    for await (const part of parts) changes.push(...part)
     repeatsKey ||= new Set(changes.map((change) => `${change.revision} ${change.key}`)).size < changes.length
     return revisions.push(revision) > 0
   })

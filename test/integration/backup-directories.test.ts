@@ -2,9 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { beforeEach, expect, it } from 'vitest'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { ChangeWriter, finishChangeFile } from '../../client/admin/backup/change-file.ts'
+import { openBackupAt } from '../../client/admin/backup/recovery.ts'
 import { Retention } from '../../client/admin/backup/retention.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -53,6 +54,34 @@ async function record(named: number, from: number, to: number, { number = 1, rew
   await writer.close()
   await finishChangeFile(writer.path, {})
 }
+
+it('a batch that is too large for memory is applied and listed without its abandoned parts', async () => {
+  await backUp(10)
+  const value = encodeValue('x'.repeat(2 ** 20), 'value')
+  const part = (key: string, revision: number, more: Partial<WatchBatch> = {}): WatchBatch => ({
+    ...WatchBatch.decode(new Uint8Array()),
+    ...{ revision: 200, timeMs: 200_000, merged: true, more: true, ...more },
+    changes: entriesAt(revision, revision).map((entry) => ({ ...entry, key, ...(key.startsWith('big') && { value }) })),
+  })
+  const big = (name: string) => Array.from({ length: 26 }, (_, n) => part(`big/${name}${n}`, 20))
+  const origin = { cluster, revision: 10, timeMs: 10_000 }
+  const writer = new ChangeWriter(`${pathOf(10)}.changes-1`, origin)
+  await writer.append([part('k0', 11), part('k', 12, { again: true }), part('k2', 99), ...big('kept')], origin)
+  await writer.append([part('k', 100, { more: false }), part('k3', 201)], { revision: 200, timeMs: 200_000 })
+  await writer.close()
+
+  const backup = await openBackupAt(directory)
+  const pages = await Readable.from(backup.read()).toArray().finally(backup.close)
+  expect([backup.trailer.entries, pages.flat().length, pages.length]).toEqual([28, 28, 27])
+  expect(pages.at(-1)).toMatchObject([{ key: 'k', revision: 100 }, { key: 'k2' }])
+  expect((await read('changes', 'k', '--prefix')).stdout).toMatch(/^.*"k2" {2}99\n.*"k" {2}100\n$/)
+  expect((await read('get', 'k2', '--at', '50')).stderr).toContain('were recorded as one')
+  expect((await read('get', 'k0', '--at', '50')).stderr).toContain('as of')
+
+  vi.stubEnv('TMPDIR', join(directory, 'absent'))
+  onTestFinished(() => void vi.unstubAllEnvs())
+  await expect(openBackupAt(directory)).rejects.toThrow(/^a temporary file in .*absent cannot be used: .* set TMPDIR/)
+})
 
 it('the gap that a deleted backup leaves is not damage', async () => {
   for (const second of [10, 30]) {

@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { WireReader } from '../../../proto/wire/reader.ts'
 import { invalid } from '../../arguments.ts'
 import { systemReason } from '../words.ts'
 import type { BackupHead } from './format.ts'
@@ -14,6 +15,10 @@ import { syncDirectoryAsync, undefinedIfMissing, writeWholeFile } from './whole-
 
 const OPEN_FORMAT = 1
 const FINISHED_FORMAT = 2
+/** A batch that needs more memory than this is read again when its changes are needed. */
+const BATCH_BYTES_MAX = 8 * 2 ** 20
+/** The memory that a decoded change needs besides its key, owner and value. */
+const CHANGE_BYTES = 200
 
 export type { Coverage }
 /** The state that a backup contains, or after which a change file begins. */
@@ -44,8 +49,10 @@ export function furthest(a: Coverage, b: Coverage): Coverage {
 
 /** The changes that lead to the state at `revision`. None of them is later than `timeMs`. */
 export interface ChangeBatch extends Coverage {
-  /** The last change to a key wins. */
-  readonly changes: readonly KeyChange[]
+  /** The changes, of which the last one to a key wins. An array unless the batch is large. Can be read once. */
+  readonly parts: (readonly KeyChange[])[] | AsyncIterable<readonly KeyChange[]>
+  /** The number of changes in all parts. */
+  readonly count: number
   /** Whether the batch may combine several transactions. */
   readonly merged: boolean
   /** What was covered before this batch. */
@@ -172,13 +179,20 @@ export class ChangeReader {
   async *batches(): AsyncGenerator<ChangeBatch> {
     let last: Coverage | undefined
     for (const file of this.#files) {
-      let changes: KeyChange[] = []
+      let partsRead = 0
+      const newBatch = () => ({ firstPart: partsRead, held: [] as KeyChange[][], count: 0, bytes: 0 })
+      let batch = newBatch()
       for await (const body of this.#bodiesIn(file)) {
-        for (const { revision, timeMs = 0, merged, more, again, changes: part } of WatchResponse.decode(body).batches) {
-          if (again) changes = []
-          for (const change of part) changes.push(change)
+        for (const { revision, timeMs = 0, merged, more, again, changes } of partsIn(body)) {
+          if (again) batch = newBatch()
+          partsRead += 1
+          batch.count += changes.length
+          for (const { key, owner, value } of changes)
+            batch.bytes += CHANGE_BYTES + key.length + owner.length + (value?.length ?? 0)
+          if (batch.bytes <= BATCH_BYTES_MAX) batch.held.push(changes)
           if (more) continue
-          if (!merged && changes.length > 0) {
+          const { firstPart, held, count, bytes } = batch
+          if (!merged && count > 0) {
             if (last === undefined || revision > last.revision) last = { revision, timeMs }
             else if (timeMs > last.timeMs)
               throw invalid(
@@ -186,11 +200,12 @@ export class ChangeReader {
               )
           }
           const since = this.coverage
-          if (revision > since.revision && changes.length > 0) {
+          if (revision > since.revision && count > 0) {
             this.coverage = furthest(since, { revision, timeMs: timeCoveredBy({ merged, timeMs }) })
-            yield { revision, timeMs, merged, changes, since }
+            const parts = bytes <= BATCH_BYTES_MAX ? held : rereadParts(file.path, firstPart, partsRead)
+            yield { revision, timeMs, merged, parts, count, since }
           }
-          changes = []
+          batch = newBatch()
         }
       }
     }
@@ -209,6 +224,26 @@ export class ChangeReader {
       this.problems.push(`${path} cannot be used: ${systemReason(error)}`)
       this.blocker ??= this.problems.at(-1)
     }
+  }
+}
+
+function partsIn(body: Buffer): readonly WatchBatch[] {
+  return WatchResponse.decode(new WireReader(body)).batches
+}
+
+/** Yields a file's parts from number `from` until before `to`. Finishing a file does not change these numbers. */
+async function* rereadParts(path: string, from: number, to: number): AsyncGenerator<readonly KeyChange[]> {
+  try {
+    let number = 0
+    for await (const { isFirst, body } of framesIn(path)) {
+      for (const { changes } of isFirst ? [] : partsIn(body)) {
+        if (number >= from) yield changes
+        if (++number === to) return
+      }
+    }
+    throw new Error('it is truncated')
+  } catch (error) {
+    throw invalid(`${path} cannot be used: ${systemReason(error)}`)
   }
 }
 

@@ -19,7 +19,7 @@ import type { BackupEntry, BackupPiece, BackupState, RestoreRequest } from '../.
 import { DecreeError } from '../../errors.ts'
 import { encodeValue, float, type Input } from '../../value.ts'
 import { restoreFile, writeBackup } from './backup.ts'
-import { formatHead, parseHead } from './format.ts'
+import { EntryLines, formatEntry, formatHead, parseHead } from './format.ts'
 import { openBackup, openValidBackup } from './reader.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -284,4 +284,33 @@ describe('writeWholeFile', () => {
       await expect(writeWholeFile(place, async () => {})).rejects.toThrow(/it is (a directory|not a regular file)/)
     }
   })
+})
+
+test('a backup that is changed after it was opened fails its checksum', async () => {
+  await write({ a: 'before', b: 'x'.repeat(600_000), c: 1 })
+  const backup = await openBackup(file)
+  writeFileSync(file, gzipSync(gunzipSync(readFileSync(file)).toString().replace('before', 'behind')))
+  const read = async () => {
+    for await (const _ of backup.read());
+  }
+  await expect(read().finally(backup.close)).rejects.toThrow('its checksum does not match')
+})
+
+test('the fast path for entries agrees with the general parser on damaged lines', () => {
+  const parse = (line: string) => {
+    try {
+      return new EntryLines(`${line}\n1,"version":1,"revision":1}\n`).entry(0, line.length, '')
+    } catch (error) {
+      return String(error)
+    }
+  }
+  const lines = entriesOf({ n: null, '\0x': float(0), é: { a: 'b' } }).map((entry) => formatEntry(entry).trim())
+  for (const line of lines)
+    for (let at = 0; at <= line.length; at++)
+      for (const insert of ['', ...'"\\-0.}\t', '\\ud800'])
+        for (const rest of [line.slice(at), insert === '' ? '' : line.slice(at + 1)]) {
+          const damaged = line.slice(0, at) + insert + rest
+          // A leading space avoids the fast path.
+          expect(JSON.stringify(parse(damaged)), damaged).toBe(JSON.stringify(parse(` ${damaged}`)))
+        }
 })

@@ -1,9 +1,11 @@
+import { JsonScanner, NULL_START } from '../../../lang/json/scanner.ts'
 import { keyProblem } from '../../../lang/keys.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES, featuresWhere, newestOf } from '../../../proto/wire/features.ts'
+import { encodeJson } from '../../json/encoder.ts'
 import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
@@ -12,10 +14,14 @@ import { encodeValue } from '../../value.ts'
 /** The hidden key that stores the access tokens. */
 export const ACCESS_KEY = '\0access'
 
-const PLAIN_KEY = /^\{"key":"([^"\\]*)"/
-/** An entry whose value is a string. `JSON.parse` is exact for such a line, and three times as fast as our parser. */
-const STRING_ENTRY =
-  /^\{"key":"[^"]*","value":"[^"]*","version":\d+,"revision":\d+(,"expires":\d+)?(,"created":\d+)?\}$/
+const KEY_START = '{"key":'.length
+const BEFORE_VALUE = /\{"key":"[^"\\\n]*(?:\\.[^"\\\n]*)*","value":/y
+const VALUE_NAME = ',"value":'.length
+const COUNT = String.raw`(0|[1-9]\d{0,14})`
+const AFTER_VALUE = new RegExp(
+  String.raw`,"version":${COUNT},"revision":${COUNT}(?:,"expires":${COUNT})?(?:,"created":${COUNT})?(?:,"owner":(".*"))?\}`,
+  'y',
+)
 
 /** The header of a backup: metadata about the snapshot. */
 export type BackupHead = Omit<BackupState, 'entries'>
@@ -86,15 +92,77 @@ export function parseTrailer(line: string): BackupTrailer | null {
   return isCount(entries) && typeof sha256 === 'string' ? { entries, sha256 } : null
 }
 
-/**
- * Parses an entry line. `previousKey` is the previous entry's key, or empty for the first entry. Throws a LineError if the
- * entry is invalid or out of order.
- */
-export function parseEntry(line: string, previousKey: string): PatchEntry {
-  const { key, value, version, revision, expires = 0, created = 0, owner = '' } = parsedEntry(line)
+/** Parses consecutive entry lines. `start` and `end` are the offsets of a line and of its line break in `text`. */
+export class EntryLines {
+  readonly text: string
+  #scanner: JsonScanner | undefined
+
+  constructor(text: string) {
+    this.text = text
+  }
+
+  /** `previousKey` is empty for the first entry. Throws a LineError if the entry is invalid or out of order. */
+  entry(start: number, end: number, previousKey: string): PatchEntry {
+    const entry = this.#usualEntry(start, end)
+    if (entry === undefined) return parseEntry(this.text.slice(start, end), previousKey)
+    checkKey(entry.key, previousKey)
+    return entry
+  }
+
+  /** Returns only the key. Throws a LineError if the line has no key. */
+  key(start: number, end: number): string {
+    const key = this.#usualKey(start) ?? parsedObject(this.text.slice(start, end))?.key
+    if (typeof key !== 'string') throw new LineError('is not a valid entry')
+    return key
+  }
+
+  /** A fast path for the layout of `formatEntry`. Any other line is left to `parseEntry`, which explains errors. */
+  #usualEntry(start: number, end: number): PatchEntry | undefined {
+    const key = this.#usualKey(start)
+    if (key === undefined) return undefined
+    this.#scanner ??= new JsonScanner(this.text, { fault: (message) => new SyntaxError(message) })
+    this.#scanner.at = BEFORE_VALUE.lastIndex
+    try {
+      const value = this.#scanner.next() === NULL_START ? undefined : encodeJson(this.#scanner)
+      AFTER_VALUE.lastIndex = this.#scanner.at
+      const fields = value && AFTER_VALUE.exec(this.text)
+      if (!fields || AFTER_VALUE.lastIndex !== end) return undefined
+      return {
+        key,
+        value,
+        version: Number(fields[1]),
+        revision: Number(fields[2]),
+        expiresMs: Number(fields[3] ?? 0),
+        created: Number(fields[4] ?? 0),
+        owner: fields[5] === undefined ? '' : JSON.parse(fields[5]),
+      }
+    } catch (error) {
+      if (error instanceof SyntaxError) return undefined
+      throw error
+    }
+  }
+
+  #usualKey(start: number): string | undefined {
+    BEFORE_VALUE.lastIndex = start
+    try {
+      if (!BEFORE_VALUE.test(this.text)) return undefined
+      // Parse even a key without escapes, because a slice would keep the whole text in memory.
+      return JSON.parse(this.text.slice(start + KEY_START, BEFORE_VALUE.lastIndex - VALUE_NAME))
+    } catch {
+      throw new LineError('is not a valid entry')
+    }
+  }
+}
+
+function checkKey(key: unknown, previousKey: string): asserts key is string {
   const problem = typeof key === 'string' ? backupKeyProblem(key) : 'is missing'
   if (typeof key !== 'string' || problem !== undefined) throw new LineError(`has a key that ${problem}`)
   if (compareKeys(previousKey, key) >= 0) throw new LineError(`has a key that is out of order`)
+}
+
+function parseEntry(line: string, previousKey: string): PatchEntry {
+  const { key, value, version, revision, expires = 0, created = 0, owner = '' } = parsedEntry(line)
+  checkKey(key, previousKey)
   if (typeof owner !== 'string') throw new LineError('has no valid key in "owner"')
   if (value === undefined || value === null) throw new LineError('has no value')
   return {
@@ -106,13 +174,6 @@ export function parseEntry(line: string, previousKey: string): PatchEntry {
     created: countOf(created, 'valid revision in "created"'),
     owner,
   }
-}
-
-/** Returns only the key of an entry line. Throws a LineError if the line has no key. */
-export function parseKey(line: string): string {
-  const key = PLAIN_KEY.exec(line)?.[1] ?? parsedObject(line)?.key
-  if (typeof key !== 'string') throw new LineError('is not a valid entry')
-  return key
 }
 
 /**
@@ -134,7 +195,7 @@ function backupKeyProblem(key: string): string | undefined {
 
 function parsedEntry(line: string): Readonly<Record<string, unknown>> {
   try {
-    const parsed: unknown = STRING_ENTRY.test(line) ? JSON.parse(line) : parseEncoding(line, 1)
+    const parsed: unknown = parseEncoding(line, 1)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Readonly<Record<string, unknown>>
   } catch {
     // Fall through to the generic error, because the JSON parser's message would not help the user.

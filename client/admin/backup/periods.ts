@@ -22,7 +22,7 @@ interface Description {
 /** Describes what one chain can restore. Passes each batch to `visit`, and stops when `visit` returns false. */
 export async function followChain(
   { origin, changes, next, unfinished }: Chain,
-  visit = (_batch: ChangeBatch) => true,
+  visit = async (_batch: ChangeBatch) => true,
 ): Promise<Description> {
   const { cluster } = origin
   const reader = new ChangeReader(origin, changes)
@@ -37,7 +37,7 @@ export async function followChain(
       )
       from = to
     }
-    if (!visit(batch)) break
+    if (!(await visit(batch))) break
   }
   const { coverage, problems } = reader
   // Without a later backup, the last file may simply not be finished or copied yet.
@@ -55,13 +55,13 @@ export async function followChain(
 /** Describes what a directory can restore, as consecutive periods for each cluster. `visit` receives each chain's batches. */
 export async function describeDirectory(
   { chains, unusable }: Directory,
-  visit = (_batch: ChangeBatch, _cluster: string) => {},
+  visit = async (_batch: ChangeBatch, _cluster: string) => {},
 ): Promise<Description> {
   const problems = new Set(unusable.map(({ problem }) => problem))
   const clusters = new Map<string, readonly Period[]>()
   for (const chain of chains) {
-    const found = await followChain(chain, (batch) => {
-      visit(batch, chain.origin.cluster)
+    const found = await followChain(chain, async (batch) => {
+      await visit(batch, chain.origin.cluster)
       return true
     })
     for (const problem of found.problems) problems.add(problem)

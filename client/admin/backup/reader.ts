@@ -1,20 +1,13 @@
-import { createHash } from 'node:crypto'
+import { createCipheriv, createHash, randomBytes } from 'node:crypto'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { DecreeError } from '../../errors.ts'
+import { TemporaryFileError } from '../change-sorter.ts'
 import { systemReason } from '../words.ts'
-import {
-  type BackupHead,
-  type BackupTrailer,
-  LineError,
-  parseEntry,
-  parseHead,
-  parseKey,
-  parseTrailer,
-} from './format.ts'
+import { type BackupHead, type BackupTrailer, EntryLines, LineError, parseHead, parseTrailer } from './format.ts'
 
 const MiB = 2 ** 20
 
@@ -44,7 +37,8 @@ export interface BackupFile {
 
 /** Callbacks for the pass that verifies a backup. */
 export interface BackupCheck {
-  readonly onChecked?: ((entries: number) => void) | undefined
+  /** `share` is the part of the file that has been read, from 0 to 1. */
+  readonly onChecked?: ((entries: number, share: number) => void) | undefined
   /** `read` parses the rest of the entry, which takes much longer than finding its key. */
   readonly onKey?: ((key: string, read: () => PatchEntry) => void) | undefined
 }
@@ -56,15 +50,27 @@ export interface BackupCheck {
 export async function openBackup(path: string, { onChecked, onKey }: BackupCheck = {}): Promise<BackupFile> {
   const file = await openFile(path)
   try {
-    const blocks = checkedBlocks(path, file)
+    const { size } = await file.stat()
+    const newChecksum = checksumsOfOneFile()
+    let share = 0
+    const blocks = checkedBlocks(path, file, newChecksum(), (bytes) => (share = bytes / size))
     let mayHaveOwners = false
     let next = await blocks.next()
     for (; next.done !== true; next = await blocks.next()) {
-      mayHaveOwners ||= next.value.text.includes('"owner"')
-      if (onKey !== undefined) parseLines(path, next.value, (line) => onKey(parseKey(line), () => parseEntry(line, '')))
-      onChecked?.(next.value.entries)
+      // The search for `"owner"` is several times as fast if it begins with a rare character.
+      mayHaveOwners ||= next.value.text.includes('wner"')
+      if (onKey !== undefined)
+        parseLines(path, next.value, (lines, start, end) =>
+          onKey(lines.key(start, end), () => lines.entry(start, end, '')),
+        )
+      onChecked?.(next.value.entries, share)
     }
-    return { ...next.value, mayHaveOwners, read: () => read(path, file), close: () => file.close() }
+    return {
+      ...next.value,
+      mayHaveOwners,
+      read: () => read(path, checkedBlocks(path, file, newChecksum())),
+      close: () => file.close(),
+    }
   } catch (error) {
     await file.close()
     throw error
@@ -72,10 +78,14 @@ export async function openBackup(path: string, { onChecked, onKey }: BackupCheck
 }
 
 /** Like `openBackup`, but also checks that every entry is valid. */
-export async function openValidBackup(path: string): Promise<BackupFile> {
+export async function openValidBackup(path: string, onValid?: (entries: number) => void): Promise<BackupFile> {
   const backup = await openBackup(path)
   try {
-    for await (const _ of backup.read());
+    let entries = 0
+    for await (const page of backup.read()) {
+      entries += page.length
+      onValid?.(entries)
+    }
     return backup
   } catch (error) {
     await backup.close()
@@ -101,6 +111,8 @@ function openFile(path: string): Promise<FileHandle> {
   })
 }
 
+/** Receives the number of the file's bytes that have been decompressed. */
+type OnRead = (bytes: number) => void
 type Checked = Pick<BackupFile, 'head' | 'trailer'>
 
 /** Consecutive entry lines, with their line breaks. */
@@ -112,24 +124,58 @@ interface Block {
   readonly entries: number
 }
 
-async function* read(path: string, file: FileHandle): AsyncGenerator<readonly PatchEntry[]> {
+async function* read(path: string, blocks: AsyncIterable<Block>): AsyncGenerator<readonly PatchEntry[]> {
   let lastKey = ''
-  for await (const block of checkedBlocks(path, file)) {
-    yield parseLines(path, block, (line) => {
-      const entry = parseEntry(line, lastKey)
+  for await (const block of blocks) {
+    yield parseLines(path, block, (lines, start, end) => {
+      const entry = lines.entry(start, end, lastKey)
       lastKey = entry.key
       return entry
     })
   }
 }
 
+interface Checksum {
+  update(text: Buffer): void
+  /** Undefined if the text differs from that of the first pass. */
+  sha256(): string | undefined
+}
+
+/**
+ * Returns a function that starts the checksum of a pass. Only the first pass computes SHA-256. Later ones prove that the
+ * text is unchanged by its GMAC under a secret key, which is much faster.
+ */
+function checksumsOfOneFile(): () => Checksum {
+  const key = randomBytes(16)
+  let first: { readonly tag: Buffer; readonly sha256: string | undefined } | undefined
+  return () => {
+    const mac = createCipheriv('aes-128-gcm', key, Buffer.alloc(12))
+    const hash = first === undefined ? createHash('sha256') : undefined
+    return {
+      update(text) {
+        mac.setAAD(text)
+        hash?.update(text)
+      },
+      sha256() {
+        mac.final()
+        first ??= { tag: mac.getAuthTag(), sha256: hash?.digest('hex') }
+        return first.tag.equals(mac.getAuthTag()) ? first.sha256 : undefined
+      },
+    }
+  }
+}
+
 /** Yields the lines between the header and the trailer. Throws at the end if they do not match the trailer. */
-async function* checkedBlocks(path: string, file: FileHandle): AsyncGenerator<Block, Checked> {
-  const hash = createHash('sha256')
+async function* checkedBlocks(
+  path: string,
+  file: FileHandle,
+  checksum: Checksum,
+  onRead?: OnRead,
+): AsyncGenerator<Block, Checked> {
   let head: BackupHead | undefined
   let trailer: BackupTrailer | undefined
   let entries = 0
-  for await (const text of blocksOf(path, file)) {
+  for await (const text of blocksOf(path, file, onRead)) {
     const start = head === undefined ? text.indexOf(LINE_BREAK) + 1 : 0
     head ??= headOf(path, text.toString('utf8', 0, start))
     const firstLine = entries + 2
@@ -143,12 +189,12 @@ async function* checkedBlocks(path: string, file: FileHandle): AsyncGenerator<Bl
       entries += 1
       end = next
     }
-    hash.update(text.subarray(0, end))
+    checksum.update(text.subarray(0, end))
     if (end > start) yield { text: text.subarray(start, end), firstLine, entries }
   }
   if (head === undefined || trailer === undefined) throw unusableBackupError(path, TRUNCATED)
   if (trailer.entries !== entries) throw corruptBackupError(path, `it has ${entries} of ${trailer.entries} entries`)
-  if (trailer.sha256 !== hash.digest('hex')) throw corruptBackupError(path, 'its checksum does not match')
+  if (trailer.sha256 !== checksum.sha256()) throw corruptBackupError(path, 'its checksum does not match')
   return { head, trailer }
 }
 
@@ -163,31 +209,37 @@ function headOf(path: string, line: string): BackupHead {
 }
 
 /** Calls `parse` for each line, and adds the line's number to an error. */
-function parseLines<T>(path: string, { text, firstLine }: Block, parse: (line: string) => T): T[] {
+function parseLines<T>(
+  path: string,
+  { text, firstLine }: Block,
+  parse: (lines: EntryLines, start: number, end: number) => T,
+): T[] {
   const parsed: T[] = []
   try {
-    // A string for the whole block would stay in memory for as long as any of its keys.
-    for (let at = 0; at < text.length; ) {
-      const end = text.indexOf(LINE_BREAK, at)
-      parsed.push(parse(text.toString('utf8', at, end)))
+    const lines = new EntryLines(text.toString())
+    for (let at = 0; at < lines.text.length; ) {
+      const end = lines.text.indexOf('\n', at)
+      parsed.push(parse(lines, at, end))
       at = end + 1
     }
     return parsed
   } catch (error) {
-    if (!(error instanceof LineError || error instanceof DecreeError)) throw error
+    if (error instanceof TemporaryFileError || !(error instanceof LineError || error instanceof DecreeError))
+      throw error
     const why = error instanceof LineError ? error.message : `is invalid: ${error.message}`
     throw corruptBackupError(path, `line ${firstLine + parsed.length} ${why}`, BACKUP_ENTRY_SUBJECT)
   }
 }
 
 /** Yields the decompressed file in blocks of one or more whole lines. */
-async function* blocksOf(path: string, file: FileHandle): AsyncGenerator<Buffer> {
+async function* blocksOf(path: string, file: FileHandle, onRead?: OnRead): AsyncGenerator<Buffer> {
   // Pipeline errors surface in the loop below.
   const text = pipeline(bytesOf(file), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
   let rest: Buffer[] = []
   let restBytes = 0
   try {
     for await (const chunk of text as AsyncIterable<Buffer>) {
+      onRead?.(text.bytesWritten)
       const end = chunk.lastIndexOf(LINE_BREAK) + 1
       if (end > 0) {
         yield Buffer.concat([...rest, chunk.subarray(0, end)])

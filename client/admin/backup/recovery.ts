@@ -1,17 +1,14 @@
-import { hash } from 'node:crypto'
 import { stat } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
-import { compareKeys } from '../../../lang/values.ts'
-import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { unshared } from '../../../proto/wire/encode.ts'
+import { isIndexEntry } from '../../../lang/indexes/catalog.ts'
 import { describeArgument, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { type Coverage, furthest } from './change-file.ts'
+import { TemporaryFileError } from '../change-sorter.ts'
+import { type ChangeBatch, type Coverage, furthest } from './change-file.ts'
 import { type Chain, type Directory, readDirectory } from './directory.ts'
+import { Overlay } from './overlay.ts'
 import { describeDirectory, findEnd, followChain, type Period, periodText, pointText } from './periods.ts'
-import { type BackupFile, openBackup } from './reader.ts'
-import { Recount } from './recount.ts'
+import { type BackupCheck, type BackupFile, openBackup } from './reader.ts'
 import { type ClusterEnd, distanceFrom, type Point, selectChains } from './selection.ts'
 import { parseName } from './series.ts'
 
@@ -28,10 +25,12 @@ export interface RecoveryPoint {
   readonly onPassedOver?: ((warning: string) => void) | undefined
 }
 
-/** `prefix` promises that the caller reads only the keys that start with it. `onChecked` reports progress. */
-export type Selection = RecoveryPoint & { readonly prefix?: string; readonly onChecked?: (entries: number) => void }
-
-const PAGE_ENTRIES = 1_000
+export interface Selection extends RecoveryPoint, Pick<BackupCheck, 'onChecked'> {
+  /** Promises that the caller reads only the keys that start with it, and their owners. */
+  readonly prefix?: string
+  /** Receives the number of changes read so far, and their estimated share of all, from 0 to 1. */
+  readonly onReplayed?: ((changes: number, share: number) => void) | undefined
+}
 
 /** Opens a backup file, or one of the states in a directory of backups. Throws a `DecreeError` if that is impossible. */
 export async function openBackupAt(path: string, point: Selection = {}): Promise<BackupFile> {
@@ -112,54 +111,68 @@ export async function countKeysAndClose(backup: BackupFile): Promise<number> {
 /** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */
 export async function recover(
   path: string,
-  { at, confirm, prefix = '', onChecked }: Selection,
+  selection: Selection,
   isAllowed = (_chain: Chain) => true,
   known?: Directory,
 ): Promise<BackupFile> {
+  const { at, confirm, prefix = '', onChecked } = selection
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
   let latest: { readonly revision: number; readonly error: DecreeError } | undefined
   for (const suspects = new Set<string>(); ; ) {
     const all = (suspects.size === 0 && known) || (await readDirectory(path, (backup) => suspects.has(backup)))
-    const { chain, changes, reached, period, following } = await selectState(
-      { ...all, chains: all.chains.filter(isAllowed) },
-      at,
-      wanted,
-    )
-    if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
-    let replaced = 0
-    const recount = new Recount(changes)
-    const onKey = (key: string, read: () => PatchEntry): void => {
-      if (changes.has(key)) replaced += 1
-      else recount.add(key, read)
-    }
-    const base = await openBackup(chain.path, { onChecked, ...(changes.size > 0 && { onKey }) }).catch(DecreeError.from)
-    if (base instanceof DecreeError) {
-      if (suspects.has(chain.path)) throw base
-      // The change files can also lead from an earlier backup to the point.
-      suspects.add(chain.path)
-      if (at === undefined) latest ??= { revision: reached.revision, error: base }
-      continue
+    const overlays = new Set<Overlay>()
+    const replay = (chain: Chain, point: Point) => {
+      const changes = new Overlay()
+      overlays.add(changes)
+      return replayChain(chain, point, changes, selection)
     }
     try {
-      if (period.kind !== 'exact' && (following?.some(({ key }) => key.startsWith(prefix)) ?? true)) {
-        const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
-        if (!(await confirm?.(warning))) throw invalid(warning)
+      const allowed = { ...all, chains: all.chains.filter(isAllowed) }
+      const { chain, changes, reached, period, following } = await selectState(allowed, at, wanted, replay)
+      if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
+      const backup = await changes.open(chain.path, reached, onChecked).catch(DecreeError.from)
+      if (backup instanceof DecreeError) {
+        if (suspects.has(chain.path) || backup instanceof TemporaryFileError) throw backup
+        // The change files can also lead from an earlier backup to the point.
+        suspects.add(chain.path)
+        if (at === undefined) latest ??= { revision: reached.revision, error: backup }
+        continue
       }
-      const corrections = recount.finish()
-      for (const change of corrections) changes.set(change.key, change)
-      return withChanges(base, changes, replaced, reached, corrections.length > 0)
-    } catch (error) {
-      await base.close()
-      throw error
+      try {
+        if (period.kind !== 'exact' && (following === undefined || (await changesPrefix(following, prefix)))) {
+          const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
+          if (!(await confirm?.(warning))) throw invalid(warning)
+        }
+      } catch (error) {
+        await backup.close()
+        throw error
+      }
+      overlays.delete(changes)
+      return backup
+    } finally {
+      for (const unused of overlays) unused.close()
     }
   }
 }
 
-async function selectState(directory: Directory, at: Point | undefined, wanted: string): Promise<Replay> {
+async function changesPrefix({ parts }: ChangeBatch, prefix: string): Promise<boolean> {
+  for await (const part of parts) if (part.some(({ key }) => key.startsWith(prefix))) return true
+  return false
+}
+
+type Replayer = (chain: Chain, at: Point) => Promise<Replay | undefined>
+
+async function selectState(
+  directory: Directory,
+  at: Point | undefined,
+  wanted: string,
+  replay: Replayer,
+): Promise<Replay> {
   const end = at === undefined ? await findEnd(directory) : undefined
-  const states = end === undefined || end.problem ? [] : [await replayBest([end.chain], end.coverage.revision)]
+  const states = end === undefined || end.problem ? [] : [await replay(end.chain, end.coverage.revision)]
   if (at !== undefined)
-    for (const each of selectChains(directory.chains, at)) states.push(await replayBest(each.chains, each.at ?? at))
+    for (const each of selectChains(directory.chains, at))
+      states.push(await replayBest(each.chains, each.at ?? at, replay))
   const [state, other] = states.filter((each) => each !== undefined)
   if (state !== undefined && other === undefined) return state
   const why =
@@ -175,84 +188,50 @@ async function selectState(directory: Directory, at: Point | undefined, wanted: 
 /** The state at a point, as the latest change to each key since a backup. */
 interface Replay {
   readonly chain: Chain
-  readonly changes: Map<string, KeyChange>
+  readonly changes: Overlay
   readonly reached: Coverage
   /** The period that contains the point. */
   readonly period: Period
   /** The first batch that was not applied. In an approximate period, some of its changes may precede the point. */
-  readonly following: readonly KeyChange[] | undefined
+  readonly following: ChangeBatch | undefined
 }
 
 /** Replays the chain that comes closest to the point. Returns undefined if no chain contains the point. */
-async function replayBest(chains: readonly Chain[], at: Point): Promise<Replay | undefined> {
+async function replayBest(chains: readonly Chain[], at: Point, replay: Replayer): Promise<Replay | undefined> {
   let best: Replay | undefined
   for (const chain of chains) {
-    const changes = new Map<string, KeyChange>()
-    let reached: Coverage = chain.origin
-    let following: Replay['following']
-    const { periods } = await followChain(chain, (batch) => {
-      if (distanceFrom(at, batch) > 0) {
-        following = batch.changes
-        return false
-      }
-      for (const change of batch.changes) {
-        change.value &&= unshared(change.value)
-        changes.set(change.key, change)
-      }
-      reached = furthest(reached, batch)
-      return true
-    })
-    const around = periods.filter(({ from, to }) => distanceFrom(at, from) <= 0 && distanceFrom(at, to) >= 0)
-    const period = around.find(({ kind }) => kind === 'exact') ?? around.at(-1)
-    if (period?.kind === 'exact') return { chain, changes, reached, period, following }
-    if (period !== undefined && reached.revision > (best?.reached.revision ?? -1))
-      best = { chain, changes, reached, period, following }
+    const state = await replay(chain, at)
+    if (state?.period.kind === 'exact') return state
+    if (state !== undefined && state.reached.revision > (best?.reached.revision ?? -1)) best = state
   }
   return best
 }
 
-/**
- * Presents a backup and the changes after it as the backup that would have been made at `reached`. `replaced` is the
- * number of the backup's entries that have a change.
- */
-function withChanges(
-  base: BackupFile,
-  changes: ReadonlyMap<string, KeyChange>,
-  replaced: number,
-  reached: Coverage,
-  isCorrected: boolean,
-): BackupFile {
-  const byKey = (a: PatchEntry, b: PatchEntry): number => compareKeys(a.key, b.key)
-  const written = [...changes.values()].filter(({ value }) => value !== undefined).sort(byKey)
-  const read = async function* (): AsyncGenerator<readonly PatchEntry[]> {
-    let next = 0
-    for await (const page of base.read()) {
-      const merged: PatchEntry[] = []
-      for (const entry of page) {
-        for (let change = written[next]; change && byKey(change, entry) < 0; change = written[++next])
-          merged.push(change)
-        if (!changes.has(entry.key)) merged.push(entry)
-      }
-      yield* pagesOf(merged)
+async function replayChain(
+  chain: Chain,
+  at: Point,
+  changes: Overlay,
+  { prefix, onReplayed }: Selection,
+): Promise<Replay | undefined> {
+  let reached: Coverage = chain.origin
+  let following: Replay['following']
+  let count = 0
+  const shareAt = (point: Coverage) => 1 - distanceFrom(at, point) / (distanceFrom(at, chain.origin) || 1)
+  const { periods } = await followChain(chain, async (batch) => {
+    if (distanceFrom(at, batch) > 0) {
+      following = batch
+      return false
     }
-    yield* pagesOf(written.slice(next))
-  }
-  const entries = base.trailer.entries - replaced + written.length
-  // The hash identifies the state, so that an interrupted restore resumes only with the same one. A client of 0.6.0
-  // sends the state without corrections, in which the entries can have other positions.
-  const identity = `${base.head.cluster} ${reached.revision}${isCorrected ? ' corrected' : ''}`
-  const trailer = { entries, sha256: hash('sha256', identity) }
-  const recovered = { revision: reached.revision, time: new Date(reached.timeMs) }
-  return {
-    recovered,
-    head: { ...base.head, ...reached, expires: true, tracked: true },
-    trailer,
-    mayHaveOwners: base.mayHaveOwners || written.some(({ owner }) => owner !== ''),
-    read,
-    close: base.close,
-  }
-}
-
-function* pagesOf(entries: readonly PatchEntry[]): Generator<readonly PatchEntry[]> {
-  for (let from = 0; from < entries.length; from += PAGE_ENTRIES) yield entries.slice(from, from + PAGE_ENTRIES)
+    const [before, from, to] = [count, shareAt(reached), shareAt(batch)]
+    for await (const part of batch.parts) {
+      for (const change of part) if (!(prefix && isIndexEntry(change.key))) changes.add(change)
+      count += part.length
+      onReplayed?.(count, from + ((to - from) * (count - before)) / batch.count)
+    }
+    reached = furthest(reached, batch)
+    return true
+  })
+  const around = periods.filter(({ from, to }) => distanceFrom(at, from) <= 0 && distanceFrom(at, to) >= 0)
+  const period = around.find(({ kind }) => kind === 'exact') ?? around.at(-1)
+  return period && { chain, changes, reached, period, following }
 }

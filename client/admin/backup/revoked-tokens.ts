@@ -22,7 +22,7 @@ export async function warnOfRevokedTokens(path: string, backup: BackupFile): Pro
   try {
     const latest = await recover(
       isDirectory ? path : dirname(path),
-      {},
+      { prefix: ACCESS_KEY },
       ({ origin }) => origin.cluster === backup.head.cluster,
     )
     const valid = new Set((await tokensIn(latest).finally(latest.close)).map(({ hash }) => hash))

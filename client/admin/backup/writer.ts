@@ -16,6 +16,7 @@ import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
 import { findEnd } from './periods.ts'
 import { openValidBackup } from './reader.ts'
 import { countKeysAndClose } from './recovery.ts'
+import type { EntriesProgress } from './restore.ts'
 import { Retention } from './retention.ts'
 import { backupName, OPEN, removePartial } from './series.ts'
 import { SpaceBudget } from './space.ts'
@@ -56,6 +57,8 @@ export interface WriterOptions {
   readonly lastCopiesMs?: number
   /** Receives a message when backups are deleted for lack of space, or a stop has to wait for copies. */
   readonly warn: (warning: string) => void
+  /** Receives the progress of both steps of a full backup. */
+  readonly onProgress?: (step: 'saved' | 'verified', progress: EntriesProgress) => void
   /** Receives each backup, and each failure that the writer retries. A recurring failure is reported only once. */
   readonly report: (event: ScheduledBackup | DecreeError) => void
 }
@@ -375,8 +378,11 @@ export class BackupWriter {
     // Neither a restore nor the archive may find a backup that is then discarded.
     const unverified = `${file}.partial-unverified`
     try {
-      const made = await backUp({ ...(await this.#access()), signal }, unverified)
-      const keys = await countKeysAndClose(await openValidBackup(unverified))
+      const made = await backUp({ ...(await this.#access()), signal }, unverified, {
+        onProgress: (saved) => this.#options.onProgress?.('saved', saved),
+      })
+      const onValid = (entries: number) => this.#options.onProgress?.('verified', { entries, all: made.entries })
+      const keys = await countKeysAndClose(await openValidBackup(unverified, onValid))
       // After a disaster, such backups would displace the real ones while the alerts stay quiet.
       const earlier = keys > 0 ? [] : (await readDirectory(this.#directory)).chains
       if (earlier.length > 0 && earlier.every(({ origin }) => origin.cluster !== made.cluster))

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { basename } from 'node:path'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
@@ -5,6 +6,7 @@ import type { ChangeBatch, Coverage } from '../../admin/backup/change-file.ts'
 import { type Directory, readDirectory } from '../../admin/backup/directory.ts'
 import { describeDirectory, findEnd, periodText, pointText } from '../../admin/backup/periods.ts'
 import { distanceFrom } from '../../admin/backup/selection.ts'
+import { ChangeSorter } from '../../admin/change-sorter.ts'
 import { invalid } from '../../arguments.ts'
 import { formatValue } from '../../json/value.ts'
 import { NULL_VALUE } from '../../wire/parts.ts'
@@ -12,6 +14,8 @@ import { INCOMPLETE_STATUS } from '../command-result.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { parsePoint } from './point.ts'
+
+const REVISION_DIGITS = String(Number.MAX_SAFE_INTEGER).length
 
 interface ListOptions extends SharedOptions {
   readonly verify?: boolean
@@ -82,14 +86,17 @@ async function printChanges(key: string, given: ChangesOptions, { stdout, stderr
   const warnings: string[] = []
   /** The last revision read for each cluster. The chains of consecutive backups overlap. */
   const read = new Map<string, number>()
-  const { periods, problems } = await describeDirectory(await readBackups(from), (batch, cluster) => {
+  const { periods, problems } = await describeDirectory(await readBackups(from), async (batch, cluster) => {
     const known = read.get(cluster) ?? 0
     read.set(cluster, Math.max(known, batch.revision))
     if (distanceFrom(since, batch) < 0) return
-    const latest = new Map(batch.changes.filter(matches).map((change) => [change.key, change]))
-    const changes = [...latest.values()].filter(({ revision }) => revision > known)
-    for (const change of changes.sort((a, b) => a.revision - b.revision)) stdout.write(changeLine(change, batch, given))
-    if (batch.merged && changes.length > 0)
+    let isListed = false
+    for await (const change of latestChanges(batch, matches)) {
+      if (change.revision <= known) continue
+      isListed = true
+      if (!stdout.write(changeLine(change, batch, given))) await once(stdout, 'drain')
+    }
+    if (batch.merged && isListed)
       warnings.push(
         `only the last change to each key was recorded from ${periodText({ from: batch.since, to: batch })}`,
       )
@@ -106,6 +113,27 @@ async function printChanges(key: string, given: ChangesOptions, { stdout, stderr
   if (problems.length > 0) throw invalid(problems.join('\n'))
   // Retention leaves gaps in every directory, so only a request for a specific period can be incomplete.
   return warnings.length === 0 || given.since === undefined ? 0 : INCOMPLETE_STATUS
+}
+
+/** Yields a batch's last change to each matching key, ordered by revision. */
+async function* latestChanges(
+  { parts }: ChangeBatch,
+  matches: (change: KeyChange) => boolean,
+): AsyncGenerator<KeyChange> {
+  if (Array.isArray(parts)) {
+    const latest = new Map(parts.flatMap((part) => part.filter(matches)).map((change) => [change.key, change]))
+    return yield* [...latest.values()].sort((a, b) => a.revision - b.revision)
+  }
+  const [byKey, byRevision] = [new ChangeSorter(), new ChangeSorter()]
+  try {
+    for await (const part of parts) for (const change of part) if (matches(change)) byKey.add(change)
+    for (const change of byKey)
+      byRevision.add({ ...change, key: String(change.revision).padStart(REVISION_DIGITS) + change.key })
+    for (const change of byRevision) yield { ...change, key: change.key.slice(REVISION_DIGITS) }
+  } finally {
+    byKey.close()
+    byRevision.close()
+  }
 }
 
 function changeLine(
