@@ -48,7 +48,7 @@ export interface FetchStatusOptions {
    * Also requests a hash of each node's state. To compute the hash, a node must read all of its data. Default false.
    */
   readonly hash?: boolean | undefined
-  /** The timeout for each server, in milliseconds. Default 2,000, or 60,000 if `hash` is set. */
+  /** The timeout for each server, in milliseconds. Default 2,000, or with `hash`, 60,000 plus 500 per MiB of data. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -59,6 +59,7 @@ interface RequestOptions extends FetchStatusOptions {
 
 const STATUS_TIMEOUT_MS = 2_000
 const HASH_TIMEOUT_MS = 60_000
+const HASH_MS_PER_MIB = 500
 
 /**
  * Fetches the status of the seed nodes, and of every member and joining node that they report. The result is sorted by
@@ -83,7 +84,8 @@ export async function fetchClusterStatus(
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
-      const hashed = await fetchNodeStatus(access, server.address, { hash, timeoutMs: timeoutMs ?? HASH_TIMEOUT_MS })
+      const hashMs = HASH_TIMEOUT_MS + HASH_MS_PER_MIB * Math.floor((server.status.held?.usedBytes ?? 0) / 2 ** 20)
+      const hashed = await fetchNodeStatus(access, server.address, { hash, timeoutMs: timeoutMs ?? hashMs })
       return hashed.reached ? hashed : { ...server, unhashed: hashed.why }
     }),
   )

@@ -26,9 +26,11 @@ export class Rate {
   }
 
   /** Appends the time until the count reaches `total`, as in `…, 2 min left`, if there is an estimate. */
-  withTimeLeft(text: string, total: number): string {
+  withTimeLeft(text: string, total: number, isUpperBound = false): string {
     const left = total - (this.#samples.at(-1)?.count ?? 0)
-    return this.perSecond > 0 && left > 0 ? `${text}, ${timeText(left / this.perSecond)} left` : text
+    return this.perSecond > 0 && left > 0
+      ? `${text}, ${isUpperBound ? 'at most ' : ''}${timeText(left / this.perSecond)} left`
+      : text
   }
 }
 

@@ -4,7 +4,7 @@ import type { Writable } from 'node:stream'
 import type { OnEntries } from '../admin/backup/restore.ts'
 import { describeRevisionBefore } from '../admin/partial-change.ts'
 import { Rate } from '../admin/rate.ts'
-import { entriesText } from '../admin/words.ts'
+import { durationText, entriesText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { reportCommandFailure } from './output.ts'
@@ -15,6 +15,8 @@ import { UsageError } from './usage.ts'
 const ERASE = '\r\u001b[K'
 /** Interval in ms between progress lines when standard error is not a terminal. */
 const PROGRESS_INTERVAL_MS = 10_000
+/** How long a command that may be a scheduled job shows no progress. */
+const QUIET_MS = 60_000
 
 /** The exit status of a command whose result is, or may be, incomplete. */
 export const INCOMPLETE_STATUS = 5
@@ -27,27 +29,37 @@ export interface Progress {
 export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
 
 /**
- * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically.
+ * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically,
+ * beginning `delayMs` after the first text since it was created or cleared.
  */
-export function createProgress(stderr: Writable & { readonly isTTY?: boolean; readonly columns?: number }): Progress {
+export function createProgress(
+  stderr: Writable & { readonly isTTY?: boolean; readonly columns?: number },
+  delayMs = PROGRESS_INTERVAL_MS,
+): Progress {
   const isTerminal = stderr.isTTY === true
-  let [shownAtMs, lastText] = [performance.now(), '']
+  let dueAtMs: number | undefined
+  let lastText = ''
   const show = (text: string) => {
-    if (!isTerminal && (text === lastText || performance.now() - shownAtMs < PROGRESS_INTERVAL_MS)) return
+    dueAtMs ??= performance.now() + delayMs
+    if (!isTerminal && (text === lastText || performance.now() < dueAtMs)) return
     // A line that wraps could not be erased. Keep its end, which has the numbers.
     stderr.write(isTerminal ? ERASE + text.slice(stderr.columns ? 1 - stderr.columns : 0) : `${text}\n`)
-    shownAtMs = performance.now()
+    dueAtMs = performance.now() + PROGRESS_INTERVAL_MS
     lastText = text
   }
-  return { show, clear: () => void (isTerminal && lastText !== '' && stderr.write(ERASE)) }
+  const clear = () => {
+    if (isTerminal && lastText !== '') stderr.write(ERASE)
+    dueAtMs = undefined
+  }
+  return { show, clear }
 }
 
-/** Without a terminal, the command may be a scheduled job, which by default writes to standard error only on failure. */
+/** Without a terminal, the command may be a scheduled job, which by default stays quiet unless it fails or is slow. */
 export function progressFor(
   { json, verbose }: { readonly json?: boolean | undefined; readonly verbose?: boolean | undefined },
   stderr: Streams['stderr'],
 ): Progress {
-  return (stderr.isTTY === true || verbose) && !json ? createProgress(stderr) : NO_PROGRESS
+  return json ? NO_PROGRESS : createProgress(stderr, verbose ? PROGRESS_INTERVAL_MS : QUIET_MS)
 }
 
 /** A command's result: a human-readable sentence, and the fields of the JSON output. */
@@ -92,6 +104,16 @@ export function entryProgressReporter(progress: Progress, done: string): OnEntri
     const text = `${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`
     progress.show(entries < all ? rate.withTimeLeft(text, all) : text)
   }
+}
+
+/** Shows the elapsed time of work that reports no progress. */
+export function showWaiting<T>(progress: Progress, text: string, work: Promise<T>): Promise<T> {
+  const beganMs = performance.now()
+  const timer = setInterval(() => progress.show(`${text}: ${durationText(performance.now() - beganMs)} so far`), 1_000)
+  return work.finally(() => {
+    clearInterval(timer)
+    progress.clear()
+  })
 }
 
 /**

@@ -20,7 +20,7 @@ import { addDeleteCommand } from './admin/prefix.ts'
 import { statusTable } from './admin/status-table.ts'
 import { addTokenCommands } from './admin/tokens.ts'
 import { addCertificateCommands } from './certificates/commands.ts'
-import { runAndReport } from './command-result.ts'
+import { NO_PROGRESS, progressFor, runAndReport, showWaiting } from './command-result.ts'
 import { addCompletionCommand, COMPLETE, completeArguments } from './completion.ts'
 import { createConnector } from './connect-with-progress.ts'
 import { addCopyCommand } from './copy/copy.ts'
@@ -182,7 +182,9 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   command.commandsGroup('Cluster commands:')
   const status = 'shows the nodes of the cluster; succeeds if programs can be run'
   defineStatus<SharedOptions & { readonly hash?: boolean }>('status', status, async (given) => {
-    const servers = await fetchStatusAwaitingLeader(clusterOf(given), { hash: given.hash, timeoutMs: timeoutOf(given) })
+    const fetching = fetchStatusAwaitingLeader(clusterOf(given), { hash: given.hash, timeoutMs: timeoutOf(given) })
+    const progress = given.hash ? progressFor(given, streams.stderr) : NO_PROGRESS
+    const servers = await showWaiting(progress, 'the nodes are hashing their data', fetching)
     const found = statusOf(servers)
     streams.stdout.write(`${given.json ? JSON.stringify(found) : statusTable(servers, given.verbose)}\n`)
     return found.healthy ? 0 : 1

@@ -123,10 +123,14 @@ it('verify lists every record that would prevent a build', async () => {
   expect((await db.modules.deploy(indexed)).builtIndexes).toHaveLength(3)
 })
 
-it('the search for conflicts reports that it has reached its limit', () => {
-  const trial = new TrialBuild(compileModule(indexed).indexes, 2)
-  for (const [id, email] of [...'abcac'].entries()) trial.add(key('user', id), () => new Map([['email', email]]))
-  expect(trial.conflictsOf('byEmail')).toMatchObject({ faults: 1, isIncomplete: true })
+it('the search for conflicts names the first record with each value', () => {
+  const trial = new TrialBuild(compileModule(indexed).indexes)
+  for (const [id, email] of [...'cbaca'].entries()) trial.add(key('user', id), () => new Map([['email', email]]))
+  const conflict = (id: number, first: number) => ({
+    key: key('user', id),
+    problem: `it has the same value as "${key('user', first)}"`,
+  })
+  expect(trial.finish().get('byEmail')).toEqual({ faults: 2, examples: [conflict(3, 0), conflict(4, 2)] })
 })
 
 it.each([

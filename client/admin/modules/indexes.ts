@@ -41,6 +41,8 @@ export interface IndexProgress {
   readonly name: string
   readonly action: 'building' | 'comparing' | 'removing'
   readonly count: number
+  /** The number of records under the index's key, if this call has counted them. Each pass handles about as many. */
+  readonly records?: number | undefined
 }
 
 /** The result of comparing an index with its records. */
@@ -53,7 +55,7 @@ export interface IndexVerification {
   readonly faults: number
   /** The number of differences that a rebuild has removed. */
   readonly repaired: number
-  /** Set if the index is not ready, and has too many values to find all duplicates. */
+  /** @deprecated Never set, because all duplicates are found. */
   readonly isIncomplete?: true
   /** The first 10 faults, or the first 10,000 if the index is not ready. */
   readonly examples: readonly { readonly key: string; readonly problem: string }[]

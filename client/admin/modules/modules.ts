@@ -225,7 +225,7 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
     if ((current === undefined && options.strict !== true) || (changes.length === 0 && !harmsData)) {
       const risks = [...counter.risks(next.sparseIndexes), ...(await compareWithOthers(next, options))]
       if (risks.length > 0) await reportRisks(next.name, risks, options)
-      return { unreadable, omissions: counter.omissions(), risks }
+      return { unreadable, omissions: counter.omissions(), risks, counter }
     }
     const subject = `the new version of ${next.name}`
     const problems = [
@@ -278,8 +278,11 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
       const checked =
         options.force === true || isUnchanged ? undefined : await checkCompatible(current, module, options)
-      const { unreadable = [], omissions = [], risks = [] } = checked ?? {}
-      const built = module.indexes.length === 0 ? [] : await onIndexes(options, (indexes) => indexes.build(module))
+      const { unreadable = [], omissions = [], risks = [], counter } = checked ?? {}
+      const built =
+        module.indexes.length === 0
+          ? []
+          : await onIndexes(withRecordCounts(options, counter), (indexes) => indexes.build(module))
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const contents = storedFormOf(module, source).request
@@ -323,12 +326,19 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
           compared.filter((index) => !ready.some((each) => each.definition === definitionOf(index))),
         )
         const counter = new OmissionCounter(compared)
-        const records = await verifyRecords(withSession, module.keys, undefined, options, [trial, counter])
+        const { conflicts, ...records } = await verifyRecords(withSession, module.keys, undefined, options, [
+          trial,
+          counter,
+        ])
+          .then((verified) => ({ ...verified, conflicts: trial.finish() }))
+          .finally(() => trial.close())
         const omissions = counter.omissions()
         const isDeployed = (await read(module.name, options)).current?.source === normalizeSource(source)
-        const results = await onIndexes(options, (indexes) => indexes.verify(compared, rebuild, isDeployed))
+        const results = await onIndexes(withRecordCounts(options, counter), (indexes) =>
+          indexes.verify(compared, rebuild, isDeployed),
+        )
         const indexes = results.map((each) =>
-          each.state === 'ready' ? each : { ...each, ...trial.conflictsOf(each.name) },
+          each.state === 'ready' ? each : { ...each, ...conflicts.get(each.name) },
         )
         return { ...records, indexes, ...(omissions.length > 0 && { omissions }) }
       }),
@@ -359,6 +369,14 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
       await send({ type: 'remove', name, ...conditions, requestId: newRequestId() }, options)
       return true
     },
+  }
+}
+
+function withRecordCounts(options: IndexOptions, counter: OmissionCounter | undefined): IndexOptions {
+  return {
+    ...options,
+    onIndexProgress: (step) =>
+      options.onIndexProgress?.({ ...step, records: counter?.recordsOf(step.name.replace(/.*\./, '')) }),
   }
 }
 

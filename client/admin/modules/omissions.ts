@@ -77,6 +77,11 @@ export class OmissionCounter {
     }
   }
 
+  /** Returns the number of records under an index's key, or undefined if they were not counted. */
+  recordsOf(index: string): number | undefined {
+    return this.#tallies.find(({ name }) => name === index)?.records
+  }
+
   omissions(): readonly Omission[] {
     return this.#results().map(({ surprise, ...omission }) => omission)
   }

@@ -1,52 +1,72 @@
-import { hash } from 'node:crypto'
 import { Catalog } from '../../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import type { Value } from '../../../lang/value.ts'
+import { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { ChangeSorter } from '../change-sorter.ts'
 import type { IndexVerification } from './indexes.ts'
 
-/** Bounds the memory for unique values, to a few hundred megabytes. */
-const VALUES_MAX = 2_000_000
 const CONFLICTS_MAX = 10_000
+const BLANK = KeyChange.decode(new Uint8Array())
 
-/** Builds indexes in memory, in order to find all the records that would prevent their deployment. */
+/** Derives the entries of indexes, in order to find all the records that would prevent their deployment. */
 export class TrialBuild {
   readonly #trials
-  /** The key of the first record with each unique entry, by the entry's hash. */
-  readonly #holders = new Map<string, string>()
-  readonly #valuesMax: number
+  /** Rows of an index's name, a unique entry as JSON, and the key of its record. */
+  readonly #entries = new ChangeSorter()
+  /** Rows of an index's name, a record's key, and a problem as JSON. */
+  readonly #problems = new ChangeSorter()
 
-  constructor(indexes: Module['indexes'], valuesMax = VALUES_MAX) {
-    this.#valuesMax = valuesMax
+  constructor(indexes: Module['indexes']) {
     this.#trials = indexes.map((index, id) => ({
       index,
       catalog: new Catalog([{ id, name: index.name, state: 'building', text: definitionOf(index) }]),
-      found: { faults: 0, examples: [] } as Conflicts,
     }))
   }
 
   add(key: string, readValue: () => Value): void {
-    for (const { index, catalog, found } of this.#trials) {
+    for (const { index, catalog } of this.#trials) {
       const { entries, excess } = catalog.deriverFor(key)?.(readValue()) ?? {}
-      const problems = new Set(excess && [excess(undefined).message])
-      for (const entry of (index.isUnique && entries?.keys()) || []) {
-        const id = hash('sha256', entry, 'binary')
-        const holder = this.#holders.get(id)
-        if (holder !== undefined) problems.add(`it has the same value as ${JSON.stringify(holder)}`)
-        else if (this.#holders.size < this.#valuesMax) this.#holders.set(id, key)
-        else found.isIncomplete = true
-      }
-      for (const problem of problems) if (++found.faults <= CONFLICTS_MAX) found.examples.push({ key, problem })
+      if (excess) this.#addProblem(index.name, key, excess(undefined).message)
+      for (const entry of (index.isUnique && entries?.keys()) || [])
+        this.#entries.add(rowOf(index.name, JSON.stringify(entry), key))
     }
   }
 
-  conflictsOf(name: string): Conflicts | undefined {
-    return this.#trials.find(({ index }) => index.name === name)?.found
+  /** Returns the conflicts by the name of their index. */
+  finish(): ReadonlyMap<string, Conflicts> {
+    let first = { entry: '', key: '' }
+    for (const row of this.#entries) {
+      const [name = '', entry = '', key = ''] = row.key.split('\0')
+      if (entry !== first.entry) first = { entry, key }
+      else this.#addProblem(name, key, `it has the same value as ${JSON.stringify(first.key)}`)
+    }
+    const conflicts = new Map<string, Conflicts>()
+    for (const row of this.#problems) {
+      const [name = '', key = '', problem = ''] = row.key.split('\0')
+      const found = conflicts.get(name) ?? { faults: 0, examples: [] }
+      conflicts.set(name, found)
+      if (++found.faults <= CONFLICTS_MAX) found.examples.push({ key, problem: JSON.parse(problem) })
+    }
+    return conflicts
   }
+
+  close(): void {
+    this.#entries.close()
+    this.#problems.close()
+  }
+
+  #addProblem(name: string, key: string, problem: string): void {
+    this.#problems.add(rowOf(name, key, JSON.stringify(problem)))
+  }
+}
+
+/** Rows sort by their columns, none of which may contain U+0000. */
+function rowOf(...columns: readonly string[]): KeyChange {
+  return { ...BLANK, key: columns.join('\0') }
 }
 
 interface Conflicts {
   faults: number
   examples: IndexVerification['examples'][number][]
-  isIncomplete?: true
 }

@@ -13,6 +13,8 @@ import type { FoundEntry } from '../../program/scan.ts'
 import { decodeValue } from '../../value.ts'
 import { asInt, asList, asPairs } from '../../wire/parts.ts'
 import { leaderCallCounter, type WithSession } from '../background.ts'
+import { fetchClusterStatus } from '../fetch-status.ts'
+import { authoritativeStatus } from '../health.ts'
 import { createThrottledRequest } from '../prefix/programs.ts'
 import { countText } from '../words.ts'
 import type { IndexOptions, IndexVerification } from './indexes.ts'
@@ -29,8 +31,8 @@ export interface VerifyOptions extends IndexOptions {
   readonly prefix?: string | undefined
   /** The name of one of the module's indexes. Its missing entries are added, and its outdated ones are deleted. */
   readonly rebuild?: string | undefined
-  /** Called after each page with the number of records checked so far. */
-  readonly onProgress?: ((records: number) => void) | undefined
+  /** Called after each page with the number of records checked so far, and the number of all keys if it is known. */
+  readonly onProgress?: ((records: number, recordsMax?: number) => void) | undefined
 }
 
 /** The result of `AdminModules.verify`. */
@@ -96,6 +98,10 @@ export async function verifyRecords(
   if (selected.length > 0) {
     await withSession({ timeoutMs, signal }, async (session, cluster) => {
       const request = createThrottledRequest(session, { timeoutMs, signal }, cluster && leaderCallCounter(cluster))
+      // Counting the records would take almost as long as checking them. A node that is down must not delay the check.
+      let recordsMax: number | undefined
+      if (cluster && onProgress)
+        void fetchClusterStatus(cluster).then((servers) => (recordsMax = authoritativeStatus(servers)?.held?.entries))
       const paging = {
         get size() {
           return request.pageEntries()
@@ -104,7 +110,7 @@ export async function verifyRecords(
       for (const { start, isWhole } of outermost(selected)) {
         for await (const { entries } of scanPages(request, start, isWhole ? { limit: 1 } : {}, paging)) {
           for (const entry of entries) if (!isWhole || entry.key === start) check(entry)
-          onProgress?.(total.records)
+          onProgress?.(total.records, recordsMax)
         }
       }
     })

@@ -16,6 +16,7 @@ import {
   entryProgressReporter,
   INCOMPLETE_STATUS,
   type Progress,
+  progressFor,
   runAndReport,
 } from '../command-result.ts'
 import { openCluster, openDirectory } from '../copy/place.ts'
@@ -200,11 +201,18 @@ async function runScheduledBackups(
   const minFreeBytes = given.minFree === undefined ? undefined : parseSize(given.minFree)
   if (given.minFree !== undefined && minFreeBytes === undefined)
     throw new UsageError(`--min-free takes a size such as 500MB or 10GiB, not ${quoted(given.minFree)}.`)
+  const progress = progressFor({ json, verbose: true }, stderr)
+  const steps = {
+    saved: entryProgressReporter(progress, 'saved'),
+    verified: entryProgressReporter(progress, 'verified'),
+  }
   const warn = (warning: string): void => {
+    progress.clear()
     if (json) stdout.write(`${JSON.stringify({ status: 'warning', warning })}\n`)
     else stderr.write(`warning: ${warning}\n`)
   }
   const report: WriterOptions['report'] = (made) => {
+    progress.clear()
     if (json)
       stdout.write(`${made instanceof DecreeError ? errorJson(made) : JSON.stringify({ status: 'done', ...made })}\n`)
     else if (made instanceof DecreeError) stderr.write(`error: ${made.message}; trying again\n`)
@@ -223,6 +231,7 @@ async function runScheduledBackups(
     continuous: given.continuous,
     archiveCommand: given.archiveCommand === undefined ? undefined : parseArchiveCommand(given.archiveCommand),
     minFreeBytes,
+    onProgress: (step, entries) => steps[step](entries),
     warn,
     report,
   })
@@ -275,8 +284,7 @@ async function restore(
     }
     const onProgress = entryProgressReporter(progress, 'restored')
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
-    const onChecked = (entries: number) => progress.show(`checking ${file}: ${entriesText(entries)}`)
-    const point = { ...pointOf(given, 'restore it', streams, progress), onChecked }
+    const point = pointOf(given, 'restore it', streams, progress)
     const fields = await trackRestore(
       'restored',
       onProgress,

@@ -1,6 +1,8 @@
 import type { BackupFile } from '../../admin/backup/reader.ts'
-import { openBackupAt, type RecoveryPoint } from '../../admin/backup/recovery.ts'
-import { confirm, NO_PROGRESS } from '../command-result.ts'
+import { openBackupAt, type RecoveryPoint, type Selection } from '../../admin/backup/recovery.ts'
+import { Rate } from '../../admin/rate.ts'
+import { countText, entriesText } from '../../admin/words.ts'
+import { confirm, NO_PROGRESS, progressFor } from '../command-result.ts'
 import type { SharedOptions, Streams } from '../shared-options.ts'
 import { parsePoint } from './point.ts'
 
@@ -15,7 +17,7 @@ export const YES_OPTION = [
   'with --from: accept an earlier state if the point was not recorded exactly',
 ] as const
 
-type PointOptions = RecoveryPoint & Pick<SharedOptions, 'json'> & { readonly yes?: boolean }
+type PointOptions = RecoveryPoint & Pick<SharedOptions, 'json' | 'verbose'> & { readonly yes?: boolean }
 
 /** Returns the point that `--at` selects. Its `confirm` asks the user whether to `act`, unless `--yes` was given. */
 export function pointOf(
@@ -23,7 +25,7 @@ export function pointOf(
   act: string,
   streams: Streams,
   progress = NO_PROGRESS,
-): RecoveryPoint {
+): Selection {
   const ask = (warning: string) => {
     progress.clear()
     if (yes) streams.stderr.write(`warning: ${warning}\n`)
@@ -33,7 +35,15 @@ export function pointOf(
     progress.clear()
     streams.stderr.write(`warning: ${warning}\n`)
   }
-  return { at, confirm: ask, onPassedOver }
+  const reporter = (describe: (count: number) => string) => {
+    const rate = new Rate()
+    return (count: number, share: number) => {
+      if (rate.sample(share)) progress.show(rate.withTimeLeft(describe(count), 1))
+    }
+  }
+  const onReplayed = reporter((changes) => `sorting the changes: ${countText(changes, 'change')}`)
+  const onChecked = reporter((entries) => `checking the backup: ${entriesText(entries)}`)
+  return { at, confirm: ask, onPassedOver, onReplayed, onChecked }
 }
 
 /** Opens the backup that `--from` names while `act` reads `prefix`. For a directory, prints the selected state. */
@@ -44,7 +54,9 @@ export async function withBackup<T>(
   streams: Streams,
   act: (backup: BackupFile) => Promise<T>,
 ): Promise<T> {
-  const backup = await openBackupAt(path, { ...pointOf(given, 'read it', streams), prefix })
+  const progress = progressFor(given, streams.stderr)
+  const point = pointOf(given, 'read it', streams, progress)
+  const backup = await openBackupAt(path, { ...point, prefix }).finally(progress.clear)
   const { recovered } = backup
   if (recovered) streams.stderr.write(`as of ${recovered.time.toISOString()}, revision ${recovered.revision}\n`)
   return act(backup).finally(backup.close)

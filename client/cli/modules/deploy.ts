@@ -35,7 +35,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       throw invalid(`${file} was not deployed, because some of the module's files are in subdirectories`)
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
-    const progress = progressFor(given, streams.stderr)
+    const progress = progressFor({ json, verbose: true }, streams.stderr)
     try {
       const deployment = await modules
         .deploy(source, {

@@ -1,6 +1,7 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { IndexProgress, IndexVerification, StoredIndex } from '../../admin/modules/indexes.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
+import { Rate } from '../../admin/rate.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { confirm, type Progress, runAndReport } from '../command-result.ts'
@@ -44,7 +45,12 @@ function formatList(indexes: readonly StoredIndex[]): string {
 }
 
 export function showIndexProgress(progress: Progress): (step: IndexProgress) => void {
-  return ({ action, name, count }) => progress.show(`${action} ${name}: ${count.toLocaleString('en-US')} done`)
+  const rate = new Rate()
+  return ({ action, name, count, records = 0 }) => {
+    rate.sample(count)
+    const total = records >= count ? ` of about ${records.toLocaleString('en-US')}` : ''
+    progress.show(rate.withTimeLeft(`${action} ${name}: ${count.toLocaleString('en-US')}${total} done`, records))
+  }
 }
 
 /** Formats an index's numbers, followed by its faults. */
@@ -56,9 +62,6 @@ export function describeIndexVerification(index: IndexVerification): readonly st
       `index ${name}: not compared, because it is ${state === 'building' ? 'not completely built' : 'not deployed'}`,
       ...(faults > 0 ? [`  ${countText(faults, 'conflict')} would prevent its build:`, ...named] : []),
       ...(faults > named.length ? [`  and ${(faults - named.length).toLocaleString('en-US')} more`] : []),
-      ...(index.isIncomplete
-        ? ['  it has too many values to find all duplicates here; deploy checks all of them']
-        : []),
     ]
   const numbers = [
     entriesText(entries),

@@ -2,6 +2,7 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { describeOmission } from '../../admin/modules/omissions.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeKeyVerification } from '../../admin/modules/verify.ts'
+import { Rate } from '../../admin/rate.ts'
 import { countText } from '../../admin/words.ts'
 import { INCOMPLETE_STATUS, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
@@ -23,7 +24,7 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
     const previous = given.previous === undefined ? undefined : readSource(given.previous, given.encoding)
     const prefix = checkArgument(given.prefix ?? '', '--prefix')
     let [hasMisfits, isIncomplete] = [false, false]
-    const status = await runAndReport(given, streams, async (progress) => {
+    const status = await runAndReport({ ...given, verbose: true }, streams, async (progress) => {
       const options = { previous, prefix, timeoutMs: explicitTimeoutOf(given), onProgress: showChecked(progress) }
       const found = await modulesOf(clusterOf(given)).verify(source, {
         ...options,
@@ -32,7 +33,7 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
       })
       const { misfits, keys, indexes = [], omissions = [] } = found
       hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
-      isIncomplete = indexes.some((index) => index.isIncomplete || (index.state !== 'ready' && index.state !== 'new'))
+      isIncomplete = indexes.some(({ state }) => state !== 'ready' && state !== 'new')
       const omittedBy = (name: string) =>
         omissions.filter(({ index }) => index === name).map((omission) => `  ${describeOmission(omission)}`)
       const lines = [
@@ -56,6 +57,10 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
     )
 }
 
-export function showChecked(progress: Progress): (records: number) => void {
-  return (records) => progress.show(`${countText(records, 'record')} checked`)
+export function showChecked(progress: Progress): (records: number, recordsMax?: number) => void {
+  const rate = new Rate()
+  return (records, recordsMax = 0) => {
+    rate.sample(records)
+    progress.show(rate.withTimeLeft(`${countText(records, 'record')} checked`, recordsMax, true))
+  }
 }
