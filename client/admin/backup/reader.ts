@@ -1,4 +1,4 @@
-import { createCipheriv, createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
@@ -51,9 +51,8 @@ export async function openBackup(path: string, { onChecked, onKey }: BackupCheck
   const file = await openFile(path)
   try {
     const { size } = await file.stat()
-    const newChecksum = checksumsOfOneFile()
     let share = 0
-    const blocks = checkedBlocks(path, file, newChecksum(), (bytes) => (share = bytes / size))
+    const blocks = checkedBlocks(path, file, (bytes) => (share = bytes / size))
     let mayHaveOwners = false
     let next = await blocks.next()
     for (; next.done !== true; next = await blocks.next()) {
@@ -68,7 +67,7 @@ export async function openBackup(path: string, { onChecked, onKey }: BackupCheck
     return {
       ...next.value,
       mayHaveOwners,
-      read: () => read(path, checkedBlocks(path, file, newChecksum())),
+      read: () => read(path, file),
       close: () => file.close(),
     }
   } catch (error) {
@@ -124,9 +123,9 @@ interface Block {
   readonly entries: number
 }
 
-async function* read(path: string, blocks: AsyncIterable<Block>): AsyncGenerator<readonly PatchEntry[]> {
+async function* read(path: string, file: FileHandle): AsyncGenerator<readonly PatchEntry[]> {
   let lastKey = ''
-  for await (const block of blocks) {
+  for await (const block of checkedBlocks(path, file)) {
     yield parseLines(path, block, (lines, start, end) => {
       const entry = lines.entry(start, end, lastKey)
       lastKey = entry.key
@@ -135,43 +134,9 @@ async function* read(path: string, blocks: AsyncIterable<Block>): AsyncGenerator
   }
 }
 
-interface Checksum {
-  update(text: Buffer): void
-  /** Undefined if the text differs from that of the first pass. */
-  sha256(): string | undefined
-}
-
-/**
- * Returns a function that starts the checksum of a pass. Only the first pass computes SHA-256. Later ones prove that the
- * text is unchanged by its GMAC under a secret key, which is much faster.
- */
-function checksumsOfOneFile(): () => Checksum {
-  const key = randomBytes(16)
-  let first: { readonly tag: Buffer; readonly sha256: string | undefined } | undefined
-  return () => {
-    const mac = createCipheriv('aes-128-gcm', key, Buffer.alloc(12))
-    const hash = first === undefined ? createHash('sha256') : undefined
-    return {
-      update(text) {
-        mac.setAAD(text)
-        hash?.update(text)
-      },
-      sha256() {
-        mac.final()
-        first ??= { tag: mac.getAuthTag(), sha256: hash?.digest('hex') }
-        return first.tag.equals(mac.getAuthTag()) ? first.sha256 : undefined
-      },
-    }
-  }
-}
-
 /** Yields the lines between the header and the trailer. Throws at the end if they do not match the trailer. */
-async function* checkedBlocks(
-  path: string,
-  file: FileHandle,
-  checksum: Checksum,
-  onRead?: OnRead,
-): AsyncGenerator<Block, Checked> {
+async function* checkedBlocks(path: string, file: FileHandle, onRead?: OnRead): AsyncGenerator<Block, Checked> {
+  const hash = createHash('sha256')
   let head: BackupHead | undefined
   let trailer: BackupTrailer | undefined
   let entries = 0
@@ -189,12 +154,12 @@ async function* checkedBlocks(
       entries += 1
       end = next
     }
-    checksum.update(text.subarray(0, end))
+    hash.update(text.subarray(0, end))
     if (end > start) yield { text: text.subarray(start, end), firstLine, entries }
   }
   if (head === undefined || trailer === undefined) throw unusableBackupError(path, TRUNCATED)
   if (trailer.entries !== entries) throw corruptBackupError(path, `it has ${entries} of ${trailer.entries} entries`)
-  if (trailer.sha256 !== checksum.sha256()) throw corruptBackupError(path, 'its checksum does not match')
+  if (trailer.sha256 !== hash.digest('hex')) throw corruptBackupError(path, 'its checksum does not match')
   return { head, trailer }
 }
 
