@@ -30,6 +30,7 @@ test('the cache of recent changes holds fewer decrees if their keys are long', (
     for (let revision = 1; revision <= 50; revision += 1) {
       const entries = new Map([['k'.repeat(length), { revision, version: 0, value: true }]])
       recent.add(read(revision - 1, encodePatch({ revision, timeMs: 1, entries, sessions: new Map() })))
+      Array.from(recent.evict())
     }
     expect([recent.slotAt(recent.from - 1), recent.slotAt(recent.from)]).toEqual([null, recent.from])
     return recent.slot - recent.from

@@ -2,6 +2,7 @@ import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { History } from '../history/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import { BatchCache } from './batch-cache.ts'
+import type { CatchUp } from './catch-up.ts'
 import { KEY_COST_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps, timeOf } from './decree-changes.ts'
 import { LiveQueries } from './live.ts'
@@ -43,6 +44,7 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
+  readonly catchUps = new Set<CatchUp>()
   readonly live: LiveQueries
   /** The hub has notified the watches of all changes up to this revision. */
   revision = 0
@@ -204,6 +206,10 @@ export class WatchHub {
       )
       if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
+      for (const oldest of this.recent.evict()) {
+        const { catchUps, options } = this
+        for (const catchUp of catchUps) yield catchUp.keepKeysOf(oldest, options.keptBytesMax / catchUps.size)
+      }
       // Waking the watches can take several event loop turns. The decree must already be in `recent`, or a watch that
       // starts or catches up in the meantime would miss it.
       yield* this.#wake(decree)

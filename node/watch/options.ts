@@ -7,6 +7,8 @@ export interface WatchOptions {
   readonly valueBytesMax: number
   /** The size limit of the cached decrees without their values, in bytes. Above it, we evict the oldest decrees. */
   readonly keyBytesMax: number
+  /** The memory for keys of evicted decrees that watches have yet to send, in bytes. Each `CatchUp` has an equal share. */
+  readonly keptBytesMax: number
   /**
    * The node stops caching decrees after this many ticks without a watch. If set to Infinity, the node always caches
    * decrees, even before the first watch.
@@ -48,6 +50,7 @@ export interface WatchOptions {
 export const DEFAULT_WATCH_OPTIONS: WatchOptions = {
   valueBytesMax: 16 * 1024 * 1024,
   keyBytesMax: 8 * 1024 * 1024,
+  keptBytesMax: 64 * 1024 * 1024,
   quietTicksMax: 6_000,
   lagTicks: 50,
   lagRevisions: 1_000,

@@ -35,7 +35,7 @@ export class RecentChanges {
     return this.slot - (this.#decrees.length - this.#start)
   }
 
-  /** Appends the decree for the next slot. */
+  /** Appends the decree for the next slot. Call `evict` afterwards. */
   add(decree: DecreeChanges): void {
     this.#decrees.push(decree)
     this.slot += 1
@@ -43,7 +43,7 @@ export class RecentChanges {
     this.timeMs = Math.max(this.timeMs, decree.timeMs)
     this.#valueBytes += decree.bytes
     this.#keyBytes += decree.keyBytes
-    this.#trim()
+    this.#trimValues()
   }
 
   /** Returns the decree in `slot`. The slot must be greater than `this.from` and at most `this.slot`. */
@@ -64,13 +64,18 @@ export class RecentChanges {
     return this.from + partitionPoint(this.#decrees, (decree) => (decree?.revision ?? 0) <= revision) - this.#start
   }
 
-  #trim(): void {
-    const { valueBytesMax, keyBytesMax } = this.#options
+  #trimValues(): void {
+    const { valueBytesMax } = this.#options
     // The latest decree always keeps its values.
     for (; this.#valueBytes > valueBytesMax && this.#valuesFrom < this.#decrees.length - 1; this.#valuesFrom += 1) {
       this.#forgetValues(this.#valuesFrom)
     }
-    while (this.#keyBytes > keyBytesMax && this.#start < this.#decrees.length - 1) {
+  }
+
+  /** Evicts the oldest decrees until the rest fit into the limit. Yields each decree just before its eviction. */
+  *evict(): Generator<DecreeChanges, void, void> {
+    while (this.#keyBytes > this.#options.keyBytesMax && this.#start < this.#decrees.length - 1) {
+      yield this.at(this.from + 1)
       if (this.#valuesFrom === this.#start) this.#forgetValues(this.#valuesFrom++)
       this.#keyBytes -= this.#decrees[this.#start]?.keyBytes ?? 0
       this.#decrees[this.#start++] = undefined

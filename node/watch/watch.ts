@@ -15,6 +15,8 @@ interface WatchSource extends HubState {
   readonly cache: BatchCache
   readonly history: History | undefined
   readonly mergedBatches: MergedBatches
+  /** The unfinished catch-ups of all watches. */
+  readonly catchUps: Set<CatchUp>
   readonly isReady: boolean
   isShared(prefix: string): boolean
 }
@@ -131,8 +133,10 @@ export class Watch {
     return progress
   }
 
-  /** Stops reading the merged backlog (see `#shouldMerge`), so that its memory can be freed. */
+  /** Stops catching up or reading the merged backlog (see `#shouldMerge`), so that the memory can be freed. */
   release(): void {
+    if (this.#catchUp !== null) this.#source.catchUps.delete(this.#catchUp)
+    this.#catchUp = null
     this.#mergedReader?.close()
     this.#mergedReader = null
   }
@@ -292,6 +296,7 @@ export class Watch {
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
     this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isBatchOpen)
+    this.#source.catchUps.add(this.#catchUp)
     return this.#readCatchUp(this.#catchUp, bytesMax)
   }
 
@@ -300,7 +305,7 @@ export class Watch {
     const progress = catchUp.read(bytesMax)
     if (typeof progress === 'string') return progress
     if (!progress.more) {
-      this.#catchUp = null
+      this.release()
       this.#slot = catchUp.slot
       this.#block = 0
       this.#revision = progress.revision

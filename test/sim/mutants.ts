@@ -879,8 +879,20 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a watch misses what changes while it reads',
     'node/watch/catch-up.ts',
-    '    this.#from = null\n    return changes\n',
-    '    this.#from = null\n    this.slot = this.#source.recent.slot\n    return changes\n',
+    '    }\n    this.#from = null\n',
+    '    }\n    this.#from = null\n    this.slot = this.#source.recent.slot\n',
+  ),
+  mutant(
+    'kept keys: a scan is trusted with keys that it has passed',
+    'node/watch/catch-up.ts',
+    'compareKeys(key, this.#from) >= 0',
+    'true',
+  ),
+  mutant(
+    'kept keys: dropped keys are not scanned for',
+    'node/watch/catch-up.ts',
+    'if (this.#kept.size > 0) this.#revision',
+    'if (false) this.#revision',
   ),
   mutant(
     'a watch batch ends before the slot of its newest row',

@@ -552,6 +552,7 @@ function drawWatches(random: Random): Partial<WatchOptions> {
     rowsAtOnce: random.pick([1_000, 5, 1]),
     responseBytes: random.pick([128 * 1024, 200, 50]),
     unreadBytesMax: random.pick([1024 * 1024, 400, 1]),
+    keptBytesMax: random.stream('kept').pick([64 * 1024 * 1024, 64 * 1024 * 1024, 1_000]),
     lagTicks: random.stream('lag').pick([50, 5]),
     lagRevisions: random.stream('lag revisions').pick([1_000, 2]),
     mergedBytesMax: random.stream('merged').pick([64 * 1024 * 1024, 64 * 1024 * 1024, 2_000]),

@@ -347,6 +347,11 @@ export class Watcher {
     }
     if (new Set(changes.map(({ key }) => key)).size < changes.length)
       witness.record('watched keys changed while they were read')
+    // Only the first scan of a listing sends old rows, and only evicted decrees advance the revision during a scan.
+    const began = parts[0]?.revision ?? 0
+    const advanced = parts.flatMap((part) => (part.reset && part.revision > began ? part.changes : []))
+    if (/new.*old/.test(advanced.map(({ revision }) => (revision > began ? 'new' : 'old')).join()))
+      witness.record('watch got changes of evicted decrees during its scan')
     if (changes.length > 0) this.#isResumed = false
   }
 

@@ -103,6 +103,7 @@ export const WITNESSES = [
   'lagging watch got the state after an earlier slot',
   'transaction sent to a watch in parts',
   'watched keys changed while they were read',
+  'watch got changes of evicted decrees during its scan',
   'watch got previous values',
   'idle live query was current',
   'live query reported as stale',
