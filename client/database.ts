@@ -321,8 +321,8 @@ export class Database implements AsyncDisposable {
    * Each batch contains the changes of one transaction, and batches arrive in revision order. The library reconnects
    * automatically, and keeps waiting if no node responds. After a long interruption, or if the reader is slow, several
    * transactions arrive as one batch, which is marked `merged` or `reset`. To resume a watch later, even in another
-   * process, pass the `revision` of the last batch as `after`. With `after`, the first batch arrives immediately, even
-   * if nothing has changed.
+   * process, pass the `revision` of the last batch as `after`. With `after`, the first batch arrives even if nothing
+   * has changed. Use the option `parts` if a batch may not fit into memory.
    *
    * The watch stops when the iteration does. Iterating over the same object again restarts the watch from its original
    * starting revision.

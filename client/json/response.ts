@@ -22,9 +22,13 @@ export function* batchJson(batch: WholeBatch): Generator<string> {
 
 /** Returns the JSON before and after a batch's changes. */
 export function batchFrame(batch: WholeBatch): readonly [string, string] {
-  const { revision, merged, reset } = batch
+  const { revision, merged, reset, part } = batch
+  const marks = part === undefined ? '' : `,"first":${part.first},"last":${part.last}`
   const position = JSON.stringify(formatPosition(batch))
-  return [`{"revision":${revision},"changes":[`, `],"merged":${merged},"reset":${reset},"position":${position}}`]
+  return [
+    `{"revision":${revision},"changes":[`,
+    `],"merged":${merged},"reset":${reset},"position":${position}${marks}}`,
+  ]
 }
 
 export function liveJson({ status, value }: EncodedLiveResult): string {

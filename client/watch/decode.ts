@@ -26,7 +26,14 @@ export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
   const changes = isShared
     ? decodeOnce(batch).map(copyChange)
     : batch.changes.map((change) => withJson(decodeChange(change)))
-  return withJson({ revision: BigInt(revision), changes, merged, reset, position: formatPosition(batch) })
+  return withJson({
+    revision: BigInt(revision),
+    changes,
+    merged,
+    reset,
+    position: formatPosition(batch),
+    ...batch.part,
+  })
 }
 
 function decodeOnce(batch: WholeBatch): readonly WatchChange[] {

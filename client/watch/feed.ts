@@ -52,6 +52,8 @@ interface ActiveWatch {
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
   rejections: number
+  /** Whether the current server has been asked to pause the watch. */
+  isPaused: boolean
 }
 
 export type Feed = ReturnType<typeof openFeed>
@@ -243,6 +245,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       credit(watch)
       watch.consumer.interrupted(reason)
       begins.add(id)
+      watch.isPaused = false
       watch.idleSince = Number.POSITIVE_INFINITY
     }
     closeStream()
@@ -313,10 +316,21 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     /** Starts serving the watch. Returns an id for removing it. */
     add(consumer: FeedConsumer): number {
       lastId += 1
-      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, rejections: 0 })
+      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, rejections: 0, isPaused: false })
       begins.add(lastId)
       flushSoon()
       return lastId
+    },
+
+    /**
+     * Asks the server to wait between the parts of a batch, or to continue. Parts in flight still arrive. An interruption
+     * ends the pause.
+     */
+    setPaused(id: number, isPaused: boolean): void {
+      const watch = all.get(id)
+      if (watch === undefined || watch.isPaused === isPaused) return
+      watch.isPaused = isPaused
+      line?.write({ begin: [], end: [], ...(isPaused ? { pause: id } : { resume: id }) })
     },
 
     remove(id: number): void {

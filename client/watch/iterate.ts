@@ -15,11 +15,12 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   } catch (error) {
     return { [Symbol.asyncIterator]: () => failing(error) }
   }
-  const { after, signal, previous } = options
+  const { after, signal, previous, parts } = options
   const start = {
     ...watches.startAt(parsePosition(after), signal),
     deliversEmptyFirstBatch: after !== undefined,
     previous,
+    parts,
   }
   let begun: ReturnType<typeof iterationOf> | undefined = iterationOf(watches.begin(prefix, start))
   return {

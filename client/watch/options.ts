@@ -13,6 +13,11 @@ export interface WatchOptions {
   readonly after?: bigint | number | string | undefined
   /** Whether each change includes the key's old value in its `previous` field. Defaults to false. */
   readonly previous?: boolean | undefined
+  /**
+   * Whether a large batch arrives in several parts, so that it need not fit into memory. See `WatchBatch.first` and
+   * `last`. Defaults to false.
+   */
+  readonly parts?: boolean | undefined
   /** Aborting this signal stops the watch, and the iterator throws a `cancelled` error. */
   readonly signal?: AbortSignal | undefined
 }
@@ -46,6 +51,16 @@ export interface WatchBatch<T = Value> {
   readonly merged: boolean
   /** True if the batch is a full snapshot of the prefix. Keys that are not listed do not exist. */
   readonly reset: boolean
+  /**
+   * Set only with the option `parts`. True if this part begins a batch, which replaces any unfinished batch. Only a
+   * first part can have `reset` set. A later part can change or delete a key of an earlier one.
+   */
+  readonly first?: boolean
+  /**
+   * Set only with the option `parts`. True if this part completes its batch. Until then, the changes may include partial
+   * transactions, and `revision` and `position` name the point from which the batch can be repeated.
+   */
+  readonly last?: boolean
 }
 
 /** Throws `invalid_argument` for an invalid prefix or option. */
@@ -57,8 +72,9 @@ export function checkWatch(prefix: unknown, options: WatchOptions): void {
     throw invalid(`the prefix has ${bytes} bytes, but keys have at most ${limits.keyBytesMax}`)
   }
   if (prefix.includes('\0')) throw invalid('the prefix contains U+0000, which is not allowed in keys')
-  const { after, previous = false } = options
+  const { after, previous = false, parts = false } = options
   if (typeof previous !== 'boolean') throw invalid('previous must be true or false')
+  if (typeof parts !== 'boolean') throw invalid('parts must be true or false')
   if (after === undefined || parsePosition(after) !== undefined) return
   throw invalid(`after is ${String(after)}; it must be a revision, a batch's position, or 0 to start with all entries`)
 }

@@ -2,7 +2,7 @@ import type { KeyChange, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { valueBytes } from '../session/call.ts'
 import type { Position } from './position.ts'
 
-/** A complete batch of changes. The values have not been decoded yet. */
+/** A complete batch of changes, unless `part` is set. The values have not been decoded yet. */
 export interface WholeBatch extends Position {
   /** Applying the batch yields the state as of this revision. */
   readonly revision: number
@@ -12,6 +12,8 @@ export interface WholeBatch extends Position {
   readonly reset: boolean
   /** Estimated size in memory. */
   readonly bytes: number
+  /** Set if the watch delivers parts. The public `WatchBatch` describes how the other fields then differ. */
+  readonly part?: { readonly first: boolean; readonly last: boolean }
 }
 
 /** A `WatchBatch` without the ids of its watches. */
@@ -75,6 +77,36 @@ export class BatchAssembler {
     this.#merged = false
     this.#reset = false
     this.#bytes = 0
+  }
+}
+
+/** Prepares each part of a batch for delivery, instead of collecting the parts. */
+export class PartMarker {
+  /** Whether the server has yet to send the rest of a batch. */
+  isMidBatch = false
+  /** Whether the application has an unfinished batch. Unlike `isMidBatch`, this outlasts an interruption. */
+  isUnfinished = false
+  /** Whether the latest batch is a reset. On PostgreSQL, only its first parts say so. */
+  #isReset = false
+
+  /** `known` is the position before the batch. */
+  mark({ revision, changes: sent, merged, reset, more, again }: Part, known: Position): WholeBatch {
+    const first = again || !this.isMidBatch
+    if (first) this.#isReset = reset
+    this.isMidBatch = more
+    this.isUnfinished = more
+    const changes = [...new Map(sent.map((change) => [change.key, change])).values()]
+    // An application that has cleared its copy needs another reset if this one is interrupted.
+    const resumable = this.#isReset ? 0 : known.revision
+    return {
+      revision: more ? resumable : revision,
+      cluster: known.cluster,
+      changes,
+      merged: merged && !this.#isReset,
+      reset: reset && first,
+      bytes: changes.reduce((sum, change) => sum + changeBytes(change), 0),
+      part: { first, last: !more },
+    }
   }
 }
 

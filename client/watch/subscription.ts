@@ -4,7 +4,8 @@ import { LIMITS } from '../limits.ts'
 import { type Backlog, BatchList } from './backlog.ts'
 import type { Feed, FeedConsumer } from './feed.ts'
 import type { Pacer } from './pacer.ts'
-import { BatchAssembler, type WholeBatch } from './parts.ts'
+import { packChange, UNPACKED_CHANGES_MAX } from './packed-change.ts'
+import { BatchAssembler, PartMarker, type WholeBatch } from './parts.ts'
 
 /** An application-level watch, which reads the batches of a subscription. */
 export interface Subscriber {
@@ -21,6 +22,8 @@ export interface Subscriber {
 export interface Interest {
   readonly prefix: string
   readonly previous: boolean
+  /** Whether to deliver the parts of a batch as they arrive. Such a subscription is never shared. */
+  readonly parts?: boolean | undefined
 }
 
 /**
@@ -54,6 +57,7 @@ export class Subscription implements FeedConsumer {
   readonly #feed: Feed
   readonly #pacer: Pacer
   readonly #parts = new BatchAssembler()
+  readonly #marker: PartMarker | undefined
   /** Whether to deliver the first batch even if it is empty. Undefined after the first batch. */
   #deliversEmptyFirstBatch: boolean | undefined
   /** This subscription's id in the feed. Valid only in the `served` state. */
@@ -64,11 +68,17 @@ export class Subscription implements FeedConsumer {
   /** The total bytes received as of the last backlog check, including any partly received batch. */
   #checkedBytes = 0
 
-  constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, deliversEmptyFirstBatch: boolean | undefined) {
+  constructor(
+    feed: Feed,
+    pacer: Pacer,
+    { prefix, previous, parts }: Interest,
+    deliversEmptyFirstBatch: boolean | undefined,
+  ) {
     this.#feed = feed
     this.#pacer = pacer
     this.prefix = prefix
     this.previous = previous
+    this.#marker = parts ? new PartMarker() : undefined
     this.#deliversEmptyFirstBatch = deliversEmptyFirstBatch
   }
 
@@ -88,6 +98,7 @@ export class Subscription implements FeedConsumer {
   request(): void {
     this.#isAwaited = true
     if (this.#state === 'paused') this.#serve()
+    else this.#feed.setPaused(this.#id, false)
   }
 
   /** Removes a subscriber, and cancels the server-side watch if no subscribers remain. */
@@ -97,7 +108,9 @@ export class Subscription implements FeedConsumer {
   }
 
   received(part: WatchBatch): void {
-    const batch = this.#parts.add(part, this.cluster)
+    if (this.#marker !== undefined) return this.#deliverPart(part, this.#marker)
+    const isLarge = this.#parts.changes >= UNPACKED_CHANGES_MAX
+    const batch = this.#parts.add(isLarge ? { ...part, changes: part.changes.map(packChange) } : part, this.cluster)
     if (batch !== undefined) this.#complete(batch)
     if (batch !== undefined && part.also.length > 0) {
       const first = FIRST_RECEIVERS.get(part)
@@ -114,18 +127,31 @@ export class Subscription implements FeedConsumer {
 
   interrupted(): void {
     this.#parts.clear()
+    if (this.#marker !== undefined) this.#marker.isMidBatch = false
   }
 
   end(error: DecreeError): void {
     for (const subscriber of this.subscribers) subscriber.end(error)
   }
 
-  #complete(batch: WholeBatch): void {
+  /** Cancelling the server-side watch would restart its batch, so a full backlog only makes the server wait. */
+  #deliverPart(part: WatchBatch, marker: PartMarker): void {
+    const isFull = () => [...this.subscribers].some(({ backlog }) => backlog.bytes >= LIMITS.watchBytesMax)
+    // Otherwise each reconnection would add to the backlog.
+    if (part.more && !marker.isMidBatch && isFull()) return this.#pause()
+    const isNeeded = part.more || marker.isUnfinished
+    this.#complete(marker.mark(part, { revision: this.after, cluster: this.cluster }), isNeeded)
+    if (!isFull()) return
+    if (part.more) this.#feed.setPaused(this.#id, true)
+    else this.#pause()
+  }
+
+  #complete(batch: WholeBatch, deliversEmpty = false): void {
     // After a reset, adopt the batch's revision even if it is lower than ours. We may now be connected to a different
     // cluster, whose revisions are unrelated.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
-    const isShown = batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
+    const isShown = deliversEmpty || batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
     this.#deliversEmptyFirstBatch = undefined
     if (!isShown) return
     const nowMs = performance.now()

@@ -8,6 +8,7 @@ import { LIMITS } from '../limits.ts'
 import { failure } from '../testing/connections.ts'
 import { encodeValue } from '../value.ts'
 import type { WatchBatch, WatchOptions } from './options.ts'
+import { UNPACKED_CHANGES_MAX } from './packed-change.ts'
 import { BatchAssembler } from './parts.ts'
 import { changed, FakeNodes } from './testing/fake-nodes.ts'
 
@@ -53,8 +54,8 @@ function collect(watch: AsyncIterable<WatchBatch>) {
   return { seen, ended }
 }
 
-function formatBatch({ revision, changes, merged, reset }: WatchBatch): string {
-  const marks = [...(merged ? ['merged'] : []), ...(reset ? ['reset'] : [])]
+function formatBatch({ revision, changes, merged, reset, first, last }: WatchBatch): string {
+  const marks = Object.entries({ merged, reset, first, last }).flatMap(([name, isSet]) => (isSet ? [name] : []))
   return [revision, ...changes.map(({ key, value }) => `${key}=${value}`), ...marks].join(' ')
 }
 
@@ -679,5 +680,65 @@ describe('the node that serves the watches', () => {
     expect(nodes.call.begun).toEqual(prefixes.map((prefix) => `${prefix}>1`))
     await nodes.db.close()
     for (const { ended } of watches) expect(await failure(ended)).toBeInstanceOf(DecreeError)
+  })
+})
+
+test('the packed changes of a large batch keep their values', async () => {
+  const nodes = await nodesAt('a:1')
+  const next = nodes.db.watch('k', { after: 0 })[Symbol.asyncIterator]().next()
+  await settle()
+  const many = Array.from({ length: UNPACKED_CHANGES_MAX }, (_, n) => changed(`k${n}`, '', 1))
+  nodes.call.send('k', 6, many, { reset: true, more: true })
+  nodes.call.send('k', 7, [changed('k0', null, 7), changed('k1', 'é€\0', 7, 3)], { reset: true })
+  const { changes } = (await next).value
+  expect(changes).toHaveLength(UNPACKED_CHANGES_MAX - 1)
+  expect(changes.at(-1)).toEqual({ key: 'k1', value: 'é€\0', revision: 7n, version: 3n })
+})
+
+describe('a watch in parts', () => {
+  test('marks where batches begin and end, and reports only revisions from which it can resume', async () => {
+    const { nodes, seen } = await watching('k', { after: 5, parts: true })
+    nodes.call.send('k', 6, [changed('k1', 'a', 6), changed('k1', 'b', 7)], { merged: true, more: true })
+    nodes.call.send('k', 7, [changed('k2', 'a', 1)], { reset: true, more: true, again: true })
+    nodes.call.send('k', 8, [changed('k2', null, 8)], { reset: true, more: true })
+    nodes.call.send('k', 8, [], { merged: true })
+    nodes.call.send('k', 9, [changed('k3', 'a', 9)])
+    await settle()
+    expect(seen).toEqual(['5 k1=b merged first', '0 k2=a reset first', '0 k2=null', '8 last', '9 k3=a first last'])
+  })
+
+  test.each([false, true])('repeats an interrupted batch (reset: %s)', async (reset) => {
+    const { nodes, seen } = await watching('k', { after: 5, parts: true })
+    nodes.call.send('k', 7, [changed('k', 'a', 6)], { reset, more: true })
+    nodes.call.progress(7)
+    nodes.call.end()
+    await reconnect()
+    expect(nodes.call.begun).toEqual([reset ? 'k>0' : 'k>5'])
+    nodes.call.send('k', 5, [], { reset })
+    await settle()
+    expect(seen.slice(1)).toEqual([reset ? '5 reset first last' : '5 first last'])
+  })
+
+  test('makes the server wait for a slow application, and buffers nothing more after an interruption', async () => {
+    const nodes = await nodesAt('a:1')
+    const watch = nodes.db.watch('k', { after: 0, parts: true })[Symbol.asyncIterator]()
+    await settle()
+    const fill = () => nodes.call.send('k', 6, [changed('k', 'x'.repeat(LIMITS.watchBytesMax), 6)], { more: true })
+    fill()
+    await watch.next()
+    const next = watch.next()
+    expect(nodes.call.requests.slice(1)).toMatchObject([{ pause: 1 }, { resume: 1 }])
+    fill()
+    await next
+    fill()
+    nodes.call.end()
+    await reconnect()
+    fill()
+    expect(nodes.call.isOver).toBe(true)
+    expect((await watch.next()).value.first).toBe(false)
+    const repeated = watch.next()
+    await settle()
+    fill()
+    expect((await repeated).value.first).toBe(true)
   })
 })

@@ -18,6 +18,8 @@ export interface WatchStart {
   readonly deliversEmptyFirstBatch: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
   readonly previous?: boolean | undefined
+  /** See `WatchOptions.parts`. */
+  readonly parts?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -55,11 +57,12 @@ export class Watches {
   }
 
   /** Starts a watch. The caller must end it. */
-  begin(prefix: string, { after, cluster, deliversEmptyFirstBatch, signal, previous = false }: WatchStart): Watching {
+  begin(prefix: string, start: WatchStart): Watching {
+    const { after, cluster, deliversEmptyFirstBatch, signal, previous = false, parts } = start
     const watching: Watching = new Watching(
       this.feed,
       this.#pacer,
-      { prefix, previous },
+      { prefix, previous, parts },
       deliversEmptyFirstBatch,
       () => {
         forget?.()

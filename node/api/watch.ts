@@ -151,12 +151,16 @@ function* processRequest(
   const begins: Begin[] = []
   const ends: number[] = []
   let wantsProgress = false
+  let paused: number | undefined
+  let resumed: number | undefined
   try {
     const reader = readerOf(message)
     while (reader.pos < message.length) {
       const tag = reader.uint32()
       if (tag === WatchRequestTag.begin) begins.push(readBegin(reader, reader.partEnd(message.length)))
       else if (tag === WatchRequestTag.progress) wantsProgress = reader.bool()
+      else if (tag === WatchRequestTag.pause) paused = reader.count()
+      else if (tag === WatchRequestTag.resume) resumed = reader.count()
       else if (tag === WatchRequestTag.endUnpacked) ends.push(reader.count())
       else if (tag === WatchRequestTag.end) {
         const end = reader.partEnd(message.length)
@@ -194,6 +198,8 @@ function* processRequest(
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
     yield
   }
+  if (paused !== undefined) stream.setPaused(paused, true)
+  if (resumed !== undefined) stream.setPaused(resumed, false)
   if (wantsProgress) stream.requestProgress()
   return null
 }

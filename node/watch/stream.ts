@@ -54,6 +54,10 @@ export interface StreamHub<W> {
 interface OpenWatch<W> {
   readonly id: number
   readonly watch: W | StreamedQuery
+  readonly wake: () => void
+  isPaused: boolean
+  /** Whether the client has been sent only some parts of a batch. */
+  isMidBatch: boolean
 }
 
 /** Multiplexes all the watches of one streaming call onto its response stream. */
@@ -99,7 +103,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
       this.#ready.add(open)
       if (this.hasRoom) this.#work.add(this.#slice)
     }
-    const open: OpenWatch<W> = { id, watch: begin(wake) }
+    const open: OpenWatch<W> = { id, watch: begin(wake), wake, isPaused: false, isMidBatch: false }
     this.#open.set(id, open)
     wake()
   }
@@ -111,6 +115,14 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (this.#isClosed) return
     if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.reject('the client is not reading its responses.')
     this.#send([encodeRejection(id, why)])
+  }
+
+  /** Holds back the further parts of a watch's batches, or releases them. See `WatchRequest.pause` in store.proto. */
+  setPaused(id: number, isPaused: boolean): void {
+    const open = this.#open.get(id)
+    if (open === undefined) return
+    open.isPaused = isPaused
+    if (!isPaused) open.wake()
   }
 
   remove(id: number): void {
@@ -207,6 +219,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    */
   #read(open: OpenWatch<W>): EncodedBatches | null {
     this.#ready.delete(open)
+    if (open.isPaused && open.isMidBatch) return null
     const progress = open.watch.read(this.#hub.options.responseBytes)
     if (progress === 'idle') return null
     if (progress === 'waiting') {
@@ -216,7 +229,9 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     }
     // Requeue at the back, so that every watch gets its turn.
     this.#ready.add(open)
-    return progress === 'later' ? null : progress
+    if (progress === 'later') return null
+    open.isMidBatch = progress.more
+    return progress
   }
 
   #sendParts(parts: readonly Part[], revision: number): void {

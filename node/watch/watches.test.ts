@@ -172,7 +172,7 @@ test('changes made during the row scan are appended to the same batch', async ()
 })
 
 test('the rows are scanned again if too much changed during the first scan', async () => {
-  const node = await TestNode.open({ rowsAtOnce: 2, keyBytesMax: 1 })
+  const node = await TestNode.open({ rowsAtOnce: 2, keyBytesMax: 1, keptBytesMax: 1 })
   node.write({ a: '1', b: '1', c: '1', d: '1', e: '1', f: '1' })
   const client = new TestClient(node).watch('', 0)
   node.turn()
@@ -182,12 +182,44 @@ test('the rows are scanned again if too much changed during the first scan', asy
   expect(client.takeBatches()).toEqual([
     '1 reset more: a=1 b=1',
     '1 reset more: c=1 d=1',
-    '1 reset more: e=1 f=3',
+    '1 reset more: e=1',
     '4 reset more: a=2 -b',
     '4 reset more: c=4',
     '4 reset more: f=3',
     '4 reset:',
   ])
+})
+
+test.each([0, 1])('a watch after revision %i catches up although each read outlasts the decrees', async (after) => {
+  const node = await TestNode.open({ rowsAtOnce: 4, keyBytesMax: 4_000, keptBytesMax: 1_000, unreadBytesMax: 1 })
+  const keys = Array.from({ length: 100 }, (_, n) => `a/${100 + n}`)
+  node.write({ other: 'x' }, Object.fromEntries(keys.map((key) => [key, 'x'])))
+  const expected = new Map(keys.map((key) => [key, node.revision]))
+  const client = new TestClient(node).watch('a/', after)
+  const parts = () => client.responses.flatMap(({ batches }) => batches)
+  for (let round = 0; parts().every(({ more }) => more); round += 1) {
+    expect(round).toBeLessThan(50)
+    const [changed, appended] = [keys[(round * 37) % 100]!, `a/${200 + round}`]
+    node.write({ [changed]: 'y', [appended]: 'y' })
+    expected.set(changed, node.revision).set(appended, node.revision)
+    for (let n = 0; n < 20; n += 1) node.write({ [`other/${n}`]: 'x' })
+    client.readOnce()
+    node.runPendingWork()
+  }
+  const received = parts().flatMap(({ changes }) => changes)
+  expect(new Map(received.map(({ key, revision }) => [key, revision]))).toEqual(expected)
+})
+
+test('a paused watch waits within its batch, without delaying the other watches', async () => {
+  const node = await TestNode.open({ rowsAtOnce: 2 })
+  node.write({ a: '1', b: '1', c: '1' })
+  const client = new TestClient(node).watch('', 0).watch('a', null, 2)
+  client.stream.setPaused(1, true)
+  expect(client.takeBatches()).toEqual(['1 reset more: a=1 b=1', '1:'])
+  node.write({ a: '2' })
+  expect(client.takeBatches()).toEqual(['2: a=2'])
+  client.stream.setPaused(1, false)
+  expect(client.takeBatches()).toEqual(['1 reset more: c=1', '2 reset: a=2'])
 })
 
 test('a slow client gets the latest states instead of each transaction', async () => {

@@ -28,7 +28,10 @@ export interface WatchesHost {
 }
 
 /** A streaming call that the server has accepted. Its methods manage the call's watches. */
-export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'reject' | 'requestProgress'>
+export type ServedCall = Pick<
+  WatchStream,
+  'size' | 'has' | 'remove' | 'deny' | 'reject' | 'requestProgress' | 'setPaused'
+>
 
 /** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */
 export interface WatchService {

@@ -11,6 +11,7 @@ import { findEnd } from '../../client/admin/backup/periods.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { WatchStream } from '../../node/watch/stream.ts'
 import { Watches } from '../../node/watch/watches.ts'
 import { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { startWriter } from '../support/backup-writer.ts'
@@ -321,4 +322,25 @@ it('an approximate state needs consent, unless the requested keys did not change
     expect(await use('--yes')).toMatchObject({ status: 0, stderr: expect.stringContaining('recorded as one') })
   }
   expect((await list(directory)).periods).toMatchObject([{ kind: 'exact' }, { kind: 'approximate' }, { kind: 'exact' }])
+})
+
+it('a large batch waits for a slow directory', async () => {
+  const other = await startWithFrontends()
+  onTestFinished(() => other.stop())
+  await other.db.put('a', 0)
+  const file = join(newDirectory(), backupName(FIRST_MS))
+  const made = await other.admin.backup(file)
+  const setPaused = vi.spyOn(WatchStream.prototype, 'setPaused')
+  onTestFinished(() => setPaused.mockRestore())
+  const recorder = await ChangeRecorder.open(accessTo(other.address), async () => {
+    await waitFor('the pause', () => setPaused.mock.calls.length > 0)
+  })
+  onTestFinished(() => recorder.close())
+  await recorder.retain()
+  // These values exceed the node's memory for decrees, so they arrive as one batch.
+  for (let n = 0; n < 40; n += 1) await other.db.put(`large/${n}`, 'x'.repeat(500_000))
+  recorder.record(`${file}.changes-1`, { ...made, timeMs: made.time.getTime() })
+  await recorder.finish()
+  expect(recorder.failure).toBeUndefined()
+  expect(statSync(`${file}.changes-1.open`).size).toBeGreaterThan(40 * 500_000)
 })

@@ -118,6 +118,18 @@ it("resumes from a position, and resets after another cluster's position or an u
   }
 })
 
+it('sends a listing in parts, and advances the id only with the last one', async () => {
+  const payload = { program: 'for n in range(1500) { put $"parts/{n}" n; }' }
+  await node.app.inject({ method: 'POST', url: '/v1/run', payload })
+  const revision = await put('parts/last', 'x')
+  const follower = await WatchClient.open('?prefix=parts/&after=0&parts')
+  const [first, last] = await follower.waitForEvents(2)
+  follower.end()
+  expect(first).toMatch(/^id: 0\n.*"reset":true,"position":"0","first":true,"last":false}$/)
+  expect(last).toMatch(new RegExp(`^id: ${revision}\n.*"reset":false,.*"first":false,"last":true}$`))
+  expect(follower.text.match(/"key"/g)).toHaveLength(1_501)
+})
+
 it('sends heartbeat comments while idle, and stays open', async () => {
   const { app, stop } = await startHttpNode({}, { heartbeatMs: 1_500, unreadMs: 1_000 })
   try {

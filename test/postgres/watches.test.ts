@@ -68,6 +68,21 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     expect(await firstBatch(second, position)).toMatchObject({ reset: false, changes: [{ key: 'k' }] })
   })
 
+  test('a listing arrives in parts', async () => {
+    const { db } = await open('parts')
+    await db.run('for n in range(1500) { put $"k{n}" n; }')
+    const parts = []
+    for await (const part of db.watch('k', { after: 0, parts: true })) {
+      parts.push(part)
+      if (part.last) break
+    }
+    expect(parts).toMatchObject([
+      { first: true, reset: true, revision: 0n, changes: { length: 1_000 } },
+      { first: false, reset: false, revision: 0n, changes: { length: 500 } },
+      { first: false, reset: false, last: true },
+    ])
+  })
+
   test('watches of the same prefix receive one copy of a change', async () => {
     const { db, engine } = await open('crowd')
     const responses = await watchAll(engine, ['k', 'k', 'k'])

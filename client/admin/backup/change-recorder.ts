@@ -18,6 +18,8 @@ import { ChangeWriter, type CheckSpace, type Coverage, type Origin, timeCoveredB
 /** Changes are written at this interval or when they reach `FLUSH_BYTES`, unless a write is still in progress. */
 const FLUSH_MS = 500
 const FLUSH_BYTES = 1024 * 1024
+/** Above this backlog, a large batch waits for the disk. */
+const PAUSE_BYTES = 4 * 1024 * 1024
 /** The recorder fails if this much is waiting for a slow disk. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024
 /** A file should be replaced once it has this size. */
@@ -150,6 +152,7 @@ export class ChangeRecorder implements FeedConsumer {
     if (!more) this.progressed(revision)
     this.#coveredMs = Math.max(this.#coveredMs, timeCoveredBy(part))
     if (this.#pendingBytes >= FLUSH_BYTES && this.#writing === undefined) this.#flush()
+    if (more && this.#pendingBytes >= PAUSE_BYTES) this.#feed.setPaused(this.#watch, true)
     if (this.#pendingBytes > PENDING_BYTES_MAX) this.end(new Gap('the directory is too slow for the changes'))
   }
 
@@ -227,6 +230,7 @@ export class ChangeRecorder implements FeedConsumer {
     const bytes = this.#pendingBytes
     this.#pending = []
     this.#pendingBytes = 0
+    this.#feed.setPaused(this.#watch, false)
     this.#enqueue(async (file) => {
       if (this.#hasWriteFailed) return
       await this.#checkSpace?.(bytes)
@@ -245,7 +249,9 @@ export class ChangeRecorder implements FeedConsumer {
         // Each retry uses a new file. Omit its name, so that the failure is recognized as a repetition.
         this.end(invalid(`a change file in ${dirname(file.path)} cannot be written: ${systemReason(error)}`))
       })
-      if (this.#writing === writing) this.#writing = undefined
+      if (this.#writing !== writing) return
+      this.#writing = undefined
+      if (this.#pendingBytes >= FLUSH_BYTES) this.#flush()
     })
     this.#writing = writing
   }

@@ -4,10 +4,13 @@ import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 
+type Options = SharedOptions & { readonly after?: Position; readonly parts?: boolean }
+
 export function addWatchCommand(define: Define, streams: Streams): void {
   const description = 'prints the changes to the keys that start with PREFIX, or to all keys, until Ctrl-C'
-  define<SharedOptions & { readonly after?: Position }>('watch [prefix]', description, async (given, [prefix = '']) => {
-    const watch = { prefix: checkArgument(prefix, 'the prefix'), after: given.after, json: given.json ?? false }
+  define<Options>('watch [prefix]', description, async (given, [prefix = '']) => {
+    const { after, parts, json = false } = given
+    const watch = { prefix: checkArgument(prefix, 'the prefix'), after, parts, json }
     // Loaded lazily, so that other commands start faster.
     const { watchChanges } = await import('./watch.ts')
     const interrupt = new AbortController()
@@ -21,11 +24,13 @@ export function addWatchCommand(define: Define, streams: Streams): void {
     const status = await watchChanges(watch, connectAndListen, streams, interrupt.signal)
     process.off('SIGINT', stop)
     return status
-  }).option(
-    '--after <position>',
-    'start with the changes after this position or revision; 0 starts with all entries',
-    parseAfter,
-  )
+  })
+    .option(
+      '--after <position>',
+      'start with the changes after this position or revision; 0 starts with all entries',
+      parseAfter,
+    )
+    .option('--parts', 'print a large batch in parts, instead of collecting it in memory')
 }
 
 function parseAfter(text: string): Position {

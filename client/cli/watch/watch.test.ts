@@ -113,6 +113,13 @@ describe('client watch', () => {
     expect(stdout).not.toMatch(/[\u009b\u202e]/)
   })
 
+  test('--parts prints where a batch begins and ends', async () => {
+    const listing = [true, false].map((more) => batch(7, [changed(`${more}`, FLOAT, 6)], { reset: true, more }))
+    const { output, stop } = start((await serving(listing)).server, { after: { revision: 0 }, parts: true })
+    await vi.waitFor(() => expect(output.stdout).toContain('complete'))
+    expect((await stop()).stdout).toBe('all entries:\n6 "true": 4.0\n6 "false": 4.0\ncomplete at revision 7\n')
+  })
+
   test('--json prints a line for each batch, with exact numbers', async () => {
     const { server, requests } = await serving(BATCHES)
     const { output, stop } = start(server, { after: { revision: 5 }, json: true })

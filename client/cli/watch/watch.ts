@@ -18,13 +18,15 @@ export interface WatchCommand {
   readonly prefix: string
   /** Print the changes after this position. See `WatchOptions.after`. */
   readonly after: Position | undefined
+  /** See `WatchOptions.parts`. */
+  readonly parts?: boolean | undefined
   /** Whether to print each batch as one line of JSON. */
   readonly json: boolean
 }
 
 /** Prints changes to the keys under `prefix` until `signal` fires. Returns the exit status. */
 export async function watchChanges(
-  { prefix, after, json }: WatchCommand,
+  { prefix, after, parts, json }: WatchCommand,
   connect: () => Promise<ClusterConnection>,
   { stdout, stderr }: Streams,
   signal: AbortSignal,
@@ -44,7 +46,7 @@ export async function watchChanges(
     outage = createOutageReporter(examine, (sentence) => void stderr.write(`${sentence}\n`))
     const watches = new Watches(session, outage)
     const start = watches.startAt(after, signal)
-    const watching = watches.begin(prefix, { ...start, deliversEmptyFirstBatch: after !== undefined })
+    const watching = watches.begin(prefix, { ...start, parts, deliversEmptyFirstBatch: after !== undefined })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
       for (const chunk of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(chunk)
     }
@@ -60,12 +62,16 @@ export async function watchChanges(
 
 /**
  * Yields one line per change. If the batch lists all entries (`reset`) or combines several revisions (`merged`), first
- * yields a heading that says how many lines follow.
+ * yields a heading that says how many lines follow. A batch in several parts has a heading and a closing line.
  */
-function* batchText({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
-  if (reset) yield `all entries at revision ${revision}: ${changes.length}\n`
+function* batchText({ revision, changes, merged, reset, part }: WholeBatch): Generator<string> {
+  const { first = true, last = true } = part ?? {}
+  if (!first || !last) {
+    if (first) yield reset ? 'all entries:\n' : `changes after revision ${revision}:\n`
+  } else if (reset) yield `all entries at revision ${revision}: ${changes.length}\n`
   else if (merged) yield `${countText(changes.length, 'merged change')} up to revision ${revision}:\n`
   for (const change of changes) yield `${changeText(change)}\n`
+  if (last && !first) yield `complete at revision ${revision}\n`
 }
 
 function* batchLine(batch: WholeBatch): Generator<string> {

@@ -124,20 +124,26 @@ export const DRY_RUN_RESULT = object(
 /** The data of a watch event. */
 export const CHANGES = {
   $id: 'Changes',
-  ...object({
-    revision: { ...REVISION, description: 'Applying the changes produces the state as of this revision.' },
-    changes: {
-      type: 'array',
-      description: 'At most one for each key.',
-      items: object(
-        { key: TEXT, value: { description: 'Null if the key was deleted.' }, version: VERSION, revision: REVISION },
-        { previous: { description: 'The replaced value, if requested. Null for a new key, and absent if unknown.' } },
-      ),
+  ...object(
+    {
+      revision: { ...REVISION, description: 'Applying the changes produces the state as of this revision.' },
+      changes: {
+        type: 'array',
+        description: 'At most one for each key.',
+        items: object(
+          { key: TEXT, value: { description: 'Null if the key was deleted.' }, version: VERSION, revision: REVISION },
+          { previous: { description: 'The replaced value, if requested. Null for a new key, and absent if unknown.' } },
+        ),
+      },
+      merged: { ...BOOLEAN, description: 'The latest states of keys that several transactions have changed.' },
+      reset: { ...BOOLEAN, description: 'All entries with the prefix. Other keys do not exist.' },
+      position: { ...TEXT, description: 'Names the revision and its cluster. Pass it as `after` to resume.' },
     },
-    merged: { ...BOOLEAN, description: 'The latest states of keys that several transactions have changed.' },
-    reset: { ...BOOLEAN, description: 'All entries with the prefix. Other keys do not exist.' },
-    position: { ...TEXT, description: 'Names the revision and its cluster. Pass it as `after` to resume.' },
-  }),
+    {
+      first: { ...BOOLEAN, description: 'With `parts`: this part begins a batch, which replaces any unfinished one.' },
+      last: { ...BOOLEAN, description: 'With `parts`: this part completes its batch.' },
+    },
+  ),
 } as const
 
 export const PROBLEM = {

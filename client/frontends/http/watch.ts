@@ -1,5 +1,7 @@
+import { DecreeError } from '../../errors.ts'
 import { within } from '../../session/deadline.ts'
 import { checkWatch } from '../../watch/options.ts'
+import { UNPACKED_CHANGES_MAX } from '../../watch/packed-change.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { formatPosition, POSITION, type Position, parsePosition } from '../../watch/position.ts'
 import type { Watching } from '../../watch/watching.ts'
@@ -34,6 +36,11 @@ const SCHEMA = {
       enum: ['', 'true', 'false'],
       description: 'Changes include the values that they replace, as `previous`.',
     },
+    parts: {
+      type: 'string',
+      enum: ['', 'true', 'false'],
+      description: 'A large batch arrives as several events, and can have any size.',
+    },
     lastEventId: text('The same as the header `Last-Event-ID`, for clients that cannot send it.'),
   }),
   headers: optionalFields({
@@ -59,12 +66,13 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams
     // Applications may parse an id as a number, and nodes up to 0.7.0 reject any other id.
     const { ids = after?.cluster === undefined ? 'revision' : 'position' } = request.query
     const previous = (request.query.previous ?? 'false') !== 'false'
+    const parts = (request.query.parts ?? 'false') !== 'false'
     checkWatch(prefix, { after: given === undefined ? undefined : String(given) })
     const signal = disconnectSignal(reply)
     await sessions.withStream(tokenOf(request), ({ watches }) =>
       streams.serve(reply, () => {
         const start = watches.startAt(after, signal)
-        const watching = watches.begin(prefix, { ...start, deliversEmptyFirstBatch: true, previous })
+        const watching = watches.begin(prefix, { ...start, deliversEmptyFirstBatch: true, previous, parts })
         return eventsOf(watching, limits.watchOpenMs, ids)
       }),
     )
@@ -73,6 +81,12 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams
 
 /** The heap that a change or a batch takes in addition to its `bytes`. */
 const OBJECT_BYTES = 300
+const PACKED_BYTES = 100
+
+function overheadBytes(changes: number): number {
+  const unpacked = Math.min(changes, UNPACKED_CHANGES_MAX)
+  return unpacked * OBJECT_BYTES + (changes - unpacked) * PACKED_BYTES
+}
 
 function eventsOf(watching: Watching, openMs: number, ids: string): EventSource {
   let sending: { readonly batch: WholeBatch; readonly chunks: Iterator<Chunk, undefined> } | undefined
@@ -83,7 +97,8 @@ function eventsOf(watching: Watching, openMs: number, ids: string): EventSource 
     if (batch === undefined) return
     const id = ids === 'position' ? formatPosition(batch) : String(batch.revision)
     // An `id` line alone fires no event in the client, but sets the revision from which the client resumes.
-    const isEmpty = isFirst && batch.changes.length === 0 && !batch.reset
+    // A client that receives parts needs the event, because it may have an unfinished batch from its last connection.
+    const isEmpty = isFirst && batch.changes.length === 0 && !batch.reset && batch.part === undefined
     sending = { batch, chunks: isEmpty ? [`id: ${id}\n\n`].values() : batchEvent(batch, id) }
   }
   const take = () => sending?.chunks.next().value
@@ -101,14 +116,17 @@ function eventsOf(watching: Watching, openMs: number, ids: string): EventSource 
     held() {
       const { subscription, backlog } = watching
       const { incomplete } = subscription
-      const objects = backlog.count + backlog.changes + incomplete.changes
+      const overhead = backlog.count * OBJECT_BYTES + overheadBytes(backlog.changes) + overheadBytes(incomplete.changes)
       const { changes = [], bytes = 0 } = sending?.batch ?? {}
       return [
-        [subscription, backlog.bytes + incomplete.bytes + objects * OBJECT_BYTES],
-        [changes, bytes + changes.length * OBJECT_BYTES],
+        [subscription, backlog.bytes + incomplete.bytes + overhead],
+        [changes, bytes + overheadBytes(changes.length)],
       ]
     },
-    stop: (error) => watching.end(error),
+    stop(error) {
+      if (error?.code !== 'limit_exceeded') return watching.end(error)
+      watching.end(new DecreeError(error.code, `${error.message}; use the parameter "parts" for large batches`))
+    },
   }
 }
 
