@@ -61,6 +61,18 @@ class WatchClient {
   }
 }
 
+/**
+ * Also waits until watches can see the write. A leader responds once a decree is chosen, and merges the decree later, so
+ * a new watch's first batch can precede an acknowledged write.
+ */
+async function putAndMerge(key: string, value: string): Promise<number> {
+  const revision = await put(key, value)
+  const follower = await WatchClient.open(`?prefix=${key}&after=0`)
+  await waitFor('the merge', () => follower.text.includes(`"revision":${revision}}`))
+  follower.end()
+  return revision
+}
+
 it('streams changes under a prefix, starting at the current revision', async () => {
   const before = await put('w/a', 'old')
   const follower = await WatchClient.open('?prefix=w/')
@@ -105,7 +117,7 @@ it("resumes from a position, and resets after another cluster's position or an u
   }
   const before = await put('p/a', '1')
   const { id } = await firstEvent('ids=position')
-  const revision = await put('p/b', '2')
+  const revision = await putAndMerge('p/b', '2')
   const position = id.replace(`${before}@`, `${revision}@`)
   const all = [{ key: 'p/a' }, { key: 'p/b' }]
   for (const [after, expected] of [
@@ -121,7 +133,7 @@ it("resumes from a position, and resets after another cluster's position or an u
 it('sends a listing in parts, and advances the id only with the last one', async () => {
   const payload = { program: 'for n in range(1500) { put $"parts/{n}" n; }' }
   await node.app.inject({ method: 'POST', url: '/v1/run', payload })
-  const revision = await put('parts/last', 'x')
+  const revision = await putAndMerge('parts/last', 'x')
   const follower = await WatchClient.open('?prefix=parts/&after=0&parts')
   const [first, last] = await follower.waitForEvents(2)
   follower.end()
