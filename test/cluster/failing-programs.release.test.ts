@@ -57,8 +57,7 @@ it.each(['a rotating cluster', 'a gateway'])('%s reports each failed call, and n
   await deploy()
   await acrossRotation(async () => {
     await using fresh = await connect({ servers })
-    // With more concurrent calls, a busy machine can be overloaded, which the metrics must report.
-    await Promise.all([deploy(), ...Array.from({ length: 2 }, () => fresh.call('sales.add', { text: '1' }))])
+    await Promise.all([deploy(), ...Array.from({ length: 20 }, () => fresh.call('sales.add', { text: '1' }))])
   })
   const failed = /^decree_(transactions_total\{outcome="(?!committed|redirected)|program_failures_total).* [1-9].*/gm
   expect((await scrape()).join('').match(failed)).toBeNull()

@@ -18,12 +18,19 @@ function decreeAfter(cluster: LoneCluster, ms: number): void {
   cluster.decree()
 }
 
+/** Commits `count` requests in `ms`, often enough for the leader to trust that pace. */
+function measure(cluster: LoneCluster, count: number, ms: number): void {
+  for (const name of ['a', 'b', 'c']) {
+    sendMany(cluster, name, count)
+    decreeAfter(cluster, ms)
+  }
+}
+
 describe('admission control by deadline', () => {
   test('immediately rejects a request that would miss its deadline, with a retry delay and no effect', () => {
     const cluster = new LoneCluster().lead()
-    sendMany(cluster, 'first', 100)
-    decreeAfter(cluster, 200)
-    // The first 100 requests took 200 ms, so the leader now estimates 2 ms per request.
+    measure(cluster, 100, 200)
+    // Every 100 requests took 200 ms, so the leader now estimates 2 ms per request.
     const second = sendMany(cluster, 'second', 100)
     const rejected = cluster.run('ls', 1, 'append k y', { deadlineMs: cluster.nowMs + 399 })
     const taken = cluster.run('lt', 1, 'append k z', { deadlineMs: cluster.nowMs + 400 })
@@ -35,7 +42,7 @@ describe('admission control by deadline', () => {
     })
     decreeAfter(cluster, 1)
     expect(typesOf([...second.slice(0, 1), taken])).toEqual([['committed'], ['committed']])
-    expect(cluster.view.get('k')?.value).toBe(`${'x'.repeat(200)}z`)
+    expect(cluster.view.get('k')?.value).toBe(`${'x'.repeat(400)}z`)
     const again = cluster.run('ls', 1, 'append k y')
     decreeAfter(cluster, 1)
     expect(typesOf([again])).toEqual([['committed']])
@@ -43,26 +50,23 @@ describe('admission control by deadline', () => {
 
   test('admits a request when idle, however slow earlier requests were', () => {
     const cluster = new LoneCluster().lead()
-    sendMany(cluster, 'first', 3)
-    decreeAfter(cluster, 30_000)
+    measure(cluster, 3, 30_000)
     const only = cluster.run('l1', 1, 'append k y', { deadlineMs: cluster.nowMs + 50 })
     const next = cluster.run('l2', 1, 'append k y', { deadlineMs: cluster.nowMs + 50 })
     decreeAfter(cluster, 1)
     expect(typesOf([only, next])).toEqual([['committed'], ['overloaded']])
   })
 
-  test('admits many requests after a single slow one, because they can share a decree', () => {
+  test('admits many requests after slow single ones, because they can share a decree', () => {
     const cluster = new LoneCluster().lead()
-    sendMany(cluster, 'first', 1)
-    decreeAfter(cluster, 300)
+    measure(cluster, 1, 300)
     const many = sendMany(cluster, 'many', 2_000, 700)
     expect(typesOf(many).flat()).toEqual([])
   })
 
   test('discards its latency estimate at the start of a term', () => {
     const cluster = new LoneCluster().lead()
-    sendMany(cluster, 'first', 100)
-    decreeAfter(cluster, 30_000)
+    measure(cluster, 100, 30_000)
     cluster.reelect(true)
     expect(typesOf(sendMany(cluster, 'second', 100, 50)).flat()).toEqual([])
   })
@@ -71,12 +75,14 @@ describe('admission control by deadline', () => {
     const cluster = new LoneCluster().lead()
     const reads = (): readonly Sent[] =>
       Array.from({ length: 50 }, () => cluster.run('', 1, 'get k', { deadlineMs: cluster.nowMs + 500 }))
-    const first = reads()
-    const round = cluster.startRound()
-    cluster.nowMs += 500
-    cluster.executor.expire(cluster.nowMs)
-    cluster.executor.confirmed(round)
-    expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
+    for (let n = 0; n < 3; n += 1) {
+      const first = reads()
+      const round = cluster.startRound()
+      cluster.nowMs += 500
+      cluster.executor.expire(cluster.nowMs)
+      cluster.executor.confirmed(round)
+      expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
+    }
     // The leader now estimates 10 ms per read. It rejects the last 24 of the next 50 reads, because they would wait
     // longer than 250 ms (half of their timeout).
     expect(typesOf(reads()).filter(([type]) => type === 'overloaded')).toHaveLength(24)
@@ -87,8 +93,8 @@ describe('admission control by queueing delay', () => {
   /** Returns a leader with about two dozen queued requests. It completes roughly two requests every 40 ms. */
   function backloggedLeader(waitMsMax: number): LoneCluster {
     const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
-    sendMany(cluster, 'first', 31)
-    for (let n = 0; n < 3; n += 1) {
+    sendMany(cluster, 'first', 43)
+    for (let n = 0; n < 9; n += 1) {
       cluster.executor.turn(cluster.nowMs)
       decreeAfter(cluster, 40)
     }
@@ -104,12 +110,12 @@ describe('admission control by queueing delay', () => {
 
   test("does not reject a request because of another session's backlog", () => {
     const cluster = new LoneCluster({ waitMsMax: 100, turnMsMax: 1 }).lead()
-    for (let number = 1; number <= 20; number += 1) cluster.run('l1', number, 'append k x', { deadlineMs: 60_000 })
-    for (let n = 0; n < 4; n += 1) {
+    for (let number = 1; number <= 26; number += 1) cluster.run('l1', number, 'append k x', { deadlineMs: 60_000 })
+    for (let n = 0; n < 10; n += 1) {
       cluster.executor.turn(cluster.nowMs)
       decreeAfter(cluster, 40)
     }
-    const own = cluster.run('l1', 21, 'append k x', { deadlineMs: 60_000 })
+    const own = cluster.run('l1', 27, 'append k x', { deadlineMs: 60_000 })
     const other = cluster.run('l2', 1, 'append k y', { deadlineMs: 60_000 })
     expect(typesOf([own, other])).toEqual([['overloaded'], []])
     for (let n = 0; n < 3; n += 1) {
@@ -136,8 +142,7 @@ describe('a renewal is admitted', () => {
 
   test('even if other requests would miss the same deadline', () => {
     const cluster = new LoneCluster().lead()
-    sendMany(cluster, 'first', 100)
-    decreeAfter(cluster, 200)
+    measure(cluster, 100, 200)
     sendMany(cluster, 'second', 100)
     const deadlineMs = cluster.nowMs + 300
     const sent = [

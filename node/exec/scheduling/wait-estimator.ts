@@ -3,13 +3,14 @@
  * responses.
  *
  * A sudden burst of requests adds little waiting time, because the requests are batched. To avoid overestimating, we
- * cap the queue length at its peak from the previous measurement period.
+ * cap the queue length at its peak in the measured period.
+ *
+ * A pause, such as a garbage collection, makes one period look very slow. Like CoDel, we therefore use the lowest of
+ * several recent estimates, so that only a persistent delay counts.
  */
 export class WaitEstimator {
-  /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */
-  #msPerResponse = 0
-  /** The peak number of concurrent requests in the previous measurement period. */
-  #lastPeak = 0
+  /** The latest periods, oldest first: the average interval between responses, and the peak of concurrent requests. */
+  readonly #periods = Array.from({ length: PERIODS }, () => ({ msPerResponse: 0, peak: 0 }))
   /** Counters for the current measurement period. */
   #ms = 0
   #responded = 0
@@ -34,8 +35,8 @@ export class WaitEstimator {
     this.#responded += count
     this.#peak = Math.max(this.#peak, count + underWay)
     if (this.#ms < PERIOD_MS) return
-    this.#msPerResponse = this.#ms / this.#responded
-    this.#lastPeak = this.#peak
+    this.#periods.shift()
+    this.#periods.push({ msPerResponse: this.#ms / this.#responded, peak: this.#peak })
     this.#ms = 0
     this.#responded = 0
     this.#peak = 0
@@ -43,7 +44,9 @@ export class WaitEstimator {
 
   /** Returns the expected time to answer the given number of requests, in ms; 0 if unknown. */
   expectedMs(requests: number): number {
-    return Math.min(requests, this.#lastPeak) * this.#msPerResponse
+    let ms = Number.POSITIVE_INFINITY
+    for (const { msPerResponse, peak } of this.#periods) ms = Math.min(ms, Math.min(requests, peak) * msPerResponse)
+    return ms
   }
 }
 
@@ -52,6 +55,8 @@ export class WaitEstimator {
  * can be one tick out of date, and responses come in bursts because one decree answers many requests.
  */
 const PERIOD_MS = 100
+/** A delay must last for this many periods. A pause can also slow down the period after its own. */
+const PERIODS = 3
 
 /** A past stall says little about future waits, so we cap each measured gap between responses at this value. */
 const STALL_MS_MAX = 500
