@@ -2,7 +2,7 @@ import type { ModuleNode } from '../ast.ts'
 import { Lru } from '../lru.ts'
 import { splitDeclarations } from './declarations.ts'
 import { HEADER_TOKENS } from './header.ts'
-import { type ParseOutcome, parseShape, startRule } from './parse.ts'
+import { type ParseJob, type ParseOutcome, parseShape, startRule } from './parse.ts'
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 import { tokensOf } from './tokens.ts'
 
@@ -59,6 +59,12 @@ export function parseIncrementally(
     type: 'tree',
     tree: { ...(parts[0] as ModuleNode), types, keys, indexes, programs: parts.flatMap((part) => part.programs) },
   }
+}
+
+/** Returns the same outcome as `parseShape`, but faster for stored programs, which share their types and helpers. */
+export function parseReusingDeclarations(job: ParseJob): ParseOutcome {
+  const outcome = startRule(tokensOf(job.shape)) === 'Module' ? parseIncrementally(job.shape) : undefined
+  return outcome?.type === 'tree' ? outcome : parseShape(job)
 }
 
 function parseCached(tokens: readonly string[]): ParseOutcome {

@@ -14,6 +14,8 @@ import { TreeBuilder } from './tree-builder.ts'
 export interface ParseJob {
   readonly type: 'parse'
   readonly shape: string
+  /** Set if no request is waiting for the outcome. */
+  readonly isBackground?: true
 }
 
 /** The result of parsing, as plain data: either a syntax tree or the fields of a TokenError. */

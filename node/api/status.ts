@@ -134,6 +134,8 @@ export interface SettingsStatus {
   readonly suspectMs: number
   /** The leader rotation interval, or 0 if rotation is disabled. */
   readonly rotateMs: number
+  /** Whether a busy leader stays longer than `rotateMs`. */
+  readonly rotateAuto: boolean
   readonly leader: 'any' | 'nearest'
 }
 

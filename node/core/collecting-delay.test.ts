@@ -36,7 +36,7 @@ function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<Sta
     reproposed: null,
     since: 0,
     ruling: CONFIG,
-    load: { requests: 0, parses: 0 },
+    busyMs: 0,
     extensions: 0,
     rulingSince: 0,
     requested: null,

@@ -158,8 +158,9 @@ function handleEvent(step: Step, event: Event): void {
       state.tick += 1
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY
       state.isDamaged = event.isDamaged === true
+      state.isPreparing = event.isPreparing === true
       if (state.phase.type === 'leading') tickLeader(step, state.phase)
-      if (state.phase.type === 'leading') tickRotation(step, state.phase, event.load)
+      if (state.phase.type === 'leading') tickRotation(step, state.phase, event.busyMs)
       if (state.phase.type === 'leading') tickRounds(step, state.phase)
       else tickElection(step)
       tickCollecting(step)

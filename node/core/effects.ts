@@ -1,15 +1,21 @@
 import type { Message } from './messages.ts'
-import type { Accepted, Ballot, Config, Decree, Load, Marks, NodeId, SyncMark } from './types.ts'
+import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from './types.ts'
 
 /** An input to the consensus state machine (`Core`). */
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
    * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
-   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, see `State`. `load` is the
-   * work since the previous tick.
+   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged` and `isPreparing`, see
+   * `State`. `busyMs` is the time spent on requests since the previous tick, with at least 1 ms for each request.
    */
-  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean; readonly load?: Load }
+  | {
+      readonly type: 'tick'
+      readonly collectMax?: number
+      readonly isDamaged?: boolean
+      readonly isPreparing?: boolean
+      readonly busyMs?: number
+    }
   /** A damaged row has prevented this node from sending a snapshot chunk to `node`. */
   | { readonly type: 'unserved'; readonly node: NodeId }
   /**

@@ -18,7 +18,6 @@ export {
   type DecreeHeader,
   type DurableState,
   isMemberOf,
-  type Load,
   type Marks,
   type Member,
   type MemberChange,

@@ -31,7 +31,7 @@ export function lead(step: Step, { ballot, promises }: Preparing): void {
     chosen: 0,
     inFlight: null,
     since: state.tick,
-    load: { requests: 0, parses: 0 },
+    busyMs: 0,
     extensions: 0,
     round: 0,
     roundChosen: new Map(),

@@ -90,6 +90,8 @@ export type MessageBody =
       readonly configVersion: number
       /** Whether the sender has unrepaired damage. */
       readonly isDamaged?: boolean | undefined
+      /** Whether the sender is compiling stored programs. */
+      readonly isPreparing?: boolean | undefined
     }
   /**
    * Sends the latest configuration to a node that may have missed a membership change. This is how a removed node

@@ -2,7 +2,7 @@ import { isLeaving } from './membership.ts'
 import { backoffFactor } from './roles.ts'
 import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
-import type { Load, NodeId } from './types.ts'
+import type { NodeId } from './types.ts'
 
 /** A member counts as caught up if its last known lag is at most this many slots. */
 export const LAG_SLOTS_MAX = 8
@@ -26,23 +26,24 @@ const ROTATION_PAUSE_FACTOR = 10
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
 /** A member counts as responsive if we have heard from it within one heartbeat interval plus this many ticks. */
 const LATE_TICKS = 2
-/** A leader is busy if its average load reaches this value, which is 10 requests per second. */
-const BUSY_LOAD_PER_TICK = 0.1
+/** A leader is busy if it spends this long on requests, which 10 short requests per second do. */
+const BUSY_MS_PER_TICK = 0.1
+/** While members compile stored programs, a rotation interval can last up to this many times as long. */
+const PREPARING_INTERVALS_MAX = 3
 
 /**
  * Drives leader rotation on each tick. Starts a handoff when one is due, and abandons the handoff if the successor does
  * not take over in time.
  */
-export function tickRotation(step: Step, phase: Leading, load?: Load): void {
+export function tickRotation(step: Step, phase: Leading, busyMs = 0): void {
   const { state, options } = step
-  if (load !== undefined)
-    phase.load = { requests: phase.load.requests + load.requests, parses: phase.load.parses + load.parses }
+  phase.busyMs += busyMs
   if (phase.stage === 'completing') return handOffIfFarBehind(step, phase)
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
     if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
-    if (!isDue || extendIfBusy(step, phase)) return
+    if (!isDue || extendIfBusy(step, phase) || awaitsPreparation(step, phase)) return
     if ([...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
     return
   }
@@ -54,16 +55,20 @@ export function tickRotation(step: Step, phase: Leading, load?: Load): void {
 /** A handoff would move a busy leader's work to a node whose code is less optimized, and whose caches are cold. */
 function extendIfBusy(step: Step, phase: Leading): boolean {
   const { state, options } = step
-  const { requests, parses } = phase.load
-  phase.load = { requests: 0, parses }
-  if (requests < BUSY_LOAD_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
-  // Only a leader parses programs, which can take seconds. Let the other members do that now rather than at a failover.
-  if (parses > 0) return false
+  const { busyMs } = phase
+  phase.busyMs = 0
+  if (busyMs < BUSY_MS_PER_TICK * options.rotateTicks || phase.extensions >= options.extensionsMax) return false
   // A silent member may be cut off from this node only, and could then catch up under another leader.
   if ([...phase.followers.values()].some(({ heardAt }) => isLongAgo(step, heardAt))) return false
   phase.extensions += 1
   phase.since = state.tick
   return true
+}
+
+/** A preparing follower would be a slow leader. A preparing leader may be in the middle of a deployment. */
+function awaitsPreparation(step: Step, { followers, since }: Leading): boolean {
+  if (step.state.tick - since >= PREPARING_INTERVALS_MAX * step.options.rotateTicks) return false
+  return step.state.isPreparing || [...followers.values()].some((each) => each.isPreparing && isResponsive(step, each))
 }
 
 /**
@@ -129,8 +134,8 @@ export function continueHandoff(step: Step, phase: Leading): void {
 
 /**
  * Picks the next member in round-robin order that is alive, caught up and quick to vote. If `wanted` is given, only
- * that member is considered. A member that has just come back online is picked only as a last resort. A damaged
- * member is picked only if this node is leaving the cluster.
+ * that member is considered. A member that has just come back online is a second choice, and one that is still
+ * compiling stored programs is the last resort. A damaged member is picked only if this node is leaving the cluster.
  */
 function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
@@ -139,6 +144,7 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
   // A damaged leader may be unable to serve a snapshot, so its successor must be able to catch up from decrees.
   const lagMax = state.isDamaged ? Math.min(state.recent.size, LAG_SLOTS_MAX) : LAG_SLOTS_MAX
   let returned: NodeId | null = null
+  let preparing: NodeId | null = null
   for (const id of [...ids.slice(own + 1), ...ids.slice(0, own)]) {
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
@@ -151,10 +157,11 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     // otherwise disqualify a member forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
     if (!isLive || isSlow || follower.lag > lagMax) continue
-    if (!hasJustReturned(step, follower)) return id
-    returned ??= id
+    if (follower.isPreparing === true) preparing ??= id
+    else if (hasJustReturned(step, follower)) returned ??= id
+    else return id
   }
-  return returned
+  return returned ?? preparing
 }
 
 /** Whether the member has responded within the last heartbeat interval, plus a small tolerance. */

@@ -80,6 +80,7 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
     collects: true,
     configVersion: state.config.version,
     isDamaged: state.isDamaged || undefined,
+    isPreparing: state.isPreparing || undefined,
   })
 }
 
@@ -94,6 +95,7 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   follower.round = message.round
   follower.complete = message.complete
   follower.isDamaged = message.isDamaged === true
+  follower.isPreparing = message.isPreparing === true
   follower.configVersion = message.configVersion
   follower.lag = chosenThen === undefined ? Number.POSITIVE_INFINITY : Math.max(0, chosenThen - message.complete)
   const own = phase.inFlight?.slot ?? phase.chosen

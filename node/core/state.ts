@@ -1,7 +1,7 @@
 import type { Role } from './effects.ts'
 import type { Message } from './messages.ts'
 import type { CoreOptions } from './options.ts'
-import type { Accepted, Ballot, Config, Decree, DurableState, Load, Marks, NodeId, SyncMark } from './types.ts'
+import type { Accepted, Ballot, Config, Decree, DurableState, Marks, NodeId, SyncMark } from './types.ts'
 
 /** The complete state of a core. It is plain data, so that tests can copy it. */
 export interface State {
@@ -66,6 +66,8 @@ export interface State {
   deferUntil: number
   /** Whether this node has damaged rows. It still votes, but leads only if no sound node can. */
   isDamaged: boolean
+  /** Whether this node is compiling stored programs. This affects only planned handoffs. */
+  isPreparing: boolean
 
   /**
    * Tombstones up to this slot may be dropped, because every member has written those deletions to disk. Members that
@@ -141,8 +143,8 @@ export interface Leading {
    * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
-  /** The requests since rotation was last due, and the parses of the whole term, because a handoff can be delayed. */
-  load: Load
+  /** The time spent on requests since rotation was last due. */
+  busyMs: number
   /** How often the term has been extended because the leader was busy. */
   extensions: number
   stage: 'completing' | 'reproposing' | 'established'
@@ -203,6 +205,8 @@ export interface Follower {
   lag: number
   /** Whether the member reported unrepaired damage in its latest heartbeat response. */
   isDamaged?: boolean
+  /** Whether the member was compiling stored programs at that time. */
+  isPreparing?: boolean
   /**
    * The latency of the member's latest vote, in ticks. The leader avoids handing off to slow members. After a failed
    * handoff, we set this to Infinity so that the member counts as slow.
@@ -297,6 +301,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     failedElections: 0,
     deferUntil: 0,
     isDamaged: false,
+    isPreparing: false,
     collectable: restored.marks.floor,
     collectMax: Number.POSITIVE_INFINITY,
     collectors: new Set(),

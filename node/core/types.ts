@@ -164,11 +164,3 @@ export interface DurableState {
   /** The recent chosen decrees that the store still holds, by ascending slot. There may be gaps. */
   readonly recent: readonly ChosenDecree[]
 }
-
-/** A node's work during some period. It determines whether a leader extends its term. */
-export interface Load {
-  /** The executed requests. A request that takes longer than 1 ms counts once for each millisecond. */
-  requests: number
-  /** The new programs that were large enough to need the parser thread. */
-  parses: number
-}

@@ -246,7 +246,7 @@ export class Engine {
   /** The executor's status. */
   get executor(): Pick<
     Executor,
-    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'failures' | 'unsentResponses'
+    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'failures' | 'unsentResponses' | 'warm'
   > {
     return this.#executor
   }
@@ -313,12 +313,14 @@ export class Engine {
     if (isAnnouncing) this.#newcomers.announceMove()
     if (core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
+    if (!this.#hasEnded && !this.isCopying) this.#guarded(() => this.#executor.warmUp(this.#host.nowMs()))
     // Each of these steps can end the engine.
     this.#replica?.step({
       type: 'tick',
       collectMax: this.#watching.collectMax(core.state),
       isDamaged: this.isDamaged,
-      load: this.#executor.takeLoad(),
+      isPreparing: this.#executor.warm.isPreparing,
+      busyMs: this.#executor.takeBusyMs(),
     })
     if (this.#replica !== null) this.#tickDistances(this.#replica)
     this.#replica?.tickBackground()

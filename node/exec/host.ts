@@ -1,5 +1,6 @@
 import type { ParseJob, Program } from '../../lang/index.ts'
 import type { IndexGap } from '../../lang/indexes/gaps.ts'
+import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
@@ -129,6 +130,8 @@ export interface ChangeContext extends AccessRules {
    */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
+  /** See `WarmPrograms.stage`. */
+  readonly stage?: (module: StoredModule) => boolean
 }
 
 /** A finished batch of transactions that is ready to be proposed. */

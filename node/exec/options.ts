@@ -68,8 +68,9 @@ export interface ExecutorOptions {
    */
   readonly programCacheBytes: number
   /**
-   * The same for stored programs. Default 256 MiB, which holds about 800 programs of ordinary size. These need
-   * about a quarter of the estimate, and only programs that have been called are cached.
+   * Limits the stored programs that are compiled in advance, and separately those that have been called. The two sets
+   * share their programs. Default 256 MiB, which holds about 800 programs of ordinary size. These need about a quarter
+   * of the estimate.
    */
   readonly storedCacheBytes: number
   /**

@@ -3,6 +3,7 @@ import { PARSER_EXITED, validateRequest } from './admission/rejections.ts'
 import { type ProgramFailures, withFailureCount } from './monitoring/program-failures.ts'
 import type { Compiler } from './programs/compiler.ts'
 import { requestBytes } from './programs/run-program.ts'
+import type { BackgroundJob, WarmPrograms } from './programs/warm-programs.ts'
 import type { Failure, Request, Respond, Response } from './requests.ts'
 import { type Parked, ParserQueue } from './scheduling/parser-queue.ts'
 import type { QueueCapacity } from './scheduling/queue-capacity.ts'
@@ -11,6 +12,7 @@ import type { WaitingWork, Work } from './scheduling/work-queue.ts'
 /** The executor operations that `Preparation` uses. */
 export interface PreparationHost {
   readonly failures: Pick<ProgramFailures, 'add'>
+  readonly warm: Pick<WarmPrograms, 'advance'>
   respond(respond: Respond, response: Response): void
   /** Rejects a request because too many are waiting. */
   reject(respond: Respond): void
@@ -31,6 +33,7 @@ export class Preparation {
   readonly #capacity: QueueCapacity
   readonly #host: PreparationHost
   readonly #parked: ParserQueue
+  #background: BackgroundJob | null = null
 
   /** `capacity` limits the number and total size of waiting requests, including those that wait for the parser. */
   constructor(compiler: Compiler, capacity: QueueCapacity, host: PreparationHost) {
@@ -85,6 +88,13 @@ export class Preparation {
    * still count toward the `QueueCapacity` limits.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
+    if (this.#background !== null) {
+      this.#background.finish(outcome)
+      this.#background = null
+      this.#startNextJob()
+      this.warmUp()
+      return []
+    }
     const { job, text, waiting } = this.#parked.end()
     this.#startNextJob()
     if (outcome === null) {
@@ -119,9 +129,16 @@ export class Preparation {
     this.#startNextJob()
   }
 
+  /** Continues to compile the stored programs, unless a request needs the parser. Call this on every tick. */
+  warmUp(): void {
+    if (this.#background !== null || this.#parked.isBusy) return
+    this.#background = this.#host.warm.advance()
+    if (this.#background !== null) this.#host.parse(this.#background.job)
+  }
+
   /** Starts the next parse job, unless the parser is busy. */
   #startNextJob(): void {
-    const job = this.#parked.begin()
+    const job = this.#background === null ? this.#parked.begin() : null
     if (job !== null) this.#host.parse(job)
   }
 

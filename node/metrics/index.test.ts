@@ -23,10 +23,12 @@ it('a node is ready from the time it accepts requests until it begins to shut do
     return [response.status, await response.text()]
   }
   expect(await readiness()).toEqual([503, 'The node is starting.\n'])
-  const node = { status: async () => STATUS, lagSlots: 0, stopping: false, isBehind: true }
+  const node = { status: async () => STATUS, lagSlots: 0, stopping: false, isBehind: true, isCold: true }
   metrics.began({ node, countStreams: () => 0 })
   expect(await readiness()).toEqual([503, 'The node has not caught up with a leader yet.\n'])
   node.isBehind = false
+  expect(await readiness()).toEqual([503, 'The node is preparing the stored programs.\n'])
+  node.isCold = false
   expect(await readiness()).toEqual([503, 'The node is not serving HTTP yet.\n'])
   metrics.serves()
   expect(await readiness()).toEqual([200, 'The node can serve.\n'])

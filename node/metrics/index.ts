@@ -31,6 +31,7 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     const { node } = running
     const why = describeNotReady(await node.status(false), node.awaited)
     if (why === null && node.isBehind) return 'The node has not caught up with a leader yet.'
+    if (why === null && node.isCold) return 'The node is preparing the stored programs.'
     return why === null && phase === 'starting' ? 'The node is not serving HTTP yet.' : why
   }
   const pages = {

@@ -12,6 +12,8 @@ export interface ReadableNode extends Pick<ApiHandler, 'watches'> {
   readonly lagSlots: number
   /** Whether the node has yet to catch up with the leader. See `LagMonitor`. */
   readonly isBehind?: boolean
+  /** See `WarmPrograms.isCold`. */
+  readonly isCold?: boolean
   /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]
   readonly stopping: boolean

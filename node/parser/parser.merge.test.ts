@@ -35,7 +35,8 @@ describe('Parser', () => {
   const parse = (job: ParseJob) => new Promise<ParseOutcome | null>((done) => parser.parse(job, done))
 
   it('returns the same outcome as parsing on the main thread, for valid and invalid programs', async () => {
-    for (const text of [large('"b"'), large('+'), long('"b"'), long('+')]) {
+    const module = (last: string) => `module m; type T = "a" | "b"; export program p() { ${large(last)} }`
+    for (const text of [large('"b"'), large('+'), long('"b"'), long('+'), module('"b"'), module('+')]) {
       const job = jobOf(text)
       expect(await parse(job)).toEqual(parseShape(job))
     }

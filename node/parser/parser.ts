@@ -7,6 +7,8 @@ import { type ParseJob, type ParseOutcome, parseShape } from '../../lang/index.t
  * but not the process.
  */
 const HEAP_MIB_MAX = 1024
+/** A thread that has had only background jobs exits after this long without one, to free its memory. */
+const IDLE_MS_MAX = 5_000
 
 type ParseCallback = (outcome: ParseOutcome | null) => void
 
@@ -24,6 +26,8 @@ export class Parser {
   #worker: Worker | null = null
   /** The callback of the current job. */
   #done: ParseCallback | null = null
+  #hasServedRequests = false
+  #idleTimer: NodeJS.Timeout | undefined
 
   /** `onDeath` is called with the reason if the thread dies. */
   constructor(onDeath: (error: unknown) => void) {
@@ -37,6 +41,8 @@ export class Parser {
   parse(job: ParseJob, done: ParseCallback): void {
     if (this.#done !== null) throw new Error('a parser was given a second job')
     this.#done = done
+    this.#hasServedRequests ||= job.isBackground !== true
+    clearTimeout(this.#idleTimer)
     if (this.#script === null) {
       setImmediate(() => {
         if (this.#done === done) this.#finish(parseShape(job))
@@ -52,6 +58,7 @@ export class Parser {
     const worker = this.#worker
     this.#worker = null
     this.#done = null
+    clearTimeout(this.#idleTimer)
     await worker?.terminate()
   }
 
@@ -86,6 +93,8 @@ export class Parser {
   #finish(outcome: ParseOutcome | null): void {
     const done = this.#done
     this.#done = null
+    clearTimeout(this.#idleTimer)
+    if (!this.#hasServedRequests) this.#idleTimer = setTimeout(() => void this.close(), IDLE_MS_MAX).unref()
     done?.(outcome)
   }
 }

@@ -1,5 +1,5 @@
 // Entry point of the parser thread. Parses one job at a time.
 import { parentPort } from 'node:worker_threads'
-import { type ParseJob, parseShape } from '../../lang/index.ts'
+import { type ParseJob, parseReusingDeclarations } from '../../lang/index.ts'
 
-parentPort?.on('message', (job: ParseJob) => parentPort?.postMessage(parseShape(job)))
+parentPort?.on('message', (job: ParseJob) => parentPort?.postMessage(parseReusingDeclarations(job)))

@@ -1,6 +1,7 @@
 import { markedSyntax } from '../../proto/wire/entries-format.ts'
-import { type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
+import { MODULE_LIMITS, type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
+import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
 import {
   changeTokens,
   DEFAULT_EXECUTOR_OPTIONS,
@@ -14,12 +15,14 @@ import {
   sessionOfChange,
   type TokenRequest,
   undoRestore,
+  type WarmPrograms,
 } from '../exec/shared.ts'
+import { prefixUpperBound } from '../shared/sorted-keys.ts'
 import { decodePatch } from '../store/index.ts'
 import type { Task } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { memberBelow } from './fetched-view.ts'
-import { entryOf, toBytes } from './rows.ts'
+import { entryOf, toBytes, toName } from './rows.ts'
 
 /** The timeout for a token change, a module change or a restore step, in ms. */
 const TASK_TIMEOUT_MS = 5_000
@@ -29,6 +32,18 @@ export async function readTokens(connection: Connection): Promise<Tokens | null>
   const [row] = await connection.run(connection.statements.entries, [[toBytes(ACCESS_KEY)]])
   const value = row === undefined ? null : entryOf(row).value
   return value === null ? null : Tokens.decode(value)
+}
+
+/** Reports the deployed modules to `warm`, and fetches those that it needs next. */
+export async function readModules({ run, statements }: Connection, warm: WarmPrograms): Promise<void> {
+  const prefix = toBytes(SUMMARY_PREFIX)
+  const rows = await run(statements.range, [prefix, prefixUpperBound(prefix), MODULE_LIMITS.modulesMax])
+  const summaries = rows.map((row) => [toName(row.key), entryOf(row)] as const)
+  warm.update(summaries, performance.now())
+  for (const name of warm.unread) {
+    const [row] = await run(statements.entries, [[toBytes(FULL_MODULE_PREFIX + name)]])
+    warm.load(name, row === undefined ? null : entryOf(row).value)
+  }
 }
 
 /** Creates a task that lists or changes the access tokens by calling the executor's `changeTokens`. */
@@ -43,7 +58,12 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
 }
 
 /** Creates a task that lists, reads or changes stored modules by calling the executor's `manageModules`. */
-export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
+export function modulesTask(
+  request: ModuleRequest,
+  caller: Caller | undefined,
+  respond: Respond,
+  warm: WarmPrograms,
+): Task {
   const addsIndex = request.type === 'index' && request.action === 'add'
   return {
     keys: [],
@@ -57,7 +77,10 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
           ? layers.indexes.featureToAdd(request.definition)
           : undefined,
     change: (leaderState, outdated) =>
-      manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
+      manageModules(leaderState, request, caller, respond, {
+        ...contextOf(leaderState, outdated),
+        stage: (module) => warm.stage(module, performance.now()),
+      }),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `database error: ${why}.`, 'unknown')),
   }

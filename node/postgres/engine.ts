@@ -48,6 +48,7 @@ import {
   requestBytes,
   StoredPrograms,
   type TokenRequest,
+  WarmPrograms,
   type Work,
   withScopedSession,
   ZoneRules,
@@ -98,6 +99,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #capacity: QueueCapacity
   readonly #preparation: Preparation
   readonly #parser: Parser
+  readonly #warm: WarmPrograms
   readonly #writes: Lane
   readonly #reads: Lane
   readonly #sweeper: Sweeper
@@ -138,10 +140,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const { queueMax, queueBytesMax, programCacheBytes, storedCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
     this.#capacity = new QueueCapacity(queueMax, queueBytesMax)
     this.#parser = new Parser(onError)
-    const compiler = new Compiler(new ProgramCache(programCacheBytes))
+    this.#warm = new WarmPrograms(new Compiler(new ProgramCache(0)), storedCacheBytes)
+    const compiler = new Compiler(new ProgramCache(programCacheBytes), this.#warm)
     this.#failures = new ProgramFailures(options.logFailures, () => this.nowMs())
     this.#preparation = new Preparation(compiler, this.#capacity, {
       failures: this.#failures,
+      warm: this.#warm,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
@@ -168,7 +172,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#writes = openLane(host, true, connection, options.batchMax)
     this.#reads = openLane(host, false, null, options.batchMax)
     this.watches = postgresWatches(connector)
-    this.#sweeper = sweeper(connector, this.#writes, (tokens) => {
+    this.#sweeper = sweeper(connector, this.#writes, this.#warm, (tokens) => {
       this.#tokens = tokens
     })
     this.#timer = setInterval(() => this.#tick(), TICK_MS)
@@ -176,6 +180,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   get stopping(): boolean {
     return this.#isStopping
+  }
+
+  get isCold(): boolean {
+    return this.#warm.isCold
   }
 
   get gatekeeper(): Gatekeeper {
@@ -226,7 +234,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse> {
     return new Promise((resolve) => {
-      this.#writes.do(modulesTask(request, caller, (response) => resolve(modulesResponse('', response))))
+      const respond: Respond = (response) => resolve(modulesResponse('', response))
+      this.#writes.do(modulesTask(request, caller, respond, this.#warm))
     })
   }
 
@@ -364,6 +373,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       this.#respond({ respond, response: PARSER_EXITED })
     this.#zoneRules.check(Date.now())
     this.#sweeper.tick()
+    this.#preparation.warmUp()
     this.#failures.flush()
     this.watches.tick(this.nowMs(), TICK_MS)
   }

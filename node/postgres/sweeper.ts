@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs } from '../exec/shared.ts'
-import { readTokens } from './administration.ts'
+import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs, type WarmPrograms } from '../exec/shared.ts'
+import { readModules, readTokens } from './administration.ts'
 import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import type { Lane } from './lane.ts'
@@ -41,9 +41,15 @@ export type Sweeper = ReturnType<typeof sweeper>
 
 /**
  * Creates a `Sweeper`. It deletes expired keys by queuing a task on `writes`. Each sweep also reloads the access
- * tokens and passes them to `onTokens`, because another server may have changed them.
+ * tokens and passes them to `onTokens`, because another server may have changed them. It does the same for the
+ * modules and `warm`.
  */
-export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: Tokens | null) => void) {
+export function sweeper(
+  connector: Connector,
+  writes: Lane,
+  warm: WarmPrograms,
+  onTokens: (tokens: Tokens | null) => void,
+) {
   const lazy = lazyConnection(connector, false)
   const processId = randomBytes(8)
   const [findExpired, findTombstones] = [dueRowFinder(), dueRowFinder()]
@@ -63,6 +69,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     if (isClosed) return lazy.drop()
     const timeMs = await connection.ordering.sampleHorizon()
     onTokens(await readTokens(connection))
+    await readModules(connection, warm)
     if (performance.now() >= nextClaimMs) await deleteDueRows(connection, timeMs)
     if (performance.now() >= nextSessionsMs) await dropSessions(connection, timeMs)
   }

@@ -271,6 +271,10 @@ export class Node implements ApiHandler {
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)
   }
 
+  get isCold(): boolean {
+    return this.engine.executor.warm.isCold
+  }
+
   get isBehind(): boolean {
     return this.#lag.isBehind
   }

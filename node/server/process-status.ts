@@ -34,6 +34,7 @@ export function processStatus(
       heartbeatMs: core.heartbeatTicks * TICK_MS,
       suspectMs: core.suspectTicksMin * TICK_MS,
       rotateMs: core.rotateTicks * TICK_MS,
+      rotateAuto: core.extensionsMax !== 0,
       leader: isPlacing ? 'nearest' : 'any',
     },
   }

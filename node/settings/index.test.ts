@@ -114,6 +114,7 @@ describe('environment variables', () => {
   })
 
   it('can be combined with --leader nearest, which disables rotation', () => {
+    expect(parseSettings(['--rotate', 'auto'], BASE_VARIABLES).core).toEqual(parseSettings([], BASE_VARIABLES).core)
     expect(parseSettings(['--leader', 'nearest', '--rotate', '5s'], BASE_VARIABLES).core.rotateTicks).toBe(0)
     expect(parseSettings([], BASE_VARIABLES)).toMatchObject({ isPlacing: false, isForwarding: false })
   })

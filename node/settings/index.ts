@@ -7,6 +7,9 @@ import { collectSettings, type SourcedSettings } from './sources.ts'
 
 export { UsageError, usage } from './error.ts'
 
+/** The term of an idle leader with `--rotate auto`. */
+const AUTO_ROTATE_MS = 5_000
+
 /** The settings of a server, from its command line, environment and settings file. */
 export type Settings = Readonly<ReturnType<typeof parseSettings>>
 
@@ -57,9 +60,12 @@ export function parseSettings(args: readonly string[], environment: Environment 
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
       suspectTicksMin,
       suspectTicksMax: 2 * suspectTicksMin,
-      rotateTicks: given.leader.value === 'nearest' ? 0 : Math.ceil(given.rotate.value / TICK_MS),
+      rotateTicks:
+        given.leader.value === 'nearest'
+          ? 0
+          : Math.ceil((given.rotate.value === 'auto' ? AUTO_ROTATE_MS : given.rotate.value) / TICK_MS),
       // An interval that the operator has set also applies to a busy leader.
-      ...(given.rotate.rank > 0 && { extensionsMax: 0 }),
+      ...(given.rotate.value !== 'auto' && { extensionsMax: 0 }),
     },
     /** Whether leadership moves to the node with the lowest mean latency for clients. */
     isPlacing: given.leader.value === 'nearest',

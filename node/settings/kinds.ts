@@ -175,6 +175,14 @@ export const TIME_OR_OFF: Kind<number> = {
   read: (texts) => (texts[0] === 'off' ? 0 : TIME.read(texts)),
 }
 
+/** Like `TIME_OR_OFF`, but also accepts `auto`. */
+export const TIME_AUTO_OR_OFF: Kind<number | 'auto'> = {
+  ...TIME,
+  argument: '<time|auto|off>',
+  range: `${TIME.range}, or auto or off`,
+  read: (texts) => (texts[0] === 'auto' ? 'auto' : TIME_OR_OFF.read(texts)),
+}
+
 /**
  * Converts a setting's value to command-line arguments. The value comes from a settings file or from code. Throws a
  * UsageError if its type is wrong. `where` names the setting in the error message.

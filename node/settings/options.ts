@@ -41,7 +41,8 @@ export interface SettingOptions {
   readonly historyBytes?: number | string
   /**
    * How long a node leads before it hands off leadership. Pass a number of milliseconds, a string such as `5s`, or
-   * `off` to disable rotation. By default, an idle node leads for 5 s, and a busy one for up to three minutes.
+   * `off` to disable rotation. With the default, `auto`, an idle node leads for 5 s, and a busy one for up to
+   * three minutes.
    */
   readonly rotate?: number | string
   /** A file that receives a JSON line for each write that this node executes. Default: none. */

@@ -10,6 +10,7 @@ import {
   STORE_URL,
   SWITCH,
   TIME,
+  TIME_AUTO_OR_OFF,
   TIME_OR_OFF,
 } from './kinds.ts'
 
@@ -66,7 +67,7 @@ export const SETTINGS = {
     'how long replaced values are kept in memory, for reads at earlier revisions',
   ),
   'history-bytes': optional(SIZE_OR_OFF, '64MiB', 'maximum memory for the history; beyond it, the history is shorter'),
-  rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads; unless this is set, a busy node leads for up to 180s'),
+  rotate: optional(TIME_AUTO_OR_OFF, 'auto', 'how long a node leads; auto is 5s, or up to 180s for a busy node'),
   forward: optional(
     SWITCH,
     'false',

@@ -39,6 +39,7 @@ import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
 import type { SlowLink } from './slow-link.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
+import { Warming } from './warming.ts'
 import type { World } from './world.ts'
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
@@ -107,6 +108,7 @@ export class Machine {
   readonly #options: MachineOptions
   readonly #random: Random
   readonly #parser: Random
+  readonly #backgroundParser: Random
   readonly #uuids: Random
   readonly #histories: Random
   #engine: Engine | null = null
@@ -151,6 +153,7 @@ export class Machine {
     this.#options = options
     this.#random = random
     this.#parser = random.stream('parser')
+    this.#backgroundParser = random.stream('background parser')
     this.#uuids = random.stream('uuids')
     this.#histories = random.stream('histories')
     this.clock = new MachineClock(
@@ -776,6 +779,7 @@ export class Machine {
         wallClockMs: () => Math.floor(WALL_CLOCK_MS + schedule.now + this.clock.aheadMs),
         uuid: () => Array.from({ length: 4 }, () => this.#uuids.below(2 ** 32).toString(16)).join('-'),
         parse: (job, done) => {
+          if (job.isBackground) return warming.parse(job, (outcome) => this.#ifRunning(generation, () => done(outcome)))
           const outcome = this.#parser.chance(parserDies) ? null : outcomeOf(job)
           schedule.after(parseMs * 2 * this.#parser.fraction() * 8 ** this.#parser.between(-1, 1), () =>
             this.#ifRunning(generation, () => {
@@ -798,6 +802,7 @@ export class Machine {
         },
       },
     )
+    const warming: Warming = new Warming(this.#world, this.name, this.#engine, this.#backgroundParser)
     const busyLeader = new BusyLeader(
       this.#world,
       this.name,

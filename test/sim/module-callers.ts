@@ -57,6 +57,7 @@ interface ModuleCall {
 export class ModuleCallers {
   readonly #world: World
   readonly #random: Random
+  readonly #staging: Random
   readonly #operator: Operator
   readonly #truth: ModuleTruth
   readonly #mayResend: boolean
@@ -72,6 +73,7 @@ export class ModuleCallers {
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random
+    this.#staging = random.stream('staging')
     this.#operator = new Operator(world, random)
     this.#truth = world.truth.decrees.modules
     this.#mayResend = mayRepeat
@@ -120,11 +122,18 @@ export class ModuleCallers {
         })
       }
     }
-    this.#operator.manageModules(request, () => {
-      // A deployment that has changed nothing has no record.
-      if (truth.decrees.resultOf(`xadmin ${requestId}`, 1)) schedule.after(400, repeat)
-      done()
-    })
+    const send = (ifPrepared: boolean): void =>
+      this.#operator.manageModules({ ...request, ifPrepared }, (response) => {
+        if (response.type === 'committed' && isDeepStrictEqual(response.value, [])) {
+          witness.record('deployment waited for its programs')
+          // The operator eventually loses patience.
+          return void schedule.after(30, () => send(this.#staging.chance(0.8)))
+        }
+        // A deployment that has changed nothing has no record.
+        if (truth.decrees.resultOf(`xadmin ${requestId}`, 1)) schedule.after(400, repeat)
+        done()
+      })
+    send(this.#staging.chance(0.3))
   }
 
   /** Revokes the token and adds it again, and then delivers a late copy of the revocation. */

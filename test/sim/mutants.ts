@@ -132,7 +132,7 @@ export const MUTANTS: readonly Mutant[] = [
     ' || phase.extensions >= options.extensionsMax',
     '',
   ),
-  mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'requests: 0, parses', 'requests, parses'),
+  mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'phase.busyMs = 0', ''),
   mutant(
     'busy: a full batch waits for more requests',
     'node/exec/cluster/executor.ts',
@@ -1120,6 +1120,18 @@ export const MUTANTS: readonly Mutant[] = [
     'node/exec/programs/stored-programs.ts',
     'parsed?.text === text',
     'parsed !== null',
+  ),
+  mutant(
+    'warm: a new version is not prepared',
+    'node/exec/programs/warm-programs.ts',
+    'known?.revision === revision',
+    'known !== undefined',
+  ),
+  mutant(
+    'warm: a replaced program stays in memory',
+    'node/exec/programs/warm-programs.ts',
+    '--shared.holders > 0',
+    'shared.holders-- > 0',
   ),
   mutant('module grants are not checked', 'node/exec/execute-request.ts', 'guard?.mayCall(name) === false', 'false'),
   mutant('module grants do not count as writing', 'node/access/token.ts', 'canWrite || call.length > 0', 'canWrite'),

@@ -8,22 +8,29 @@ import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.t
  * The settings that should be the same on all nodes. `textOf` formats a node's value, or returns undefined if the
  * setting has no effect on that node.
  */
-const SHARED_SETTINGS: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] =
-  [
-    ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
-    ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
-    ['--leader', ({ leader }) => leader],
-    // Ignore `--rotate` on nodes that use `--leader nearest`, because that mode disables leader rotation.
-    [
-      '--rotate',
-      ({ leader, rotateMs }) => (leader === 'nearest' ? undefined : rotateMs === 0 ? 'off' : `${rotateMs}ms`),
-    ],
-  ]
+const SHARED_SETTINGS: readonly (readonly [
+  flag: string,
+  textOf: (settings: SettingsStatus, all: readonly SettingsStatus[]) => string | undefined,
+])[] = [
+  ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
+  ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
+  ['--leader', ({ leader }) => leader],
+  ['--rotate', describeRotation],
+]
+
+function describeRotation({ leader, rotateMs, rotateAuto }: SettingsStatus, all: readonly SettingsStatus[]) {
+  // `--leader nearest` disables rotation.
+  if (leader === 'nearest') return undefined
+  // Versions up to 0.7.0 report `auto` as 5 s, so only the intervals can be compared during an upgrade.
+  if (rotateAuto && all.every((each) => each.rotateAuto !== undefined)) return 'auto'
+  return rotateMs === 0 ? 'off' : `${rotateMs}ms`
+}
 
 export const differingSettings: Rule = (view) => {
   const nodes = runningMembers(view)
+  const all = nodes.flatMap(({ process }) => process?.settings ?? [])
   const differing = SHARED_SETTINGS.flatMap(([flag, textOf]) => {
-    const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings))
+    const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings, all))
     return values.size < 2 ? [] : [{ flag, values }]
   })
   if (differing.length === 0) return []

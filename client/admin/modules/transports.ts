@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
 import type { WithSession } from '../background.ts'
@@ -6,6 +7,12 @@ import { withCluster } from '../diagnosis.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, callLeader, checkAdminResponse, retryTemporaryFailures } from '../leader-client.ts'
 import { type AdminModules, administerModules } from './modules.ts'
+
+/** How long a deployment waits for the leader to compile its programs. It then takes effect regardless. */
+const PREPARATION_MS_MAX = 30_000
+/** The pauses between its requests grow, because each request contains the whole module. */
+const PAUSE_MS_MIN = 20
+const PAUSE_MS_MAX = 500
 
 /** Returns the module administration API for a remote cluster, using gRPC. */
 export function modulesOf(access: ClusterAccess): AdminModules {
@@ -19,11 +26,21 @@ export function modulesOf(access: ClusterAccess): AdminModules {
  * Sends a request to the leader over gRPC, and retries after temporary failures. Throws a `DecreeError` if the request
  * ultimately fails.
  */
-export function sendToLeader(
+export async function sendToLeader(
   access: ClusterAccess,
   request: ModuleRequest,
   timeoutMs: number = ADMIN_RETRY_MS_MAX,
 ): Promise<ModulesResponse> {
+  const untilMs = performance.now() + PREPARATION_MS_MAX
+  for (let pauseMs = PAUSE_MS_MIN; request.type === 'deploy' && performance.now() < untilMs; pauseMs *= 1.5) {
+    const response = await send(access, { ...request, ifPrepared: true }, timeoutMs)
+    if (response.modules.length > 0) return response
+    await pause(Math.min(pauseMs, PAUSE_MS_MAX))
+  }
+  return send(access, request, timeoutMs)
+}
+
+function send(access: ClusterAccess, request: ModuleRequest, timeoutMs: number): Promise<ModulesResponse> {
   return callLeader<ModulesResponse>(access, timeoutMs, (client, ...rest) => {
     switch (request.type) {
       case 'list':

@@ -67,6 +67,7 @@ export const STATUS: NodeStatus = {
       heartbeatMs: 50,
       suspectMs: 150,
       rotateMs: 5_000,
+      rotateAuto: true,
       leader: 'any',
     },
   },

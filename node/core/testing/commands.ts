@@ -131,13 +131,16 @@ const COMMANDS: readonly Command[] = [
       node.isSlow = false
     },
   ],
-  // `load 1` makes every leader execute one request per tick. With `parsing`, its programs are new.
+  // `load 1` makes every leader execute one request per tick.
   [
-    /^load (\d+)( parsing)?$/,
-    (world, requests, parsing) => {
-      world.load = { requests: Number(requests), parses: parsing ? 1 : 0 }
+    /^load (\d+)$/,
+    (world, requests) => {
+      world.busyMs = Number(requests)
     },
   ],
+  // A node starts or finishes compiling stored programs.
+  [/^preparing ([A-Z])$/, (world, name) => world.preparing.add(runningNodeOf(world, name))],
+  [/^prepared ([A-Z])$/, (world, name) => world.preparing.delete(runningNodeOf(world, name))],
   // A node with a damaged row cannot serve snapshots.
   [/^damage ([A-Z])$/, (world, name) => world.damaged.add(runningNodeOf(world, name))],
   // A crash loses all pending writes. With `keeping N`, the oldest N writes survive.

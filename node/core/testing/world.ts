@@ -49,7 +49,9 @@ export class World {
   /** The nodes that have a damaged row. */
   readonly damaged = new Set<Node>()
   /** A leader's work in each tick. */
-  load = { requests: 0, parses: 0 }
+  busyMs = 0
+  /** The nodes that are compiling stored programs. */
+  readonly preparing = new Set<Node>()
   readonly options: CoreOptions
   readonly nodes: Node[]
   /** Messages in transit, in the order they were sent. */
@@ -155,7 +157,12 @@ export class World {
    */
   tick(node: Node, count: number): void {
     const lines = this.#capture(() =>
-      this.step(node, { type: 'tick', isDamaged: this.damaged.has(node), load: this.load }),
+      this.step(node, {
+        type: 'tick',
+        isDamaged: this.damaged.has(node),
+        isPreparing: this.preparing.has(node),
+        busyMs: this.busyMs,
+      }),
     )
     if (lines.length > 0) this.#printSection(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
   }

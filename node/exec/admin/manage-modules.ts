@@ -131,6 +131,7 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
     checkLimit('the number of modules', count, MODULE_LIMITS.modulesMax) ??
     checkFeature(syntax ?? 'modules', layers.view, context.memberBelow)
   if (rejection !== null) return rejection
+  if (request.ifPrepared === true && context.stage?.(stored) === false) return listing(layers, [])
   const [summaryKey, wholeKey] = keysOfModule(name)
   const summary = encodeModule(summaryOf(stored))
   const marker = syntax === undefined ? [] : [[FEATURES[syntax].marker, true] as const]

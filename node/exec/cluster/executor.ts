@@ -1,7 +1,7 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../../lang/index.ts'
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import { TimeBudget } from '../../../proto/util/time-budget.ts'
-import type { Load } from '../../core/index.ts'
+import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
 import { type AdminRequest, administer } from '../admin/administer.ts'
 import { LOST_TOKENS, latestTokens } from '../admission/access.ts'
@@ -21,6 +21,7 @@ import { Preparation } from '../preparation.ts'
 import { Compiler, type Programs } from '../programs/compiler.ts'
 import { unrecordedLoss } from '../programs/run-program.ts'
 import { StoredPrograms } from '../programs/stored-programs.ts'
+import { WarmPrograms } from '../programs/warm-programs.ts'
 import { failed, type Request, type Respond } from '../requests.ts'
 import type { Work } from '../scheduling/work-queue.ts'
 import { isRestoreInProgress } from '../sessions/restore-progress.ts'
@@ -29,6 +30,11 @@ import { Backlog } from './backlog.ts'
 import { BatchFilling } from './batch-filling.ts'
 import { DecreeTime } from './decree-time.ts'
 import { ReadStreak } from './read-streak.ts'
+
+/** How often a node looks for changed modules. Polling also finds those that arrive in a snapshot or a repair. */
+const MODULES_INTERVAL_MS = 200
+/** Before it looks, the node merges chosen decrees for up to this long per tick. */
+const SCAN_MERGE_MS_MAX = 2
 
 /**
  * The executor starts as a `follower`, and `deposed` returns it to that mode from any other. `candidate` makes a
@@ -80,7 +86,8 @@ export class Executor {
   #mode: Mode = { type: 'follower', leader: null }
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
-  #load: Load = { requests: 0, parses: 0 }
+  #busyMs = 0
+  #modulesDueMs = Number.NEGATIVE_INFINITY
   #isDraining = false
   #isWatched = false
   readonly #expiry = new SessionExpiry()
@@ -89,6 +96,7 @@ export class Executor {
   readonly heavyPrograms = new HeavyPrograms()
   readonly indexGaps = new RecentIndexGaps()
   readonly failures: ProgramFailures
+  readonly warm: WarmPrograms
 
   /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
@@ -100,10 +108,13 @@ export class Executor {
     this.#streak = new ReadStreak(this.#options.readStreakMsMax)
     this.#filling = new BatchFilling(this.#options.fillMsMax)
     this.#backlog = new Backlog(this.#options)
-    const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
+    const { programCacheBytes, storedCacheBytes } = this.#options
+    this.warm = new WarmPrograms(new Compiler(programs ?? new ProgramCache(0)), storedCacheBytes, host.workClock)
+    const compiler = new Compiler(programs ?? new ProgramCache(programCacheBytes), this.warm)
     this.failures = new ProgramFailures(host.logFailures, () => this.#nowMs)
     this.#preparation = new Preparation(compiler, this.#backlog.capacity, {
       failures: this.failures,
+      warm: this.warm,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
@@ -111,7 +122,7 @@ export class Executor {
     this.#context = {
       failures: this.failures,
       options: this.#options,
-      stored: new StoredPrograms(compiler, this.#options.storedCacheBytes),
+      stored: new StoredPrograms(compiler, storedCacheBytes),
       logRedacted: (failure) => host.logRedacted?.(failure),
       respond: (respond, response) => this.#respond({ respond, response }),
       respondToRead: (respond, response) => {
@@ -263,9 +274,24 @@ export class Executor {
    */
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    this.#load.parses += 1
     for (const work of this.#preparation.parsed(outcome)) this.#backlog.ready.push(work)
     if (outcome !== null && this.#leaderState !== null) this.#drain(this.#leaderState)
+  }
+
+  /** Compiles stored programs in the background, in every mode. Call this on every tick. */
+  warmUp(nowMs: number): void {
+    const [view, warm] = [this.#view, this.warm]
+    const orNull = <T>(read: () => T) => unlessDamaged(read, () => null)
+    const hasModules = view.features.has('modules')
+    // A scan would merge the store's whole backlog in one step.
+    const canScan = () => view.mergePending?.(new TimeBudget(SCAN_MERGE_MS_MAX, this.#host.workClock).renew()) ?? true
+    if (nowMs >= this.#modulesDueMs && (!hasModules || canScan())) {
+      this.#modulesDueMs = nowMs + MODULES_INTERVAL_MS
+      warm.update(hasModules ? orNull(() => [...view.scan(SUMMARY_PREFIX, '')]) : [], nowMs)
+    }
+    const [name] = warm.unread
+    if (name !== undefined) warm.load(name, orNull(() => view.get(FULL_MODULE_PREFIX + name))?.value ?? null)
+    this.#preparation.warmUp()
   }
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
@@ -329,11 +355,11 @@ export class Executor {
     return this.wantsTurn && this.#filling.shouldWait(batched, this.#backlog.ready.length, this.#nowMs)
   }
 
-  /** Returns the load since the previous call. */
-  takeLoad(): Load {
-    const load = this.#load
-    this.#load = { requests: 0, parses: 0 }
-    return load
+  /** Returns the time spent on requests since the previous call. Each request counts as at least 1 ms. */
+  takeBusyMs(): number {
+    const busyMs = this.#busyMs
+    this.#busyMs = 0
+    return busyMs
   }
 
   /**
@@ -487,7 +513,7 @@ export class Executor {
    * Whether the executor has no time-sensitive work, in which case calls to `expire` may be delayed by up to 100 ms.
    */
   get isQuiet(): boolean {
-    if (!this.#backlog.capacity.isUnused) return false
+    if (!this.#backlog.capacity.isUnused || this.warm.isPreparing) return false
     const leaderState = this.#leaderState
     return (
       leaderState === null || (leaderState.pending === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))
@@ -508,7 +534,8 @@ export class Executor {
   #changeContext({ layers }: LeaderState): ChangeContext {
     const { options, shortage, memberBelow, isLocalAdmin } = this.#context
     const timeMs = (): number => this.#timeMs(layers.building.timeMs)
-    return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs }
+    const stage: ChangeContext['stage'] = (module) => this.warm.stage(module, this.#nowMs)
+    return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs, stage }
   }
 
   get #leaderState(): LeaderState | null {
@@ -588,7 +615,7 @@ export class Executor {
     const { stepMs } = this.#budget
     this.#streak.charge(executed, stepMs, this.#nowMs)
     this.#filling.charge(executed, stepMs)
-    this.#load.requests += Math.max(1, stepMs)
+    this.#busyMs += Math.max(1, stepMs)
   }
 
   #sendResponses(leaderState: LeaderState): void {

@@ -16,20 +16,32 @@ export interface Programs {
   readonly stats: CacheStats
 }
 
+/** See `WarmPrograms`. */
+interface Precompiled {
+  get(text: string): Program | undefined
+  readonly bytes: number
+}
+
 /** Compiles programs, returning compile errors as `Failure` values instead of throwing them. */
 export class Compiler {
   readonly #programs: Programs
+  readonly #warm: Precompiled | undefined
+  #warmHits = 0
 
-  constructor(programs: Programs) {
+  constructor(programs: Programs, warm?: Precompiled) {
+    this.#warm = warm
     this.#programs = programs
   }
 
   get stats(): CacheStats {
-    return this.#programs.stats
+    const { stats } = this.#programs
+    return { ...stats, textHits: stats.textHits + this.#warmHits, bytes: stats.bytes + (this.#warm?.bytes ?? 0) }
   }
 
   prepare(text: string): Program | ParseJob | Failure {
-    return orFailure(() => this.#programs.prepare(text))
+    const warm = this.#warm?.get(text)
+    if (warm !== undefined) this.#warmHits += 1
+    return warm ?? orFailure(() => this.#programs.prepare(text))
   }
 
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program | Failure {

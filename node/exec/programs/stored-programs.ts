@@ -34,8 +34,8 @@ export class NotParsed extends Error {
 }
 
 /**
- * Compiles each stored program on its first call and caches the result. Every call checks that the module is unchanged,
- * so the cache can safely outlive a leadership change.
+ * Finds stored programs by name, and compiles those that `WarmPrograms` lacks. Every call checks that the module is
+ * unchanged, so the cache can safely outlive a leadership change.
  */
 export class StoredPrograms {
   readonly redactor = new Redactor()

@@ -39,6 +39,11 @@ export class ParserQueue {
     this.#capacity = capacity
   }
 
+  /** Whether a job is in progress. */
+  get isBusy(): boolean {
+    return this.#current !== null
+  }
+
   /** Adds a request that must wait for `job`. The caller must have reserved space for it in the `QueueCapacity`. */
   park(parked: Parked, job: ParseJob): void {
     const shape = this.#shapes.get(job.shape) ?? { job, waiting: [] }

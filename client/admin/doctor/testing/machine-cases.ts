@@ -185,6 +185,21 @@ export const MACHINE_CASES = {
   ],
   'settings-differ': [
     {
+      servers: healthy({
+        [A]: { process: { settings: settings([A, B, C], { rotateAuto: true }) } },
+        [B]: { process: { settings: settings([A, B, C], { rotateAuto: false }) } },
+        [C]: { process: { settings: settings([A, B, C], { rotateAuto: true }) } },
+      }),
+      fragments: [`differ: --rotate is auto on ${A} and ${C}, and 5000ms on ${B}.`],
+      nodes: [A, B, C],
+    },
+    {
+      // The other nodes are too old to report `auto`, which must not count as a difference.
+      servers: healthy({ [B]: { process: { settings: settings([A, B, C], { suspectMs: 500, rotateAuto: true }) } } }),
+      fragments: [`and 500ms on ${B}.`],
+      nodes: [A, B, C],
+    },
+    {
       servers: healthy({ [B]: { process: { settings: settings([A, B, C], { suspectMs: 500, rotateMs: 0 }) } } }),
       fragments: [
         `--suspect is 150ms on ${A} and ${C}, and 500ms on ${B}; --rotate is 5000ms on ${A} and ${C}, and off on ${B}.`,
