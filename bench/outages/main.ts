@@ -16,6 +16,7 @@ import { asMarkdown, asText, machineLine, type Page } from '../../test/harness/p
 import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
 import { runWatchers, watchersNotes, watchersTable } from '../watch/faults.ts'
+import { runApplication } from './application.ts'
 import { type Calls, TrialCallers } from './callers.ts'
 import { FAULTS, type Fault, type FaultName, type Role } from './faults.ts'
 import { areWithinBounds, formatStep, membershipNotes, membershipTable, runMembers } from './members.ts'
@@ -39,6 +40,8 @@ interface Options extends NetworkOptions {
   readonly compareTries?: number
   /** If set, performs this many rolling restarts under load instead of the fault trials. */
   readonly rolling?: number
+  /** If set, measures this many rounds of an application's deployments, restarts and crashes instead. */
+  readonly application?: number
   /** If true, performs membership changes under load instead of the fault trials. */
   readonly members?: boolean
   /** If set, skips the fault trials and instead runs this many watchers while nodes are killed. */
@@ -68,6 +71,7 @@ process.exit(await main())
  */
 async function main(): Promise<number> {
   const { tries, faults, roles, calls, compare } = options
+  if (options.application !== undefined) return application(stopSignal(), options.application)
   if (options.members) return members(stopSignal())
   if (options.watchers !== undefined) return watchers(stopSignal(), options.watchers)
   const trials = tries * faults.length * roles.length * 2 * calls.length * (compare === undefined ? 1 : 2)
@@ -124,6 +128,13 @@ async function members(stop: AbortSignal): Promise<number> {
     notes: membershipNotes(result),
   })
   return areWithinBounds(result) ? 0 : 1
+}
+
+/** Runs the application experiment. Returns exit status 1 if any call failed or took too long, otherwise 0. */
+async function application(stop: AbortSignal, rounds: number): Promise<number> {
+  const { isWithinBounds, ...report } = await runApplication(rounds, options.server, stop, reportProgress)
+  printReport({ title: "An application's longest calls", facts: reportHeader('loopback'), ...report })
+  return isWithinBounds ? 0 : 1
 }
 
 /** Runs the watcher experiment. Returns exit status 0 if every watcher's copy of the data was correct, otherwise 1. */
@@ -252,6 +263,15 @@ async function parseOptions(args: readonly string[]): Promise<Options> {
       )
         .argParser(count)
         .conflicts(['rolling', 'members']),
+    )
+    .addOption(
+      new Option(
+        '--application [rounds]',
+        'calls stored programs during a deployment, a rolling restart and a crash of the leader, instead of the usual trials',
+      )
+        .argParser(count)
+        .preset('5')
+        .conflicts(['rolling', 'members', 'watchers']),
     )
     .option('--seconds <seconds>', 'duration of the --watchers run', count, 60)
     .option('--compare-tries <count>', 'trials on the other system (default: --tries)', count)
