@@ -3,6 +3,7 @@ import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys, sortsByCodeUnit } from '../../lang/values.ts'
 
 export { FIRST_USER_KEY } from '../../lang/keys.ts'
+export { compareKeys }
 
 /** Whether the key holds Decree's internal data, such as access tokens. Such keys start with U+0000. */
 export function isInternalKey(key: string): boolean {

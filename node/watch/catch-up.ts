@@ -1,6 +1,5 @@
-import { compareKeys } from '../../lang/values.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
-import { FIRST_USER_KEY, successorKey } from '../shared/sorted-keys.ts'
+import { compareKeys, FIRST_USER_KEY, successorKey } from '../shared/sorted-keys.ts'
 import type { Batch, Progress } from './batch.ts'
 import { type ChangeBlock, KEY_COST_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'

@@ -350,7 +350,8 @@ export class Watcher {
     // Only the first scan of a listing sends old rows, and only evicted decrees advance the revision during a scan.
     const began = parts[0]?.revision ?? 0
     const advanced = parts.flatMap((part) => (part.reset && part.revision > began ? part.changes : []))
-    if (/new.*old/.test(advanced.map(({ revision }) => (revision > began ? 'new' : 'old')).join()))
+    const areNew = advanced.map(({ revision }) => revision > began)
+    if (areNew.some((isNew, index) => isNew && areNew[index + 1] === false))
       witness.record('watch got changes of evicted decrees during its scan')
     if (changes.length > 0) this.#isResumed = false
   }
