@@ -52,7 +52,7 @@ it('the OpenAPI document describes every route, parameter, response and error', 
       'get /v1/count prefix after at timeoutMs 200 410 default',
       'post /v1/run timeoutMs warnings idempotency-key 200 409 422 default',
       'post /v1/live 200 422 default',
-      'get /v1/watch prefix after ids previous lastEventId last-event-id 200 default',
+      'get /v1/watch prefix after ids previous parts lastEventId last-event-id 200 default',
     ]),
   )
   expect(Object.keys(description.components.schemas)).toEqual(
