@@ -270,7 +270,7 @@ async function parseOptions(args: readonly string[]): Promise<Options> {
         'calls stored programs during a deployment, a rolling restart and a crash of the leader, instead of the usual trials',
       )
         .argParser(count)
-        .preset('5')
+        .preset('3')
         .conflicts(['rolling', 'members', 'watchers']),
     )
     .option('--seconds <seconds>', 'duration of the --watchers run', count, 60)
