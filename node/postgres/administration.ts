@@ -34,15 +34,21 @@ export async function readTokens(connection: Connection): Promise<Tokens | null>
   return value === null ? null : Tokens.decode(value)
 }
 
-/** Reports the deployed modules to `warm`, and fetches those that it needs next. */
-export async function readModules({ run, statements }: Connection, warm: WarmPrograms): Promise<void> {
-  const prefix = toBytes(SUMMARY_PREFIX)
-  const rows = await run(statements.range, [prefix, prefixUpperBound(prefix), MODULE_LIMITS.modulesMax])
-  const summaries = rows.map((row) => [toName(row.key), entryOf(row)] as const)
-  warm.update(summaries, performance.now())
-  for (const name of warm.unread) {
-    const [row] = await run(statements.entries, [[toBytes(FULL_MODULE_PREFIX + name)]])
-    warm.load(name, row === undefined ? null : entryOf(row).value)
+/** Returns a function that reports the deployed modules to `warm`, and fetches those that it needs next. */
+export function moduleReader(warm: WarmPrograms): (connection: Connection) => Promise<void> {
+  const bounds = [toBytes(SUMMARY_PREFIX), prefixUpperBound(toBytes(SUMMARY_PREFIX))]
+  let summaries: (readonly [string, ReturnType<typeof entryOf>])[] = []
+  return async ({ run, statements }) => {
+    const revisions = (await run(statements.rangeRevisions, bounds)).map(({ revision }) => revision)
+    if (revisions.join() !== summaries.map(([, { revision }]) => revision).join()) {
+      const rows = await run(statements.range, [...bounds, MODULE_LIMITS.modulesMax])
+      summaries = rows.map((row) => [toName(row.key), entryOf(row)])
+    }
+    warm.update(summaries, performance.now())
+    for (const name of warm.unread) {
+      const [row] = await run(statements.entries, [[toBytes(FULL_MODULE_PREFIX + name)]])
+      warm.load(name, row === undefined ? null : entryOf(row).value)
+    }
   }
 }
 

@@ -255,6 +255,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * by `RANGE_BYTES`.
      */
     range: prepared(rangeOf(entries, 'key')),
+    /** The revisions of the entries from the key `$1` to the key `$2`, which reveal a change without reading a value. */
+    rangeRevisions: prepared(
+      `SELECT revision FROM ${entries} WHERE key >= $1::bytea AND key < $2::bytea AND value IS NOT NULL ORDER BY key`,
+    ),
     /** Like `range`, in descending key order. */
     rangeBack: prepared(rangeOf(entries, 'key DESC')),
     /**

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs, type WarmPrograms } from '../exec/shared.ts'
-import { readModules, readTokens } from './administration.ts'
+import { moduleReader, readTokens } from './administration.ts'
 import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import type { Lane } from './lane.ts'
@@ -51,6 +51,7 @@ export function sweeper(
   onTokens: (tokens: Tokens | null) => void,
 ) {
   const lazy = lazyConnection(connector, false)
+  const readModules = moduleReader(warm)
   const processId = randomBytes(8)
   const [findExpired, findTombstones] = [dueRowFinder(), dueRowFinder()]
   let nextMs = performance.now()
@@ -69,7 +70,7 @@ export function sweeper(
     if (isClosed) return lazy.drop()
     const timeMs = await connection.ordering.sampleHorizon()
     onTokens(await readTokens(connection))
-    await readModules(connection, warm)
+    await readModules(connection)
     if (performance.now() >= nextClaimMs) await deleteDueRows(connection, timeMs)
     if (performance.now() >= nextSessionsMs) await dropSessions(connection, timeMs)
   }

@@ -47,7 +47,10 @@ export async function watchChanges(
     const watches = new Watches(session, outage)
     const start = watches.startAt(after, signal)
     const watching = watches.begin(prefix, { ...start, parts, deliversEmptyFirstBatch: after !== undefined })
+    let isBatchOpen = false
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
+      if (isBatchOpen && batch.part?.first && !json) await print('interrupted; discard the incomplete batch above\n')
+      isBatchOpen = batch.part?.last === false
       for (const chunk of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(chunk)
     }
     return 0

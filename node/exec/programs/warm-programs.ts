@@ -94,12 +94,12 @@ export class WarmPrograms {
       this.#stored.set(name, { revision, hash, programs: known?.programs ?? new Map(), work: 'unread' })
     }
     for (const name of removed) this.#drop(this.#stored, name)
-    const isStoredDone = () => [...this.#stored.values()].every(({ work }) => work === 'done')
+    const unfinished = () => [...this.#stored.values()].filter(({ work }) => work !== 'done')
     // A module that has just been deployed must first take over its staged programs.
     for (const [hash, { untilMs }] of this.#staged)
-      if (untilMs < nowMs && isStoredDone()) this.#drop(this.#staged, hash)
+      if (untilMs < nowMs && !unfinished().some((each) => each.hash === hash)) this.#drop(this.#staged, hash)
     if (this.#bytes < bytes) for (const each of this.#stored.values()) if (each.isPartial) each.work = 'unread'
-    this.#hasWork ||= !isStoredDone()
+    this.#hasWork ||= unfinished().length > 0
     this.#isCold &&= this.#hasWork
   }
 
