@@ -35,7 +35,9 @@ export async function runApplication(
   const servers = addresses.slice(0, 3)
   const metricsOf = (node: string) => addresses[3 + servers.indexOf(node)] ?? ''
   const optionsOf = (node: string) => ['--metrics', metricsOf(node), ...server]
-  await using nodes = new ProcessCluster(servers, (node) => ({ prefix: [], options: optionsOf(node) }))
+  // Linux shares the CPU between sessions, so a starting node cannot take more of it by running many compiler threads.
+  const prefix = process.platform === 'linux' ? ['setsid'] : []
+  await using nodes = new ProcessCluster(servers, (node) => ({ prefix, options: optionsOf(node) }))
   const start = async (node: string) => {
     nodes.start(node)
     await waitFor(`${node} to be ready`, async () => (await fetch(`http://${metricsOf(node)}/readyz`)).ok, 60_000)
@@ -80,6 +82,9 @@ export async function runApplication(
     const leader = await leaderOf(servers)
     await measure('the leader is killed', () => nodes.kill(leader))
     await measure('the killed node returns', () => start(leader))
+    const hung = await leaderOf(servers)
+    await measure('the leader hangs', async () => nodes.signal(hung, 'SIGSTOP'))
+    await measure('the hung node returns', async () => nodes.signal(hung, 'SIGCONT'))
   }
   const heads = ['longest call, ms', 'times', 'min', 'median', 'p95', 'max', 'bound', 'within']
   const rows = Array.from(longest, ([event, times]) => [event, ...distributionCells(times, LATENCY_MS_MAX)])

@@ -22,6 +22,9 @@ export function stopSignal({
 
 /** Returns the result of `work`, or rejects with the signal's reason if the signal fires first. */
 export function unlessStopped<T>(stop: AbortSignal, work: Promise<T>): Promise<T> {
-  const stopped = new Promise<never>((_, reject) => stop.addEventListener('abort', () => reject(stop.reason)))
-  return Promise.race([work, stopped])
+  return new Promise((resolve, reject) => {
+    const onStop = () => reject(stop.reason)
+    stop.addEventListener('abort', onStop)
+    void work.then(resolve, reject).finally(() => stop.removeEventListener('abort', onStop))
+  })
 }
