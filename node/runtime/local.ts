@@ -20,10 +20,10 @@ import { type Log, Node } from './node.ts'
 // Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
 export { decodeTokenRequest, decodeTokenUpdate, type InProcessServer, type NodeStatus } from '../api/index.ts'
 export { salvageBackup } from '../backup.ts'
-export { DirectoryRestore } from '../directory-restore.ts'
 export type { TokenRequest } from '../exec/index.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
 export { hasData, type Storage, StoreError } from '../store/index.ts'
+export { DirectoryRestore } from './directory-restore.ts'
 export type { Log } from './node.ts'
 
 /**

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path'
-import type { RestoreRequest } from '../proto/gen/decree/v1/store.ts'
-import { ACCESS_KEY } from './access/index.ts'
-import { asBuffer } from './codec/records.ts'
-import { decodeRestoreChunk } from './exec/index.ts'
-import { BulkLoad, beginStaging, encodePatch, type Staging } from './store/index.ts'
+import type { RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
+import { ACCESS_KEY } from '../access/index.ts'
+import { asBuffer } from '../codec/records.ts'
+import { decodeRestoreChunk } from '../exec/index.ts'
+import { BulkLoad, beginStaging, encodePatch, type Staging } from '../store/index.ts'
 
 /** Starts a single node in a new directory, has it merge the request and one further decree without entries, and stops it. */
 type RestoreOnNode = (directory: string, request: RestoreRequest) => Promise<unknown>
