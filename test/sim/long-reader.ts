@@ -39,7 +39,7 @@ export class LongReader {
 
   /** Call this before each write to the file. A damaged file is not read, because that would reveal the damage to the node. */
   step(tables: Tables, isIntact: boolean): void {
-    if (isIntact && !this.#random.chance(this.#reading === null ? 0.02 : 0.1)) return
+    if (isIntact && !this.#random.chance(this.#reading === null ? 0.2 : 0.03)) return
     if (this.#reading !== null) {
       if (isIntact) this.#check(this.#reading, tables)
       this.#reading.snapshot.release()
