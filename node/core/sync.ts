@@ -143,7 +143,18 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   state.highestPeerFloor = Math.max(state.highestPeerFloor, message.floor)
   if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
   if (sync.everything) onUnionChunk(step, from, message)
+  else if (wouldSpoilSnapshot(step, from, message)) fallBackToLeader(step, from)
   else onSnapshotChunk(step, from, message, sync.whole ? sync.cursor : null)
+}
+
+/**
+ * A snapshot is only as up to date as its oldest chunk, so one chunk from an equally lagging node would make the others useless. On a
+ * lossy link, where every long snapshot changes its source, this node would never catch up.
+ */
+function wouldSpoilSnapshot({ state, rules }: Step, from: NodeId, { upTo }: Body<'syncChunk'>): boolean {
+  const complete = rules.completeThrough(state.marks)
+  const mayAskLeader = state.leader !== null && state.leader !== from && state.phase.type !== 'leading'
+  return mayAskLeader && upTo <= complete && complete < Math.min(state.syncMark?.upTo ?? 0, state.knownChosen)
 }
 
 /** Restarts the sync with a whole snapshot. Called when the current sync may have missed deletions. */

@@ -57,6 +57,7 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     'kept.set(next.key, UNCHANGED)',
     'return',
   ]),
+  mutant('a lagging source spoils a snapshot', ['node/core/sync.ts', 'return mayAskLeader &&', 'return false &&']),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',
