@@ -103,6 +103,16 @@ describe('a series of chunks', () => {
     expect(request?.body).not.toHaveProperty('seriesBytes')
   })
 
+  test.each([
+    { upTo: 10, to: A, cursor: 'e1', kept: 60 },
+    { upTo: 11, to: B, cursor: 'e2', kept: 11 },
+  ])('continues with another source only if that is ahead (slot $upTo)', ({ upTo, to, cursor, kept }) => {
+    const { follower, chunk } = copying()
+    expect(follower.nextSyncRequest()).toMatchObject({ to: B, body: { cursor: 'e1' } })
+    expect(follower.receive(B, Object.assign(chunk(1, false), { upTo }))).toMatchObject([{ to, body: { cursor } }])
+    expect(follower.core.state.syncMark?.upTo).toBe(kept)
+  })
+
   test('is not followed by a request until it is durable, however slow the disk is', () => {
     const { follower, chunk } = copying()
     const { core } = follower
