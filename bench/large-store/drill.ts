@@ -14,8 +14,9 @@ import { mebibytes } from '../resource-usage.ts'
 import { ClientCommands } from './client-commands.ts'
 import { LEDGER_MODULE, transferOf } from './ledger-data.ts'
 import { type Description, LedgerNodes, openLedger, PATIENT, totalOf } from './ledger-nodes.ts'
+import { timed } from './phases.ts'
 import { WAIT_MS_MAX } from './store.ts'
-import { callDuring, secondsOf } from './trial.ts'
+import { callDuring } from './trial.ts'
 
 const NEW_VERSION = `${LEDGER_MODULE}\nindex byAmount of entry(cents);\n`
 /** How much a backup may make a data file grow, beyond the new data. */
@@ -252,10 +253,6 @@ class Summary {
     this.count += 1
     this.checksum = (this.checksum + crc32(`${id} ${source} ${target} ${cents}`)) % 2 ** 48
   }
-}
-
-async function timed(work: () => Promise<unknown>): Promise<string> {
-  return `${(await secondsOf(work)).toFixed(1)} s`
 }
 
 /** Makes the benchmark exit with 1 unless the result is acceptable. */

@@ -197,3 +197,8 @@ export class Listing {
     this.#moveTo(FIRST)
   }
 }
+
+/** The lowest key that is greater than `key`. */
+export function successorOf(key: Uint8Array): Uint8Array {
+  return Buffer.concat([key], key.length + 1)
+}

@@ -7,6 +7,7 @@
 import { type Pausable, pauseCounter, TABLES, type Table } from '../tables.ts'
 import type { Item } from './block.ts'
 import type { Listing } from './listing.ts'
+import { successorOf } from './listing.ts'
 import { Manifest, summaryOf } from './manifest.ts'
 
 /** Each attempt with the right numbers of rows matches the sum by accident with a probability of about 2⁻³². */
@@ -64,7 +65,7 @@ export function* reconcile(
   if (wonByRows === null) return false
   for (const { table, kind, firstKey, lastKey } of wonByRows) {
     const source = kind === 'missing' ? unconfirmed : found
-    for (const { key } of source.of(table).items(firstKey, Buffer.concat([lastKey, Buffer.of(0)]))) {
+    for (const { key } of source.of(table).items(firstKey, successorOf(lastKey))) {
       // The range can also contain differences of other kinds.
       const [stored, isListed] = [found.get(table, key), manifest.get(table, key) !== undefined]
       if (kind === 'missing' ? stored === undefined : isListed === (kind === 'changed'))

@@ -22,9 +22,10 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
+import { successorOf } from './listing.ts'
 import type { LoadedManifest } from './loading.ts'
 import { type Manifest, rowOfBlock } from './manifest.ts'
-import { type Scratch, type SnapshotItem, successorOf, UndoLog } from './undo-log.ts'
+import { type Scratch, type SnapshotItem, UndoLog } from './undo-log.ts'
 
 /** A file of rows that may return wrong data. Only one call to `commit` or `mend` is in progress at a time. */
 export interface RowFile {

@@ -4,7 +4,7 @@ import type { Table } from '../tables.ts'
 import { Arena } from './arena.ts'
 import type { Item } from './block.ts'
 import { appendChecksum, verifyChecksum } from './checksum.ts'
-import { Listing } from './listing.ts'
+import { Listing, successorOf } from './listing.ts'
 import type { Manifest } from './manifest.ts'
 
 /** A temporary list of values, which may exceed the memory. */
@@ -116,9 +116,4 @@ export class UndoLog {
     this.#tables.set(table, differences)
     return differences
   }
-}
-
-/** The lowest key that is greater than `key`. */
-export function successorOf(key: Uint8Array): Uint8Array {
-  return Buffer.concat([key], key.length + 1)
 }
