@@ -22,6 +22,12 @@ export const REGRESSIONS: readonly Regression[] = [
     nodes: 5,
   },
   {
+    bug: "on a lossy link, two lagging nodes spoiled each other's snapshots",
+    witness: 'lagging source offered the rest of a snapshot',
+    seed: 913_700_002,
+    nodes: 3,
+  },
+  {
     bug: 'a deleted row came back with a whole snapshot from a node that had received one itself',
     witness: 'whole snapshot with a tombstone in the slot of a live row',
     seed: 53,
