@@ -22,6 +22,8 @@ export interface FeedConsumer {
    */
   readonly exact?: boolean
   readonly previous?: boolean
+  /** Whether `progressed` is called after every response, instead of on demand. */
+  readonly progress?: boolean | undefined
   /** Makes the watch a live query. */
   readonly program?: Program
   /** Returns an error if the part reports that the server has ended the watch. */
@@ -72,6 +74,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let { routes } = connection
   /** All active watches, keyed by id. */
   const all = new Map<number, ActiveWatch>()
+  /** The watches with `FeedConsumer.progress`. */
+  const reporting = new Set<ActiveWatch>()
   let lastId = 0
   /** Ids of watches to start on the server. */
   const begins = new Set<number>()
@@ -195,6 +199,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     }
     if (revision === 0) return
     progress = { revision, response: responses }
+    for (const watch of reporting) credit(watch)
     if (batches.length > 0) return
     for (const report of asked.splice(0)) report(revision)
     if (toAsk.length > 0) flushSoon()
@@ -316,7 +321,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     /** Starts serving the watch. Returns an id for removing it. */
     add(consumer: FeedConsumer): number {
       lastId += 1
-      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, rejections: 0, isPaused: false })
+      const watch = { consumer, idleSince: Number.POSITIVE_INFINITY, rejections: 0, isPaused: false }
+      all.set(lastId, watch)
+      if (consumer.progress) reporting.add(watch)
       begins.add(lastId)
       flushSoon()
       return lastId
@@ -338,6 +345,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       if (watch === undefined) return
       credit(watch)
       all.delete(id)
+      reporting.delete(watch)
       const isOnServer = !begins.delete(id)
       if (all.size === 0) return closeStream()
       if (!isOnServer) return

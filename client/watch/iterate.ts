@@ -15,12 +15,13 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   } catch (error) {
     return { [Symbol.asyncIterator]: () => failing(error) }
   }
-  const { after, signal, previous, parts } = options
+  const { after, signal, previous, parts, progress } = options
   const start = {
     ...watches.startAt(parsePosition(after), signal),
     deliversEmptyFirstBatch: after !== undefined,
     previous,
     parts,
+    progress,
   }
   let begun: ReturnType<typeof iterationOf> | undefined = iterationOf(watches.begin(prefix, start))
   return {

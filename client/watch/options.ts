@@ -1,5 +1,5 @@
 import { limits } from '../../lang/limits.ts'
-import { invalid, validateCallOptions } from '../arguments.ts'
+import { checkFlag, invalid, validateCallOptions } from '../arguments.ts'
 import { checkText, type Value } from '../value.ts'
 import { parsePosition } from './position.ts'
 
@@ -18,6 +18,11 @@ export interface WatchOptions {
    * `last`. Defaults to false.
    */
   readonly parts?: boolean | undefined
+  /**
+   * Whether an empty batch reports the current revision about once a second while the prefix does not change. Defaults
+   * to false.
+   */
+  readonly progress?: boolean | undefined
   /** Aborting this signal stops the watch, and the iterator throws a `cancelled` error. */
   readonly signal?: AbortSignal | undefined
 }
@@ -72,9 +77,8 @@ export function checkWatch(prefix: unknown, options: WatchOptions): void {
     throw invalid(`the prefix has ${bytes} bytes, but keys have at most ${limits.keyBytesMax}`)
   }
   if (prefix.includes('\0')) throw invalid('the prefix contains U+0000, which is not allowed in keys')
-  const { after, previous = false, parts = false } = options
-  if (typeof previous !== 'boolean') throw invalid('previous must be true or false')
-  if (typeof parts !== 'boolean') throw invalid('parts must be true or false')
+  for (const name of ['previous', 'parts', 'progress'] as const) checkFlag(options[name], name)
+  const { after } = options
   if (after === undefined || parsePosition(after) !== undefined) return
   throw invalid(`after is ${String(after)}; it must be a revision, a batch's position, or 0 to start with all entries`)
 }

@@ -24,7 +24,12 @@ export interface Interest {
   readonly previous: boolean
   /** Whether to deliver the parts of a batch as they arrive. Such a subscription is never shared. */
   readonly parts?: boolean | undefined
+  /** See `WatchOptions.progress`. Such a subscription is not shared either. */
+  readonly progress?: boolean | undefined
 }
+
+/** The least time between a batch and a progress report. It is below the interval of a server's heartbeats. */
+const PROGRESS_MS_MIN = 500
 
 /**
  * The backlog sizes are checked each time this many bytes have arrived. Checking after every batch would be expensive,
@@ -49,6 +54,7 @@ const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 export class Subscription implements FeedConsumer {
   readonly prefix: string
   readonly previous: boolean
+  readonly progress: boolean | undefined
   readonly batches = new BatchList()
   readonly subscribers = new Set<Subscriber>()
   /** All changes up to this revision have arrived. */
@@ -67,17 +73,19 @@ export class Subscription implements FeedConsumer {
   #isAwaited = false
   /** The total bytes received as of the last backlog check, including any partly received batch. */
   #checkedBytes = 0
+  #lastBatchMs = 0
 
   constructor(
     feed: Feed,
     pacer: Pacer,
-    { prefix, previous, parts }: Interest,
+    { prefix, previous, parts, progress }: Interest,
     deliversEmptyFirstBatch: boolean | undefined,
   ) {
     this.#feed = feed
     this.#pacer = pacer
     this.prefix = prefix
     this.previous = previous
+    this.progress = progress
     this.#marker = parts ? new PartMarker() : undefined
     this.#deliversEmptyFirstBatch = deliversEmptyFirstBatch
   }
@@ -112,7 +120,7 @@ export class Subscription implements FeedConsumer {
     const isLarge = this.#parts.changes >= UNPACKED_CHANGES_MAX
     const batch = this.#parts.add(isLarge ? { ...part, changes: part.changes.map(packChange) } : part, this.cluster)
     if (batch !== undefined) this.#complete(batch)
-    if (batch !== undefined && part.also.length > 0) {
+    if (batch !== undefined && part.also.length > 0 && !this.progress) {
       const first = FIRST_RECEIVERS.get(part)
       const isAlike = first?.prefix === this.prefix && first.previous === this.previous
       if (isAlike && first.#state === 'served') return this.#join(first)
@@ -123,6 +131,9 @@ export class Subscription implements FeedConsumer {
 
   progressed(revision: number): void {
     this.after = Math.max(this.after, revision)
+    if (!this.progress || !this.#isAwaited || performance.now() - this.#lastBatchMs < PROGRESS_MS_MIN) return
+    const empty = { revision: this.after, cluster: this.cluster, changes: [], merged: false, reset: false, bytes: 0 }
+    this.#complete({ ...empty, ...(this.#marker && { part: { first: true, last: true } }) }, true)
   }
 
   interrupted(): void {
@@ -149,12 +160,12 @@ export class Subscription implements FeedConsumer {
   #complete(batch: WholeBatch, deliversEmpty = false): void {
     // After a reset, adopt the batch's revision even if it is lower than ours. We may now be connected to a different
     // cluster, whose revisions are unrelated.
-    if (batch.reset) this.after = batch.revision
-    else this.progressed(batch.revision)
+    this.after = batch.reset ? batch.revision : Math.max(this.after, batch.revision)
     const isShown = deliversEmpty || batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
     this.#deliversEmptyFirstBatch = undefined
     if (!isShown) return
     const nowMs = performance.now()
+    this.#lastBatchMs = nowMs
     this.batches.add(batch, nowMs)
     this.#pacer.arrived(batch.bytes, nowMs)
     if (!this.#isAwaited) return

@@ -695,6 +695,26 @@ test('the packed changes of a large batch keep their values', async () => {
   expect(changes.at(-1)).toEqual({ key: 'k1', value: 'é€\0', revision: 7n, version: 3n })
 })
 
+describe('a watch with progress', () => {
+  test('reports the revision in empty batches, but not too often, and never before or inside a batch', async () => {
+    const { nodes, seen } = await watching('k', { after: 5, parts: true, progress: true })
+    const heartbeat = async (revision: number, afterMs = 900) => {
+      await settle()
+      await vi.advanceTimersByTimeAsync(afterMs)
+      nodes.call.progress(revision)
+      await settle()
+    }
+    await heartbeat(6)
+    nodes.call.send('k', 6, [changed('k', 'a', 6)], { more: true })
+    await heartbeat(7)
+    nodes.call.send('k', 7, [])
+    await heartbeat(8, 1)
+    await heartbeat(9)
+    await heartbeat(9)
+    expect(seen).toEqual(['5 k=a first', '7 last', '9 first last', '9 first last'])
+  })
+})
+
 describe('a watch in parts', () => {
   test('marks where batches begin and end, and reports only revisions from which it can resume', async () => {
     const { nodes, seen } = await watching('k', { after: 5, parts: true })

@@ -18,8 +18,9 @@ export interface WatchStart {
   readonly deliversEmptyFirstBatch: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
   readonly previous?: boolean | undefined
-  /** See `WatchOptions.parts`. */
+  /** See `WatchOptions`. */
   readonly parts?: boolean | undefined
+  readonly progress?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -58,11 +59,11 @@ export class Watches {
 
   /** Starts a watch. The caller must end it. */
   begin(prefix: string, start: WatchStart): Watching {
-    const { after, cluster, deliversEmptyFirstBatch, signal, previous = false, parts } = start
+    const { after, cluster, deliversEmptyFirstBatch, signal, previous = false, parts, progress } = start
     const watching: Watching = new Watching(
       this.feed,
       this.#pacer,
-      { prefix, previous, parts },
+      { prefix, previous, parts, progress },
       deliversEmptyFirstBatch,
       () => {
         forget?.()
