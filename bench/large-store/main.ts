@@ -11,6 +11,7 @@ import { DecreeStore } from './decree.ts'
 import { drillCommand } from './drill.ts'
 import { EtcdStore } from './etcd.ts'
 import { ledgerCommand } from './ledger.ts'
+import { mirrorCommand } from './mirror.ts'
 import { PHASES, timed } from './phases.ts'
 import type { Store } from './store.ts'
 import { HEADER, Trial, type TrialOptions } from './trial.ts'
@@ -36,6 +37,7 @@ const command = new Command('npm run large-store --')
   .enablePositionalOptions()
   .addCommand(ledgerCommand)
   .addCommand(drillCommand)
+  .addCommand(mirrorCommand)
   .action(compare)
 
 const stores: Store[] = []

@@ -27,6 +27,7 @@ import { addCopyCommand } from './copy/copy.ts'
 import { addDevCommand } from './dev/command.ts'
 import { addEntryCommands } from './entries/commands.ts'
 import { extendHelp, needsServer } from './help.ts'
+import { addMirrorCommand } from './mirror/command.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
@@ -155,6 +156,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addVerifyCommand(define, streams)
   addTransferCommands(define, streams)
   addWatchCommand(defineWithoutText, streams)
+  addMirrorCommand(defineWithoutText, streams)
 
   command.commandsGroup('Program commands:')
   addDevCommand(defining(command, ...PROGRAM_OPTIONS, 'json'), streams)
@@ -312,7 +314,7 @@ function joinServers(args: readonly string[]): readonly string[] {
     const last = joined.length - 1
     const isFirst = joined[last] === '--server-ip'
     const isAddress: boolean = isList && (isFirst || (!hasOperands && /^[^-].*[.:]/.test(argument)))
-    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types|migrate|verify)$/.test(argument)
+    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types|migrate|mirror|verify)$/.test(argument)
     if (isAddress && !isFirst) joined[last] += `,${argument}`
     else joined.push(argument)
     isList = isAddress || /^--server-ip(=|$)/.test(argument)

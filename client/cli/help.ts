@@ -15,6 +15,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   migrate: ['sub/ add-currency.decree --dry-run'],
   verify: ['bank.decree', 'bank.decree --previous released/bank.decree'],
   watch: ['order/'],
+  mirror: ['bank postgres://reports@10.0.0.9/reports', './bank.decree postgres://localhost/reports --once'],
   import: ['users.csv --key id --prefix user/', 'users.csv --module shop.decree --as user'],
   export: ['user/ --format csv > users.csv'],
   call: ['bank.transfer from=ann to=ben cents=30'],

@@ -22,12 +22,21 @@ export async function loadModule(
   options: CallOptions,
   stderr: OutputStream,
 ): Promise<SelectedModule> {
-  if (!/^\w+$/.test(name)) {
-    warnAboutIgnoredFiles(stderr, name)
+  if (isPath(name)) warnAboutIgnoredFiles(stderr, name)
+  return selectModule(await loadSource(name, access, options))
+}
+
+export function isPath(nameOrPath: string): boolean {
+  return !/^\w+$/.test(nameOrPath)
+}
+
+/** Returns the source of a deployed module, or of a module's file or directory. */
+export async function loadSource(name: string, access: ClusterAccess, options: CallOptions): Promise<string> {
+  if (isPath(name)) {
     const source = readSource(name)
     const { dataModelOf } = await import('../../lang/module/data-model.ts')
     if (convertLanguageErrors(() => dataModelOf(source)) === undefined) throw invalid(`${name} is not a module`)
-    return selectModule(source)
+    return source
   }
   const advice = `to use a file or directory, pass a path such as ./${name}`
   const deployed = await modulesOf(access)
@@ -37,7 +46,7 @@ export async function loadModule(
       throw new DecreeError(error.code, `only an administrator can read a deployed module; ${advice}`, { cause: error })
     })
   if (deployed === null) throw invalid(`no module ${name} is deployed; ${advice}`)
-  return selectModule(deployed.source)
+  return deployed.source
 }
 
 /**

@@ -36,6 +36,11 @@ export function matchRecord<K extends DeclaredKey>(
   return { declared, problem: `the key does not match ${formatKey(declared)}: ${why}` }
 }
 
+/** Whether a declaration can produce the key with these parts. */
+export function canBuild(declared: DeclaredKey, parts: readonly KeyPart[]): boolean {
+  return isRelated(declared, parts) && keyProblem(declared, parts) === undefined
+}
+
 function isRelated(declared: DeclaredKey, parts: readonly KeyPart[]): boolean {
   if (declared.parts.some((part, index) => typeof part === 'string' && part !== parts[index])) return false
   if (parts.length === declared.parts.length) return true

@@ -5,13 +5,13 @@ import { LATEST } from '../../proto/wire/features.ts'
 import { addressIn } from './address.ts'
 import { type Connection, type ServerState, wrapClient } from './connection.ts'
 import { detectEngine, type Engine } from './dialect.ts'
+import { loadClient, rejectionToConnect } from './driver.ts'
 import {
   ConnectionLost,
   describeDatabaseError,
   failureKindOf,
   INSUFFICIENT_PRIVILEGE,
   isStatementMismatch,
-  isTlsError,
   PostgresRejection,
   sqlStateOf,
 } from './failures.ts'
@@ -139,7 +139,7 @@ export class Connector {
       client = this.#newClient(connectMs)
       await client.connect()
     } catch (error) {
-      throw this.#rejectionToConnect(error)
+      throw rejectionToConnect(this.address, error)
     }
     try {
       const connection = await this.#initializeConnection(client, server, mayWrite)
@@ -335,25 +335,6 @@ export class Connector {
     return new PostgresRejection(code, `${this.address}${what}`, cause)
   }
 
-  #rejectionToConnect(error: unknown): PostgresRejection {
-    const state = sqlStateOf(error)
-    const why = describeDatabaseError(error)
-    const rejection = (code: PostgresRejection['code'], what: string) => this.#rejection(code, what, error)
-    if (state?.startsWith('28') === true || /password/i.test(why)) {
-      return rejection('not_allowed', ` rejected the user: ${why}. Check the URL.`)
-    }
-    if (state === '3D000') return rejection('invalid_argument', `: ${why}. Create it first.`)
-    if (state === INSUFFICIENT_PRIVILEGE) return rejection('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
-    if (isTlsError(error)) {
-      const remedy = 'Correct the certificates, or sslmode and sslrootcert in the URL'
-      return rejection('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
-    }
-    if (state !== null && failureKindOf(error) === 'failed') {
-      return rejection('invalid_argument', ` refuses the connection: ${why}.`)
-    }
-    return rejection('unreachable', ` cannot be reached: ${why}.`)
-  }
-
   #rejectionOf(error: unknown): PostgresRejection {
     if (isStatementMismatch(error)) return this.#rejection('invalid_argument', SHARING_POOLER, error)
     const why = describeDatabaseError(error)
@@ -368,13 +349,3 @@ export class Connector {
 
 /** The SQLSTATE codes for a missing schema and a missing table. */
 const MISSING_TABLE_CODES: ReadonlySet<string> = new Set(['3F000', '42P01'])
-
-/** Loads the `pg` package on demand, because it is installed only by applications that use PostgreSQL. */
-async function loadClient(): Promise<typeof Client> {
-  try {
-    // Keep the package name as a string literal, so that bundlers can find and include the package.
-    return (await import('pg')).Client
-  } catch (error) {
-    throw new PostgresRejection('invalid_argument', 'PostgreSQL needs the package pg: run npm install pg.', error)
-  }
-}

@@ -1,0 +1,120 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
+import { Rate } from '../../admin/rate.ts'
+import { countText } from '../../admin/words.ts'
+import { DecreeError } from '../../errors.ts'
+import type { WatchBatch } from '../../watch/options.ts'
+import type { Progress } from '../command-result.ts'
+import type { Copy } from './copy.ts'
+import { PendingRows } from './rows.ts'
+import type { Source } from './source.ts'
+
+/** Transactions that arrive within this time share a commit. */
+const COMMIT_INTERVAL_MS = 100
+
+export interface Reporter {
+  readonly progress: Progress
+  log(line: string): void
+  problem(key: string, problem: string): void
+}
+
+/**
+ * Applies the source's changes to the copy, and yields the revision after each commit. Every commit is a state that the
+ * cluster has had. After an error, the caller must roll back.
+ */
+export async function* follow(source: Source, copy: Copy, reporter: Reporter): AsyncGenerator<bigint> {
+  /** Before this revision, the tables may disagree with each other. */
+  let consistentFrom = 0n
+  // A new declaration needs only its own records. The other tables then catch up with it.
+  for (const declared of copy.position === '0' ? [] : copy.unloaded) {
+    const writer = new PartWriter(copy, [declared], reporter)
+    for await (const part of source.watch([declared], '0')) {
+      await writer.add(part)
+      if (part.revision > consistentFrom) consistentFrom = part.revision
+      if (part.last) break
+    }
+    await writer.flush()
+  }
+  const stop = new AbortController()
+  const parts = source.watch(copy.keys, copy.position, stop.signal)
+  const writer = new PartWriter(copy, copy.keys, reporter)
+  let [next, dueMs, isListing] = [parts.next(), 0, false]
+  try {
+    for (;;) {
+      const { value: part } = await next
+      next = parts.next()
+      // The next iteration handles the error.
+      next.catch(() => undefined)
+      await writer.add(part)
+      isListing ||= part.reset
+      if (!part.last) continue
+      if (isListing) {
+        // This may be a new cluster. Keep the old copy until the cluster has the module, and has finished any restore.
+        await source.loadModule()
+        consistentFrom = await source.sampleRevision()
+        isListing = false
+      }
+      if (part.revision < consistentFrom || (await settlesBefore(next, dueMs))) continue
+      await writer.flush()
+      await copy.commit(part, source.currentAtMs(part.revision))
+      dueMs = performance.now() + COMMIT_INTERVAL_MS
+      yield part.revision
+    }
+  } finally {
+    stop.abort()
+  }
+}
+
+function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<boolean> | false {
+  const leftMs = untilMs - performance.now()
+  if (leftMs <= 0) return false
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, leftMs, false)
+    const settled = () => {
+      clearTimeout(timer)
+      resolve(true)
+    }
+    promise.then(settled, settled)
+  })
+}
+
+/** Writes the parts of one watch, and shows the progress of large batches. */
+class PartWriter {
+  readonly #copy: Copy
+  readonly #keys: readonly DeclaredKey[]
+  readonly #reporter: Reporter
+  readonly #rate = new Rate()
+  #rows: PendingRows
+  #isMidBatch = false
+  #records = 0
+
+  constructor(copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
+    this.#copy = copy
+    this.#keys = keys
+    this.#reporter = reporter
+    this.#rows = new PendingRows(copy.keys, reporter.problem)
+  }
+
+  async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
+    const { progress, log } = this.#reporter
+    if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
+    if (first) this.#records = 0
+    if (reset) {
+      log(`copying all records of ${this.#keys.map(({ name }) => name).join(', ')}`)
+      await this.flush()
+      await this.#copy.clear(this.#keys)
+    }
+    this.#isMidBatch = !last
+    for (const change of changes) {
+      if (this.#rows.add(change)) this.#records += 1
+      if (this.#rows.isFull) await this.flush()
+    }
+    if (last && !first) progress.clear()
+    if (!last && this.#rate.sample(this.#records))
+      progress.show(`${countText(this.#records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
+  }
+
+  async flush(): Promise<void> {
+    await this.#copy.write(this.#rows)
+    this.#rows = new PendingRows(this.#copy.keys, this.#reporter.problem)
+  }
+}

@@ -1,0 +1,147 @@
+// Maps key declarations to SQL. Each declaration has a table of JSON values, and a view with typed columns.
+import type { DeclaredKey, Type } from '../../../lang/ast.ts'
+import { required } from '../../../lang/module/conform.ts'
+import { snakeCase } from '../transfer/snake-case.ts'
+
+/** PostgreSQL allows 63 bytes. The rest is for our prefixes and suffixes. */
+const NAME_BYTES_MAX = 52
+/** A view can have 1,600 columns. The rest is for those of earlier versions. */
+const FIELDS_MAX = 1_000
+
+/** What the schema contains for a declaration. It is stored as JSON, so later releases must be able to read it. */
+export interface Relation {
+  /** The name of the view. */
+  readonly name: string
+  /** Determines which keys are in the table. The type of the value is `any`. */
+  readonly key: DeclaredKey
+  readonly columns: readonly Column[]
+}
+
+export interface Column {
+  readonly name: string
+  readonly type: keyof typeof CONVERSIONS
+  /** An SQL expression for the column's JSON value. */
+  readonly json: string
+  /** An SQL condition, which is true if the value has its declared type. */
+  readonly fits?: string
+}
+
+/** Each converts the JSON value `$1`, and returns NULL instead of failing. Only CASE guarantees the order of evaluation. */
+export const CONVERSIONS = {
+  text: `CASE WHEN jsonb_typeof($1) = 'string' THEN $1 #>> '{}' END`,
+  bigint: `CASE WHEN jsonb_typeof($1) <> 'number' THEN NULL
+    WHEN $1::numeric BETWEEN ${-(2n ** 63n)} AND ${2n ** 63n - 1n} AND scale($1::numeric) = 0 THEN $1::bigint END`,
+  float8: `CASE WHEN jsonb_typeof($1) = 'number' THEN $1::float8 END`,
+  boolean: `CASE WHEN jsonb_typeof($1) = 'boolean' THEN $1::boolean END`,
+  bytea: `CASE WHEN $1 ->> '$bytes' ~ '^[A-Za-z0-9+/]*={0,2}$' AND length($1 ->> '$bytes') % 4 = 0
+    THEN decode($1 ->> '$bytes', 'base64') END`,
+  jsonb: `nullif($1, 'null')`,
+}
+
+const SQL_TYPES: Partial<Record<Type['kind'], Column['type']>> = {
+  string: 'text',
+  union: 'text',
+  int: 'bigint',
+  float: 'float8',
+  bool: 'boolean',
+  bytes: 'bytea',
+}
+
+export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
+export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
+export const tableOf = (view: string): string => `_raw_${view}`
+
+/** PostgreSQL's text cannot contain U+0000. */
+export function storable(text: string): string {
+  return text.replaceAll('\0', '\ufffd')
+}
+
+/** Returns the name in snake case, shortened and numbered if necessary, and adds it to `taken`. */
+export function claimName(wanted: string, taken: Set<string>): string {
+  const whole = storable(snakeCase(wanted)) || 'value'
+  const base = whole.slice(0, new TextEncoder().encodeInto(whole, new Uint8Array(NAME_BYTES_MAX)).read)
+  let name = base
+  for (let number = 2; taken.has(name); number += 1) name = `${base}_${number}`
+  taken.add(name)
+  return name
+}
+
+/**
+ * Returns the columns for a declaration. The `earlier` ones keep their positions and types, because the user's views
+ * may depend on them. If a column's type has changed, the earlier column gets another name.
+ */
+export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): readonly Column[] {
+  const wanted = new Map(declaredColumns(declared).map((column) => [column.name, column]))
+  const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
+  const kept = earlier.map(({ name, type, json }) => {
+    const column = wanted.get(name)
+    if (column?.type !== type) return { name: column ? claimName(`${name}_old`, taken) : name, type, json }
+    wanted.delete(name)
+    return column
+  })
+  return [...kept, ...wanted.values()]
+}
+
+function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] {
+  const taken = new Set<string>()
+  const column = (name: string, type: Type, json: string) => ({
+    name: claimName(name, taken),
+    type: sqlType(type),
+    json,
+  })
+  const parts = parameters.map(({ name, type }) => column(name, type, `parts -> ${literal(name)}`))
+  const record = required(value)
+  if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
+    return [...parts, { ...column('value', value, 'value'), fits: fits('value', value) }]
+  const fields = record.fields.map(({ name, type }) => {
+    const json = `value -> ${literal(name)}`
+    return { ...column(name, type, json), fits: `${fits('value', record)} AND ${fits(json, type)}` }
+  })
+  return [...parts, ...fields]
+}
+
+function sqlType(type: Type): Column['type'] {
+  return SQL_TYPES[required(type).kind] ?? 'jsonb'
+}
+
+/** The contents of lists and maps need no check, because a `jsonb` column shows them whatever their types. */
+function fits(json: string, type: Type): string {
+  switch (type.kind) {
+    case 'any':
+      return 'true'
+    case 'optional':
+      return `(_jsonb(${json}) IS NULL OR ${fits(json, type.of)})`
+    case 'union':
+      return `_text(${json}) IN (${type.values.map(literal).join(', ')})`
+    case 'list':
+      return `jsonb_typeof(${json}) = 'array'`
+    case 'map':
+    case 'record':
+      return `jsonb_typeof(${json}) = 'object'`
+    default:
+      return `_${sqlType(type)}(${json}) IS NOT NULL`
+  }
+}
+
+/** Returns the statements that create a relation's view, or extend one with the `earlier` columns. */
+export function viewStatements({ name, columns }: Relation, earlier: readonly Column[]): readonly string[] {
+  const renames = earlier.flatMap((old, at) => {
+    const [from, to] = [old.name, columns[at]?.name ?? old.name].map(identifier)
+    return from === to ? [] : `ALTER VIEW ${identifier(name)} RENAME COLUMN ${from} TO ${to}`
+  })
+  const list = columns.map(({ name, type, json }) => `_${type}(${json}) AS ${identifier(name)}`).join(', ')
+  return [...renames, `CREATE OR REPLACE VIEW ${identifier(name)} AS SELECT ${list} FROM ${identifier(tableOf(name))}`]
+}
+
+/** Type problems are computed by each query, so that they always refer to the current version of the module. */
+export function problemsView(relations: readonly Relation[]): string {
+  const selects = relations.flatMap(({ name, columns }) => {
+    const cases = columns.flatMap(({ name, fits }) =>
+      fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
+    )
+    if (cases.length === 0) return []
+    return `SELECT ${literal(name)}, key, CASE ${cases.join(' ')} END FROM ${identifier(tableOf(name))}`
+  })
+  const all = ['SELECT relation, key, problem FROM _unstorable', ...selects].join(' UNION ALL ')
+  return `CREATE OR REPLACE VIEW _problems AS SELECT * FROM (${all}) AS records WHERE problem IS NOT NULL`
+}

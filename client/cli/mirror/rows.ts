@@ -1,0 +1,82 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
+import { writeJson } from '../../../lang/json/write.ts'
+import { parseExactKey } from '../../../lang/key-parts.ts'
+import { canBuild, matchRecord, typeProblem } from '../../../lang/module/stored-records.ts'
+import type { Value as LanguageValue } from '../../../lang/value.ts'
+import type { Value } from '../../value.ts'
+import type { WatchChange } from '../../watch/options.ts'
+import { storable } from './relations.ts'
+
+const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
+/** Rows are written once their text has this length. */
+const LENGTH_MAX = 512 * 1024
+
+/** Collects changes as the rows to write. Only the last change of each key is kept. */
+export class PendingRows {
+  /** For each relation and key, the JSON text of `[key, parts, value]`, or null for a deletion. */
+  readonly byRelation = new Map<string, Map<string, string | null>>()
+  /** For each changed key, its relation and problem if the record is missing or altered in the copy, and otherwise null. */
+  readonly unstorable = new Map<string, readonly [relation: string, problem: string] | null>()
+  readonly #keys: readonly DeclaredKey[]
+  readonly #report: (key: string, problem: string) => void
+  #length = 0
+
+  /** Each of the `keys` has the name of its relation. */
+  constructor(keys: readonly DeclaredKey[], report: (key: string, problem: string) => void) {
+    this.#keys = keys
+    this.#report = report
+  }
+
+  get isFull(): boolean {
+    return this.#length >= LENGTH_MAX
+  }
+
+  /** Returns false if no declaration has the key. */
+  add({ key, value }: Pick<WatchChange, 'key' | 'value'>): boolean {
+    const parts = parseExactKey(key) ?? []
+    const matching = this.#keys.filter((declared) => canBuild(declared, parts))
+    for (const declared of matching) {
+      const rows = this.byRelation.get(declared.name) ?? new Map<string, string | null>()
+      this.byRelation.set(declared.name, rows)
+      this.#note(key, declared, undefined)
+      rows.set(key, value === null ? null : this.#rowOf(declared, key, parts, value))
+    }
+    const stray = matching.length === 0 ? matchRecord(this.#keys, key, () => null) : undefined
+    if (stray !== undefined) this.#note(key, stray.declared, value === null ? undefined : stray.problem)
+    return matching.length > 0
+  }
+
+  #rowOf(declared: DeclaredKey, key: string, parts: readonly Value[], value: Value): string {
+    let isAltered = false
+    const text = (original: string) => {
+      if (!original.includes('\0')) return original
+      isAltered = true
+      return storable(original)
+    }
+    const named = new Map<string, LanguageValue>()
+    for (const [at, part] of declared.parts.entries())
+      if (typeof part !== 'string') named.set(part.name, convert(parts[at] ?? null, text))
+    const converted = convert(value, text)
+    const problem = typeProblem(converted, declared.value, 'the value')
+    if (problem !== undefined) this.#report(key, problem)
+    if (isAltered) this.#note(key, declared, REPLACED)
+    const row = writeJson([key, named, converted])
+    this.#length += row.length
+    return row
+  }
+
+  #note(key: string, { name }: DeclaredKey, problem: string | undefined): void {
+    this.#length += key.length
+    this.unstorable.set(key, problem === undefined ? null : [name, storable(problem)])
+    if (problem !== undefined) this.#report(key, problem)
+  }
+}
+
+/** The library does not distinguish 4.0 from 4, so both become ints. An int also fits where a float is declared. */
+function convert(value: Value, text: (original: string) => string): LanguageValue {
+  if (typeof value === 'string') return text(value)
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? BigInt(value) : value
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
+  if (Array.isArray(value)) return value.map((element) => convert(element, text))
+  return new Map(Object.entries(value).map(([name, field]) => [text(name), convert(field, text)]))
+}

@@ -1,0 +1,98 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
+import { fillParts, joinKey } from '../../../lang/key-parts.ts'
+import { dataModelOf } from '../../../lang/module/data-model.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { invalid } from '../../arguments.ts'
+import { connectSession } from '../../connect.ts'
+import { Database } from '../../database.ts'
+import { DecreeError } from '../../errors.ts'
+import { convertLanguageErrors } from '../../program/tools.ts'
+import { dialGrpc } from '../../session/grpc.ts'
+import type { WatchBatch } from '../../watch/options.ts'
+import { loadSource } from '../selected-module.ts'
+
+const TIMEOUT_MS = 10_000
+/** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
+const SAMPLES_MAX = 10_000
+
+export interface SourceOptions {
+  /** The name of a deployed module, or a path. */
+  readonly module: string
+  readonly access: ClusterAccess
+  readonly timeoutMs: number | undefined
+}
+
+/** Reads a module's declarations and records from Decree. */
+export class Source {
+  /** The version that `loadModule` last found. The object is replaced only if the text has changed. */
+  module = { text: '', name: '', keys: [] as readonly DeclaredKey[] }
+  readonly #db: Database
+  readonly #options: SourceOptions
+  /** Revisions of the cluster, with the times at which they were requested. */
+  readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
+
+  static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
+    const session = await connectSession(
+      { servers: access.servers, timeoutMs },
+      undefined,
+      dialGrpc(access.credentials),
+    )
+    return new Source(new Database(session), { module, access, timeoutMs })
+  }
+
+  private constructor(db: Database, options: SourceOptions) {
+    this.#db = db
+    this.#options = options
+  }
+
+  async loadModule(): Promise<void> {
+    const { module, access, timeoutMs } = this.#options
+    const text = await loadSource(module, access, { timeoutMs })
+    if (text === this.module.text && text !== '') return
+    const model = convertLanguageErrors(() => dataModelOf(text))
+    if (!model?.keys.size) throw invalid(`${module} declares no keys, so there is nothing to copy`)
+    if (![model.name, ''].includes(this.module.name))
+      throw invalid(`${module} no longer contains the module ${this.module.name}`)
+    this.module = { text, name: model.name, keys: [...model.keys.values()] }
+  }
+
+  /** Returns the cluster's revision. Fails while a backup is being restored. */
+  async sampleRevision(): Promise<bigint> {
+    const atMs = performance.now()
+    const revision = await this.#db.revision({ timeoutMs: this.#options.timeoutMs })
+    if (this.#samples.push({ revision, atMs }) > SAMPLES_MAX) this.#samples.shift()
+    return revision
+  }
+
+  /** The latest time at which the cluster is known to have had no transaction after `revision`. */
+  currentAtMs(revision: bigint): number | undefined {
+    return this.#samples.findLast((sample) => sample.revision <= revision)?.atMs
+  }
+
+  /** Uses a single watch for all `keys`, because separate watches would split transactions. */
+  async *watch(keys: readonly DeclaredKey[], after: string, signal?: AbortSignal): AsyncGenerator<WatchBatch, never> {
+    const prefix = commonPrefix(keys)
+    try {
+      yield* this.#db.watch(prefix, { after, parts: true, progress: true, signal })
+    } catch (cause) {
+      const { code, message } = DecreeError.from(cause)
+      const advice = `${message.replace(/\.$/, '')}; mirror needs a token with --read ${quoted(prefix)}`
+      throw code === 'not_allowed' ? new DecreeError(code, advice, { cause }) : cause
+    }
+    throw new DecreeError('closed', 'the watch has ended')
+  }
+
+  close(): Promise<void> {
+    return this.#db.close({ timeoutMs: 1 })
+  }
+}
+
+function commonPrefix(keys: readonly DeclaredKey[]): string {
+  const [first = '', ...others] = keys.map(({ parts, parameters }) =>
+    joinKey([...fillParts<string>(parts, []), ...(parameters.length > 0 ? [''] : [])]),
+  )
+  const characters = [...first]
+  while (!others.every((other) => other.startsWith(characters.join('')))) characters.pop()
+  return characters.join('')
+}

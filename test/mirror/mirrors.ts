@@ -1,0 +1,50 @@
+import { Client } from 'pg'
+import type { Database } from '../../client/index.ts'
+import { Processes } from '../support/cluster.ts'
+import { CLIENT, run } from '../support/commands.ts'
+import type { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
+
+/** Runs `mirror` commands from a cluster to a PostgreSQL server. Each running command has a name. */
+export class Mirrors extends Processes {
+  readonly #postgres: PostgresServer
+
+  constructor(servers: readonly string[], postgres: PostgresServer) {
+    super(servers)
+    this.#postgres = postgres
+  }
+
+  start(name: string, module: string, ...options: string[]): void {
+    this.run(name, [process.execPath, CLIENT, ...this.#arguments(module), ...options])
+  }
+
+  once(module: string, ...options: string[]) {
+    return run(CLIENT, [...this.#arguments(module), '--once', ...options])
+  }
+
+  #arguments(module: string): string[] {
+    return ['--server-ip', this.addresses.join(), 'mirror', module, this.#postgres.url()]
+  }
+
+  async prints(name: string, text: string): Promise<void> {
+    await Promise.race([waitFor(`${name} to print "${text}"`, () => this.output(name).includes(text)), this.died])
+  }
+
+  /** Waits until the query returns `expected`, in the format of `psql`. */
+  async shows(query: string, expected: string): Promise<void> {
+    await Promise.race([
+      waitFor(`${query} to return ${expected}`, () => this.#postgres.query(query) === expected),
+      this.died,
+    ])
+  }
+
+  async catchUp(schema: string, db: Database): Promise<void> {
+    await this.shows(`SELECT revision >= ${await db.revision()} FROM ${schema}._status`, 't')
+  }
+}
+
+export async function connectSql(postgres: PostgresServer): Promise<Client & AsyncDisposable> {
+  const client = new Client(postgres.url())
+  await client.connect()
+  return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() })
+}

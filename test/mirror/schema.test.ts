@@ -1,0 +1,151 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { type Database, float, key } from '../../client/index.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { connect } from '../support/patience.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { connectSql, Mirrors } from './mirrors.ts'
+
+let postgres: PostgresServer
+let cluster: ProcessCluster
+let db: Database
+let mirrors: Mirrors
+
+beforeAll(async () => {
+  ;[cluster, postgres] = await Promise.all([ProcessCluster.start(1), PostgresServer.start()])
+  db = await connect({ servers: cluster.addresses })
+  mirrors = new Mirrors(cluster.addresses, postgres)
+})
+afterEach(() => mirrors.killAll())
+afterAll(() => Promise.all([mirrors.stop(), db.close().then(() => cluster.stop()), postgres.stop()]))
+
+const deploy = (name: string, keys: string) =>
+  administer(cluster.addresses).modules.deploy(`module ${name}; ${keys} export program nothing() {}`, { force: true })
+
+test('values and names arrive exactly, in typed columns', async () => {
+  const [odd, long] = ['a"\'\\; --', 'é'.repeat(40)]
+  await deploy(
+    'typed',
+    `key order("order", id: int, shop: string): {id: int, paidAt: int?, price: float, ok: bool, logo: bytes, tags: [int],
+       ${JSON.stringify(odd)}: string, "${long}1": string, "${long}2": "a" | "b"};
+     key problems("problems"): string; key _status("status"): {};`,
+  )
+  const [lowest, highest, text] = [-(2n ** 63n), 2n ** 63n - 1n, ' "80331"\\u0000\r\n😀']
+  const fields = { id: highest, price: 5e-324, ok: false, logo: Uint8Array.of(0, 255), tags: [highest] }
+  await db.put(key('order', lowest, '007/%'), { ...fields, [odd]: text, [`${long}1`]: '', [`${long}2`]: 'b' })
+  await db.put('problems', 'null')
+  expect(await mirrors.once('typed')).toMatchObject({
+    status: 0,
+    stdout: `typed is current at revision ${await db.revision()}\n`,
+  })
+  await using sql = await connectSql(postgres)
+  expect((await sql.query('SELECT *, tags::text FROM typed.order, typed.problems')).rows).toEqual([
+    {
+      id: `${lowest}`,
+      shop: '007/%',
+      id_2: `${highest}`,
+      paid_at: null,
+      price: 5e-324,
+      ok: false,
+      logo: Buffer.of(0, 255),
+      tags: `[${highest}]`,
+      [odd]: text,
+      ['é'.repeat(26)]: '',
+      [`${'é'.repeat(26)}_2`]: 'b',
+      value: 'null',
+    },
+  ])
+})
+
+test('records that do not fit are reported until they are corrected, and stop nothing', async () => {
+  await deploy('unfit', 'key row("row", id: string): {n: int, note: string?, data: bytes?};')
+  const records = {
+    a: { n: 1 },
+    b: { n: '2' },
+    c: { n: 1.5 },
+    d: { n: float(1e300) },
+    e: { n: 4, note: 'x\0', '\0': 1 },
+    f: 'text',
+    g: { n: 8, data: { $bytes: 'a===' } },
+    'h/more': { n: 16 },
+    'i%00': { n: 32 },
+  }
+  await db.load(Object.entries(records).map(([id, record]) => [`row/${id}`, record] as const))
+  const { status, stdout, stderr } = await mirrors.once('unfit')
+  expect([status, stdout]).toEqual([5, expect.stringContaining('except for 8 records listed in unfit._problems')])
+  expect(stderr).toContain('warning: "row/b": the value.n must be int, not string')
+  expect(postgres.query('SELECT count(*), sum(n), max(note), count(data) FROM unfit.row')).toBe('8|45|x\ufffd|0')
+  await db.run('delete scan "row/"; put "row/e" {n: 4};')
+  expect(await mirrors.once('unfit')).toMatchObject({ status: 0, stderr: '' })
+  expect(postgres.query('SELECT id, n FROM unfit.row')).toBe('e|4')
+})
+
+test("a new version waits for reports without stopping the copy, and keeps the user's objects", async () => {
+  await deploy('shop', 'key item("item", id: string): {price: int, size: int}; key old("old"): int;')
+  await db.run('put "item/tea" {price: 4, size: 1, colour: "green"}; put "old" 1; put "sale/a" 7;')
+  mirrors.start('mirror', 'shop')
+  await mirrors.prints('mirror', 'shop is current')
+  postgres.query(`CREATE VIEW shop.sale AS SELECT price, size, value FROM shop.item, shop.old;
+    CREATE INDEX by_size ON shop._raw_item (shop._bigint(value -> 'size'));
+    CREATE ROLE analyst; GRANT USAGE ON SCHEMA shop TO analyst; GRANT SELECT ON shop.item TO analyst`)
+  await using report = await connectSql(postgres)
+  await report.query('BEGIN; SELECT * FROM shop.item')
+  await deploy(
+    'shop',
+    'key item("item", id: string): {colour: string, price: float}; key sale("sale", id: string): int;',
+  )
+  await mirrors.prints('mirror', 'when no query is using them')
+  await db.put('old', 2)
+  await mirrors.shows('SELECT * FROM shop.sale', '4|1|2')
+  await mirrors.kill('mirror')
+  await report.query('COMMIT')
+  expect(await mirrors.once('shop')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('copying') })
+  expect(mirrors.output('mirror').match(/(?<=copying all records of ).*/g)).toEqual(['item, old', 'sale_2'])
+  expect(postgres.query('SELECT * FROM shop.sale, shop.sale_2')).toBe('4|1|2|a|7')
+  expect(postgres.query('SET ROLE analyst; SELECT colour, price / 8, price_old FROM shop.item')).toBe(
+    'SET\ngreen|0.5|4',
+  )
+  expect(postgres.query('SET enable_seqscan = off; EXPLAIN SELECT * FROM shop.item WHERE size = 1')).toContain(
+    'by_size',
+  )
+
+  postgres.query('DROP VIEW shop.item CASCADE; DROP TABLE shop._raw_old, shop._raw_sale_2 CASCADE')
+  expect(await mirrors.once('shop')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT * FROM shop.item, shop.sale')).toBe('tea|green|4|a|7')
+})
+
+test('expiry arrives, and the status follows writes to other keys', async () => {
+  await deploy('visits', 'key visit("visit", id: string): int;')
+  await db.run('put "visit/a" 1; put "visit/c" 4;')
+  await db.put('visit/b', 2, { owner: 'visit/a' })
+  mirrors.start('mirror', 'visits')
+  await mirrors.shows('SELECT sum(value) FROM visits.visit', '7')
+  await db.put('visit/a', 1, { ttlMs: 100 })
+  await mirrors.shows('SELECT sum(value) FROM visits.visit', '4')
+  await db.put('unrelated', 1)
+  await mirrors.shows(
+    `SELECT revision, current_at > '${new Date().toISOString()}' FROM visits._status`,
+    `${await db.revision()}|t`,
+  )
+})
+
+test('a foreign schema is rejected, and a token needs only the right to read', async () => {
+  await using guarded = await ProcessCluster.start(1)
+  await using own = new Mirrors(guarded.addresses, postgres)
+  const file = (name: string, text: string) => {
+    writeFileSync(join(own.directory, name), text)
+    return join(own.directory, name)
+  }
+  const { secret: token } = await administer(guarded.addresses).tokens.add({ name: 'ops', admin: true })
+  const reader = await administer({ servers: guarded.addresses, token }).tokens.add({ name: 'reports', read: ['a/'] })
+  const once = (source: string, ...options: string[]) =>
+    own.once(file('m.decree', source), '--token-file', file('token', reader.secret), ...options)
+  const rejection = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
+  const keys = 'key b("a", "b"): int; key c("a", "c", n: int): int;'
+  expect(await once(`module m; ${keys}`)).toMatchObject({ status: 0 })
+  expect(await once(`module m; ${keys}`, '--schema', 'public')).toMatchObject(rejection('was not created by mirror'))
+  expect(await once(`module n; ${keys}`, '--schema', 'm')).toMatchObject(rejection('is a copy of the module m'))
+  expect(await once(`module n; ${keys} key d("d"): int;`)).toMatchObject(rejection('a token with --read ""'))
+})
