@@ -32,6 +32,7 @@ beforeAll(async () => {
   const generate = 'npm run client -- types bank.decree --out bank.gen.ts --int number'
   for (const path of CALLING_BANK) await runDocumentedCommand(generate, stage, stage.folder(pageOf(path)))
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
+  cpSync(join(ROOT, 'docs/examples/queue/worker.ts'), join(stage.folder(pageOf('docs/recipes.md')), 'worker.ts'))
 })
 
 afterAll(async () => {

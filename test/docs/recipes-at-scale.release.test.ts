@@ -83,17 +83,17 @@ describe('the queue', () => {
 
   it('sets aside a job that kills every worker, and continues with the next job', async () => {
     await run('jobs.addJob', { task: 'fatal' })
-    for (const attempts of [1, 2, 3, 4, 5]) {
+    for (let attempts = 1; attempts <= 25; attempts += 1) {
       expect(await take()).toMatchObject({ task: 'fatal', attempts })
-      expect(await run('jobs.failedJob')).toBe(null)
-      await cluster.advance(HOUR_MS)
+      expect(await run('jobs.failedJobs')).toMatchObject({ items: [] })
+      await cluster.advance(4 * HOUR_MS)
     }
     await run('jobs.addJob', { task: 'next' })
     expect(await take()).toMatchObject({ task: 'next' })
     expect(await take()).toBe(null)
-    expect(await run('jobs.failedJob')).toMatchObject({ number: 1 })
+    expect(await run('jobs.failedJobs')).toMatchObject({ items: [{ number: 1, lastError: 'the reservation expired' }] })
     await run('jobs.finishJob', { number: 1 })
-    expect(await run('jobs.failedJob')).toBe(null)
+    expect(await run('jobs.failedJobs')).toMatchObject({ items: [] })
   })
 })
 
@@ -204,7 +204,12 @@ describe(`with ${RECORDS} records,`, () => {
     await fill(`put key("jobs", "job", n)
       {number: n, task: "", attempts: 1, exhausted: false, dueAt: now() + (n == 4500 ? 0 : 1h)}`)
     expect(await run('jobs.takeJob')).toMatchObject({ number: 4_500, attempts: 2 })
-    expect([await run('jobs.takeJob'), await run('jobs.failedJob')]).toEqual([null, null])
+    expect([await run('jobs.takeJob'), await run('jobs.failedJobs')]).toEqual([null, { items: [], next: null }])
+  })
+
+  it('the queue finds the one job that has not failed', async () => {
+    await fill('put key("jobs", "job", n) {number: n, task: "", attempts: 1, exhausted: n != 4500, dueAt: n}')
+    expect([await run('jobs.takeJob'), await run('jobs.takeJob')]).toMatchObject([{ number: 4_500 }, null])
   })
 
   it('the leaderboard finds the best player', async () => {

@@ -1,19 +1,14 @@
-import { setImmediate as turn } from 'node:timers/promises'
-import ts from 'typescript'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { type Database, type Input, key, type Result, readModule, type Value } from '../../client/index.ts'
-import { startCluster } from '../../client/local.ts'
+import { type Database, type Input, key, type Result, type Value } from '../../client/index.ts'
 import { LEAD, LOCK, RENEW, RESIGN, UNLOCK } from '../../client/lock/programs.ts'
 import { compileModule } from '../../lang/module/module.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
-import { fileIn, ROOT, readPage, recipes } from './blocks.ts'
+import { fileIn, recipes } from './blocks.ts'
 
 const MODULES = recipes().map((source) => compileModule(source))
-const JOBS = fileIn('docs/recipes.md', 'jobs.decree')
-const SHOP = await readModule(`${ROOT}docs/examples/shop/shop`)
 /** The programs of locks and elections, which are sent as text. */
 const SENT: Readonly<Record<string, string>> = { lock: LOCK, renew: RENEW, unlock: UNLOCK, lead: LEAD, resign: RESIGN }
 const testedRecipes = new Set<string>()
@@ -241,12 +236,12 @@ describe('the bank', () => {
 })
 
 describe('the queue', () => {
-  type Job = { number: number; task: string; attempts: number }
+  type Job = { number: number; task: string; day: string | null; attempts: number }
   const add = (n: number) => valueFrom('jobs.addJob', { task: `${n}` }, n)
   const take = (caller = 0) => valueFrom('jobs.takeJob', {}, caller) as Promise<Job | null>
   const extend = ({ number, attempts }: Job) => valueFrom('jobs.extendJob', { number, attempts })
   const finish = ({ number }: Job) => valueFrom('jobs.finishJob', { number })
-  const expire = (job: Job) => put(key('jobs', 'job', job.number), { ...job, dueAt: 1 })
+  const expire = (job: Job) => put(key('jobs', 'job', job.number), { ...job, dueAt: 1, reservedUntil: 1 })
 
   beforeEach(() => callers[0]!.run('delete scan "jobs/";'))
 
@@ -286,78 +281,37 @@ describe('the queue', () => {
     const next = (await take())!
     await expire(next)
     expect(await extend(late)).toBe(false)
-    expect(await valueFrom('jobs.nextJob', {})).toMatchObject({ task: '0' })
+    expect(await valueFrom('jobs.hasDueJob', {})).toBe(true)
     expect(await extend(next)).toBe(true)
     expect(await take()).toBe(null)
     await finish(late)
     expect(await extend(next)).toBe(false)
   })
 
-  it('reports a job as failed once its last reservation has expired', async () => {
-    await add(0)
-    for (let attempt = 1; attempt <= 5; attempt += 1) {
-      const job = (await take())!
-      expect(await valueFrom('jobs.failedJob', {})).toBe(null)
-      await expire(job)
+  it('lists a job once its last attempt has failed, and lets one caller cancel it', async () => {
+    const number = await add(0)
+    for (let attempts = 1; attempts <= 25; attempts += 1) {
+      expect(await valueFrom('jobs.retryJob', { number })).toBe(true)
+      await take()
+      expect(await valueFrom('jobs.failedJobs', {})).toMatchObject({ items: [] })
+      await valueFrom('jobs.failJob', { number, attempts, error: `error ${attempts}` })
     }
     expect(await take()).toBe(null)
-    expect(await valueFrom('jobs.failedJob', {})).toMatchObject({ task: '0', attempts: 5 })
+    expect(await valueFrom('jobs.failedJobs', {})).toMatchObject({ items: [{ number, lastError: 'error 25' }] })
+    expect((await concurrently(6, (n) => valueFrom('jobs.cancelJob', { number }, n))).filter(Boolean)).toHaveLength(1)
+    expect(await valueFrom('jobs.getJob', { number })).toBe(null)
   })
 
-  it("has the same index and programs as the shop's queue", () => {
-    const shared = /^index queue .*|^export program (next|take|finish|failed)Job[\s\S]*?^}/gm
-    expect(JOBS.match(shared)).toHaveLength(5)
-    expect(JOBS.match(shared)).toEqual(SHOP.match(shared))
-  })
-})
-
-describe('the queue worker', () => {
-  /** Runs the documented function `work`, and returns the job that it has handled. */
-  async function work(db: Database, onIdle = async () => {}): Promise<Value> {
-    const [source] = /^async function work[\s\S]*?^}/m.exec(readPage('docs/recipes.md').text)!
-    const method = (name: string) => async (given: RecipeParameters, options: object) =>
-      (await db.call(`jobs.${name}`, given, options)).value
-    async function* nextJob() {
-      for await (const { value } of db.liveCall('jobs.nextJob')) {
-        yield value
-        await onIdle()
-      }
-    }
-    const script = `${ts.transpile(source, { target: ts.ScriptTarget.ES2022 })}; return work(handle)`
-    const jobs = { takeJob: method('takeJob'), finishJob: method('finishJob') }
-    const handle = vi.fn()
-    await new Function('jobs', 'live', 'handle', script)(jobs, { nextJob }, handle)
-    return handle.mock.lastCall?.[0]
-  }
-
-  it('wakes up for a new job, and for an expired reservation', async () => {
-    await using local = await startCluster({ nodes: 1 })
-    await local.modules.deploy(JOBS)
-    const db = await local.connect()
-    const add = async () => void (await db.call('jobs.addJob', { task: 'hello' }))
-    expect(await work(db, add)).toMatchObject({ number: 1, attempts: 1 })
-    await add()
-    await db.call('jobs.takeJob')
-    expect(await work(db, () => local.advance(30_000))).toMatchObject({ number: 2, attempts: 2 })
-  })
-
-  it('resumes after an outage that lasts longer than the default deadline', async () => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
-    try {
-      await using local = await startCluster({ nodes: 1 })
-      const db = await local.connect()
-      await local.modules.deploy(JOBS)
-      await db.call('jobs.addJob', { task: 'hello' })
-      await local.nodes[0]?.kill()
-      const item = work(db)
-      await vi.advanceTimersByTimeAsync(20_000)
-      await local.nodes[0]?.restart()
-      const isDone = item.then(() => true)
-      while (!(await Promise.race([isDone, turn<boolean>(false)]))) await vi.advanceTimersByTimeAsync(10)
-      expect(await item).toMatchObject({ task: 'hello' })
-    } finally {
-      vi.useRealTimers()
-    }
+  it('gives each missed day to one of many workers, until the schedule is cancelled', async () => {
+    const schedule = { name: 'fees', task: '', at: '02:30', zone: 'Europe/Berlin' }
+    await put('jobs/schedule/fees', { ...schedule, day: '2020-03-01', dueAt: 0 })
+    const days = await concurrently(31, async (n) => {
+      await valueFrom('jobs.scheduleDaily', schedule, n)
+      return (await take(n))?.day
+    })
+    expect(days.toSorted()).toEqual(days.map((_, n) => `2020-03-${`${n + 1}`.padStart(2, '0')}`))
+    await valueFrom('jobs.cancelDaily', { name: 'fees' })
+    expect(await take()).toBe(null)
   })
 })
 

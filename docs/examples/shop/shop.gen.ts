@@ -23,20 +23,32 @@ export type History = {
   readonly total: number
 }
 
-/** An order whose confirmation must be sent. A worker can take it from `dueAt` on, unless its attempts are exhausted. */
+/** `day` is the local date of a daily job. A job is `exhausted` once its last attempt has begun. */
 export type Job = {
   readonly number: number
-  readonly email: string
-  readonly cart: Cart
+  readonly task: Task
+  readonly day?: string | null | undefined
   readonly attempts: number
   readonly exhausted: boolean
   readonly dueAt: number
+  readonly reservedUntil?: number | null | undefined
+  readonly lastError?: string | null | undefined
 }
 
 export type Order = {
   readonly number: number
   readonly email: string
   readonly cart: Cart
+}
+
+/** `day` is the first local date that has no job yet. */
+export type Schedule = {
+  readonly name: string
+  readonly task: Task
+  readonly at: string
+  readonly zone: string
+  readonly day: string
+  readonly dueAt: number
 }
 
 export type Stock = {
@@ -47,6 +59,12 @@ export type Stock = {
 export type Storefront = {
   readonly stock: ReadonlyArray<Stock>
   readonly orders: number
+}
+
+/** What a worker needs to know to do a job. */
+export type Task = {
+  readonly kind: "confirmation" | "report"
+  readonly order?: Order | null | undefined
 }
 
 export function accountKey(email: string) {
@@ -73,12 +91,24 @@ export function sessionPrefix(...$parts: []) {
   return $keys.prefix("session", ...$parts) as $Key<string>
 }
 
+export function lastJobNumberKey() {
+  return $keys.key("jobs", "last") as $Key<number>
+}
+
 export function jobKey(number: number) {
-  return $keys.key("job", number) as $Key<Job>
+  return $keys.key("jobs", "job", number) as $Key<Job>
 }
 
 export function jobPrefix(...$parts: []) {
-  return $keys.prefix("job", ...$parts) as $Key<Job>
+  return $keys.prefix("jobs", "job", ...$parts) as $Key<Job>
+}
+
+export function scheduleKey(name: string) {
+  return $keys.key("jobs", "schedule", name) as $Key<Schedule>
+}
+
+export function schedulePrefix(...$parts: []) {
+  return $keys.prefix("jobs", "schedule", ...$parts) as $Key<Schedule>
 }
 
 export function cartKey(email: string) {
@@ -160,15 +190,93 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
       return $calls.customerOf(args, options).then((result) => $value('shop.customerOf', result))
     },
 
-    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
-    nextJob(
-      args?: { readonly [key: string]: never },
+    /** Adds a job that is due at the timestamp `startAt`, or immediately. Returns its number, which is never reused. */
+    addJob(
+      args: {
+        readonly task: Task
+        readonly startAt?: number | null | undefined
+      },
       options?: decree.CallOptions,
-    ): Promise<Job | null> {
-      return $calls.nextJob(args, options).then((result) => $value('shop.nextJob', result))
+    ): Promise<number> {
+      return $calls.addJob(args, options).then((result) => $value('shop.addJob', result))
     },
 
-    /** Reserves the next job for 30 seconds, or returns null. Each job is handed out at most five times. */
+    /** Returns null if the job is finished or cancelled. */
+    getJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<Job | null> {
+      return $calls.getJob(args, options).then((result) => $value('shop.getJob', result))
+    },
+
+    /** Removes a job, and returns whether it existed. A worker that is running it notices at its next renewal. */
+    cancelJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<boolean> {
+      return $calls.cancelJob(args, options).then((result) => $value('shop.cancelJob', result))
+    },
+
+    /** Lists the jobs that have no attempts left, in the order in which they failed. */
+    failedJobs(
+      args?: {
+        readonly cursor?: string | null | undefined
+        readonly size?: number | null | undefined
+      },
+      options?: decree.CallOptions,
+    ): Promise<{
+      readonly items: ReadonlyArray<Job>
+      readonly next?: string | null | undefined
+    }> {
+      return $calls.failedJobs(args, options).then((result) => $value('shop.failedJobs', result))
+    },
+
+    /** Makes a job due now. A failed job gets one more attempt. Returns false if the job is running or does not exist. */
+    retryJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<boolean> {
+      return $calls.retryJob(args, options).then((result) => $value('shop.retryJob', result))
+    },
+
+    /** Adds a job every day at a local time such as "03:00". Repeating or changing a schedule never repeats a day. */
+    scheduleDaily(
+      args: {
+        readonly name: string
+        readonly task: Task
+        readonly at: string
+        readonly zone: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<null> {
+      return $calls.scheduleDaily(args, options).then((result) => $value('shop.scheduleDaily', result, false))
+    },
+
+    /** Removes a schedule, but not the jobs that it has added. */
+    cancelDaily(
+      args: {
+        readonly name: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<null> {
+      return $calls.cancelDaily(args, options).then((result) => $value('shop.cancelDaily', result, false))
+    },
+
+    /** An idle worker waits for this with a live query. */
+    hasDueJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<boolean> {
+      return $calls.hasDueJob(args, options).then((result) => $value('shop.hasDueJob', result))
+    },
+
+    /** Reserves the job that has been due the longest, or returns null. */
     takeJob(
       args?: { readonly [key: string]: never },
       options?: decree.CallOptions,
@@ -176,7 +284,30 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
       return $calls.takeJob(args, options).then((result) => $value('shop.takeJob', result))
     },
 
-    /** Removes a job. Even a worker whose reservation has expired may do so, because it has sent the confirmation. */
+    /** Renews a reservation. Returns false if the worker has lost the job, and should stop working on it. */
+    extendJob(
+      args: {
+        readonly number: number
+        readonly attempts: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<boolean> {
+      return $calls.extendJob(args, options).then((result) => $value('shop.extendJob', result))
+    },
+
+    /** Records an error, and delays the next attempt. Does nothing if the worker has lost the job. */
+    failJob(
+      args: {
+        readonly number: number
+        readonly attempts: number
+        readonly error: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<null> {
+      return $calls.failJob(args, options).then((result) => $value('shop.failJob', result, false))
+    },
+
+    /** Removes a job. Even a worker whose reservation has expired may do so, if it has done all the work. */
     finishJob(
       args: {
         readonly number: number
@@ -184,14 +315,6 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
       options?: decree.CallOptions,
     ): Promise<null> {
       return $calls.finishJob(args, options).then((result) => $value('shop.finishJob', result, false))
-    },
-
-    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
-    failedJob(
-      args?: { readonly [key: string]: never },
-      options?: decree.CallOptions,
-    ): Promise<Job | null> {
-      return $calls.failedJob(args, options).then((result) => $value('shop.failedJob', result))
     },
 
     /** Sets the quantity of an item, and returns the cart. */
@@ -296,15 +419,93 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
       return $safe('shop.customerOf', db.call(stored ? 'shop.customerOf' : $program('program customerOf'), args, options))
     },
 
-    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
-    nextJob(
-      args?: { readonly [key: string]: never },
+    /** Adds a job that is due at the timestamp `startAt`, or immediately. Returns its number, which is never reused. */
+    addJob(
+      args: {
+        readonly task: Task
+        readonly startAt?: number | null | undefined
+      },
       options?: decree.CallOptions,
-    ): Promise<decree.CallResult<Job | null>> {
-      return $safe('shop.nextJob', db.call(stored ? 'shop.nextJob' : $program('program nextJob'), args, options))
+    ): Promise<decree.CallResult<number>> {
+      return $safe('shop.addJob', db.call(stored ? 'shop.addJob' : $program('program addJob'), args, options))
     },
 
-    /** Reserves the next job for 30 seconds, or returns null. Each job is handed out at most five times. */
+    /** Returns null if the job is finished or cancelled. */
+    getJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<Job | null>> {
+      return $safe('shop.getJob', db.call(stored ? 'shop.getJob' : $program('program getJob'), args, options))
+    },
+
+    /** Removes a job, and returns whether it existed. A worker that is running it notices at its next renewal. */
+    cancelJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<boolean>> {
+      return $safe('shop.cancelJob', db.call(stored ? 'shop.cancelJob' : $program('program cancelJob'), args, options))
+    },
+
+    /** Lists the jobs that have no attempts left, in the order in which they failed. */
+    failedJobs(
+      args?: {
+        readonly cursor?: string | null | undefined
+        readonly size?: number | null | undefined
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<{
+      readonly items: ReadonlyArray<Job>
+      readonly next?: string | null | undefined
+    }>> {
+      return $safe('shop.failedJobs', db.call(stored ? 'shop.failedJobs' : $program('program failedJobs'), args, options))
+    },
+
+    /** Makes a job due now. A failed job gets one more attempt. Returns false if the job is running or does not exist. */
+    retryJob(
+      args: {
+        readonly number: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<boolean>> {
+      return $safe('shop.retryJob', db.call(stored ? 'shop.retryJob' : $program('program retryJob'), args, options))
+    },
+
+    /** Adds a job every day at a local time such as "03:00". Repeating or changing a schedule never repeats a day. */
+    scheduleDaily(
+      args: {
+        readonly name: string
+        readonly task: Task
+        readonly at: string
+        readonly zone: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<null>> {
+      return $safe('shop.scheduleDaily', db.call(stored ? 'shop.scheduleDaily' : $program('program scheduleDaily'), args, options))
+    },
+
+    /** Removes a schedule, but not the jobs that it has added. */
+    cancelDaily(
+      args: {
+        readonly name: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<null>> {
+      return $safe('shop.cancelDaily', db.call(stored ? 'shop.cancelDaily' : $program('program cancelDaily'), args, options))
+    },
+
+    /** An idle worker waits for this with a live query. */
+    hasDueJob(
+      args?: { readonly [key: string]: never },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<boolean>> {
+      return $safe('shop.hasDueJob', db.call(stored ? 'shop.hasDueJob' : $program('program hasDueJob'), args, options))
+    },
+
+    /** Reserves the job that has been due the longest, or returns null. */
     takeJob(
       args?: { readonly [key: string]: never },
       options?: decree.CallOptions,
@@ -312,7 +513,30 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
       return $safe('shop.takeJob', db.call(stored ? 'shop.takeJob' : $program('program takeJob'), args, options))
     },
 
-    /** Removes a job. Even a worker whose reservation has expired may do so, because it has sent the confirmation. */
+    /** Renews a reservation. Returns false if the worker has lost the job, and should stop working on it. */
+    extendJob(
+      args: {
+        readonly number: number
+        readonly attempts: number
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<boolean>> {
+      return $safe('shop.extendJob', db.call(stored ? 'shop.extendJob' : $program('program extendJob'), args, options))
+    },
+
+    /** Records an error, and delays the next attempt. Does nothing if the worker has lost the job. */
+    failJob(
+      args: {
+        readonly number: number
+        readonly attempts: number
+        readonly error: string
+      },
+      options?: decree.CallOptions,
+    ): Promise<decree.CallResult<null>> {
+      return $safe('shop.failJob', db.call(stored ? 'shop.failJob' : $program('program failJob'), args, options))
+    },
+
+    /** Removes a job. Even a worker whose reservation has expired may do so, if it has done all the work. */
     finishJob(
       args: {
         readonly number: number
@@ -320,14 +544,6 @@ export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: d
       options?: decree.CallOptions,
     ): Promise<decree.CallResult<null>> {
       return $safe('shop.finishJob', db.call(stored ? 'shop.finishJob' : $program('program finishJob'), args, options))
-    },
-
-    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
-    failedJob(
-      args?: { readonly [key: string]: never },
-      options?: decree.CallOptions,
-    ): Promise<decree.CallResult<Job | null>> {
-      return $safe('shop.failedJob', db.call(stored ? 'shop.failedJob' : $program('program failedJob'), args, options))
     },
 
     /** Sets the quantity of an item, and returns the cart. */
@@ -397,20 +613,36 @@ export function shopLive(
   { stored }: decree.ModuleOptions = {},
 ) {
   return {
-    /** Returns the job that has been due the longest. Reserved jobs sort after it, so their number does not matter. */
-    nextJob(
-      args?: { readonly [key: string]: never },
+    /** Returns null if the job is finished or cancelled. */
+    getJob(
+      args: {
+        readonly number: number
+      },
       options?: $LiveOptions,
     ): globalThis.AsyncIterable<Job | null> {
-      return $live('shop.nextJob', db.liveCall(stored ? 'shop.nextJob' : $program('program nextJob'), args, options))
+      return $live('shop.getJob', db.liveCall(stored ? 'shop.getJob' : $program('program getJob'), args, options))
     },
 
-    /** Returns the oldest job whose last reservation has expired. `finishJob` discards it. */
-    failedJob(
+    /** Lists the jobs that have no attempts left, in the order in which they failed. */
+    failedJobs(
+      args?: {
+        readonly cursor?: string | null | undefined
+        readonly size?: number | null | undefined
+      },
+      options?: $LiveOptions,
+    ): globalThis.AsyncIterable<{
+      readonly items: ReadonlyArray<Job>
+      readonly next?: string | null | undefined
+    }> {
+      return $live('shop.failedJobs', db.liveCall(stored ? 'shop.failedJobs' : $program('program failedJobs'), args, options))
+    },
+
+    /** An idle worker waits for this with a live query. */
+    hasDueJob(
       args?: { readonly [key: string]: never },
       options?: $LiveOptions,
-    ): globalThis.AsyncIterable<Job | null> {
-      return $live('shop.failedJob', db.liveCall(stored ? 'shop.failedJob' : $program('program failedJob'), args, options))
+    ): globalThis.AsyncIterable<boolean> {
+      return $live('shop.hasDueJob', db.liveCall(stored ? 'shop.hasDueJob' : $program('program hasDueJob'), args, options))
     },
 
     /** Returns a page of a customer's orders, newest first. */
@@ -465,10 +697,27 @@ export type ShopAbortCode =
   | "too_often"
   // program saveSession
   // program customerOf
-  // program nextJob
+  // program addJob
+  // program insertJob
+  // program getJob
+  // program cancelJob
+  // program failedJobs
+  // program retryJob
+  // program scheduleDaily
+  | "invalid_schedule"
+  // program cancelDaily
+  // program localTime
+  // program dayAfter
+  // program dueSchedule
+  // program dueJob
+  // program hasDueJob
   // program takeJob
+  // program retryDelay
+  // program reserveJob
+  // program heldJob
+  // program extendJob
+  // program failJob
   // program finishJob
-  // program failedJob
   // program putInCart
   // program placeOrder
   | "empty_cart"
@@ -639,19 +888,52 @@ export program customerOf(session: string): string? {
   return email;
 }`,
   },
-  'type Job': {
+  'type Task': {
     uses: ['type Order'],
     file: "\n// decree-file: jobs.decree\n",
     text: `
 
 
-type Job = Order & {attempts: int, exhausted: bool, dueAt: int};`,
+type Task = {kind: "confirmation" | "report", order: Order?};`,
+  },
+  'type Job': {
+    uses: ['type Task'],
+    text: `
+
+
+type Job = {
+  number: int,
+  task: Task,
+  day: string?,
+  attempts: int,
+  exhausted: bool,
+  dueAt: int,
+  reservedUntil: int?,
+  lastError: string?,
+};`,
+  },
+  'type Schedule': {
+    uses: ['type Task'],
+    text: `
+
+
+type Schedule = {name: string, task: Task, at: string, zone: string, day: string, dueAt: int};`,
+  },
+  'key lastJobNumber': {
+    uses: [],
+    text: `
+
+key lastJobNumber("jobs", "last"): int;`,
   },
   'key job': {
     uses: ['type Job'],
     text: `
-
-key job("job", number: int): Job;`,
+key job("jobs", "job", number: int): Job;`,
+  },
+  'key schedule': {
+    uses: ['type Schedule'],
+    text: `
+key schedule("jobs", "schedule", name: string): Schedule;`,
   },
   'index queue': {
     uses: ['key job'],
@@ -659,30 +941,217 @@ key job("job", number: int): Job;`,
 
 index queue of job(exhausted, dueAt);`,
   },
-  'program nextJob': {
+  'index timetable': {
+    uses: ['key schedule'],
+    text: `
+index timetable of schedule(dueAt);`,
+  },
+  'program addJob': {
+    uses: ['type Task', 'program insertJob'],
+    text: `
+
+
+export program addJob(task: Task, startAt: int?): int {
+  return insertJob(task, startAt ?? now(), null);
+}`,
+  },
+  'program insertJob': {
+    uses: ['type Task', 'key lastJobNumber', 'key job'],
+    text: `
+
+program insertJob(task: Task, dueAt: int, day: string?): int {
+  number = (get lastJobNumber() ?? 0) + 1;
+  put lastJobNumber() number;
+  put job(number) {number, task, day, attempts: 0, exhausted: false, dueAt};
+  return number;
+}`,
+  },
+  'program getJob': {
+    uses: ['type Job', 'key job'],
+    text: `
+
+
+export program getJob(number: int): Job? {
+  return get job(number);
+}`,
+  },
+  'program cancelJob': {
+    uses: ['key job'],
+    text: `
+
+
+export program cancelJob(number: int): bool {
+  existed = exists job(number);
+  delete job(number);
+  return existed;
+}`,
+  },
+  'program failedJobs': {
     uses: ['type Job', 'key job', 'index queue'],
     text: `
 
 
-export program nextJob(): Job? {
+export program failedJobs(cursor: string?, size: int?): {items: [Job], next: string?} {
+  return page queue(true) to (now() + 1) after cursor limit (size ?? 20);
+}`,
+  },
+  'program retryJob': {
+    uses: ['key job'],
+    text: `
+
+
+export program retryJob(number: int): bool {
+  job = get job(number);
+  if job == null || (job.reservedUntil ?? 0) > now() {
+    return false;
+  }
+  put job(number) merge(job, {exhausted: false, dueAt: now(), reservedUntil: null});
+  return true;
+}`,
+  },
+  'program scheduleDaily': {
+    uses: ['type Task', 'key schedule', 'program localTime', 'program dayAfter'],
+    text: `
+
+
+export program scheduleDaily(name: string, task: Task, at: string, zone: string) {
+  if len(at) != 5 || len(text(task)) > 1000 {
+    abort "invalid_schedule";
+  }
+  today = slice(date(now(), zone), 0, 10);
+  day = get schedule(name)?.day ?? (localTime(today, at, zone) >= now() ? today : dayAfter(today));
+  put schedule(name) {name, task, at, zone, day, dueAt: localTime(day, at, zone)};
+}`,
+  },
+  'program cancelDaily': {
+    uses: ['key schedule'],
+    text: `
+
+
+export program cancelDaily(name: string) {
+  delete schedule(name);
+}`,
+  },
+  'program localTime': {
+    uses: [],
+    text: `
+
+program localTime(day: string, at: string, zone: string): int {
+  return time(day + "T" + at + ":00", zone);
+}`,
+  },
+  'program dayAfter': {
+    uses: [],
+    text: `
+
+program dayAfter(day: string): string {
+  return slice(date(time(day) + 1d), 0, 10);
+}`,
+  },
+  'program dueSchedule': {
+    uses: ['type Schedule', 'key schedule', 'index timetable'],
+    text: `
+
+program dueSchedule(): Schedule? {
+  return first((page timetable() to (now() + 1) limit 1).items);
+}`,
+  },
+  'program dueJob': {
+    uses: ['type Job', 'key job', 'index queue'],
+    text: `
+
+
+program dueJob(): Job? {
   return first((page queue(false) to (now() + 1) limit 1).items);
 }`,
   },
+  'program hasDueJob': {
+    uses: ['program dueSchedule', 'program dueJob'],
+    text: `
+
+
+export program hasDueJob(): bool {
+  return dueSchedule() != null || dueJob() != null;
+}`,
+  },
   'program takeJob': {
-    uses: ['type Job', 'key job', 'program nextJob'],
+    uses: ['type Job', 'key schedule', 'program dueSchedule', 'program insertJob', 'program dayAfter', 'program localTime', 'program dueJob', 'program reserveJob'],
     text: `
 
 
 export program takeJob(): Job? {
-  job = nextJob();
+  daily = dueSchedule();
+  if daily != null {
+    insertJob(daily.task, daily.dueAt, daily.day);
+    day = dayAfter(daily.day);
+    put schedule(daily.name) merge(daily, {day, dueAt: localTime(day, daily.at, daily.zone)});
+  }
+  job = dueJob();
   if job == null {
     return null;
   }
+  if job.reservedUntil != null {
+    job.lastError = "the reservation expired";
+  }
   job.attempts += 1;
-  job.exhausted = job.attempts >= 5;
-  job.dueAt = now() + 30s;
+  job.exhausted = job.attempts >= 25;
+  return reserveJob(job);
+}`,
+  },
+  'program retryDelay': {
+    uses: ['type Job'],
+    text: `
+
+program retryDelay(job: Job): int {
+  return job.exhausted ? 0 : job.attempts * job.attempts * job.attempts * 1s;
+}`,
+  },
+  'program reserveJob': {
+    uses: ['type Job', 'key job', 'program retryDelay'],
+    text: `
+
+
+program reserveJob(job: Job): Job {
+  job.reservedUntil = now() + 30s;
+  job.dueAt = now() + max(30s, retryDelay(job));
   put job(job.number) job;
   return job;
+}`,
+  },
+  'program heldJob': {
+    uses: ['type Job', 'key job'],
+    text: `
+
+
+program heldJob(number: int, attempts: int): Job? {
+  job = get job(number);
+  return job != null && job.attempts == attempts && job.reservedUntil != null ? job : null;
+}`,
+  },
+  'program extendJob': {
+    uses: ['program heldJob', 'program reserveJob'],
+    text: `
+
+
+export program extendJob(number: int, attempts: int): bool {
+  job = heldJob(number, attempts);
+  if job != null {
+    reserveJob(job);
+  }
+  return job != null;
+}`,
+  },
+  'program failJob': {
+    uses: ['key job', 'program heldJob', 'program retryDelay'],
+    text: `
+
+
+export program failJob(number: int, attempts: int, error: string) {
+  job = heldJob(number, attempts);
+  if job != null {
+    job.lastError = slice(error, 0, 1000);
+    put job(number) merge(job, {dueAt: now() + retryDelay(job), reservedUntil: null});
+  }
 }`,
   },
   'program finishJob': {
@@ -692,15 +1161,6 @@ export program takeJob(): Job? {
 
 export program finishJob(number: int) {
   delete job(number);
-}`,
-  },
-  'program failedJob': {
-    uses: ['type Job', 'key job', 'index queue'],
-    text: `
-
-
-export program failedJob(): Job? {
-  return first((page queue(true) to now() limit 1).items);
 }`,
   },
   'type Cart': {
@@ -759,7 +1219,7 @@ export program putInCart(email: string, item: string, count: int): Cart {
 }`,
   },
   'program placeOrder': {
-    uses: ['key cart', 'key stock', 'key orders', 'key order', 'key job'],
+    uses: ['key cart', 'key stock', 'key orders', 'key order', 'program addJob'],
     text: `
 
 
@@ -779,7 +1239,7 @@ export program placeOrder(email: string): int {
   number = (get orders() ?? 0) + 1;
   put orders() number;
   put order(number) {number, email, cart};
-  put job(number) {number, email, cart, attempts: 0, exhausted: false, dueAt: now()};
+  addJob({kind: "confirmation", order: {number, email, cart}});
   return number;
 }`,
   },

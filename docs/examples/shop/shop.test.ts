@@ -61,9 +61,9 @@ test('no customer notices that a node fails', async () => {
   }
   await shop.addItem('apples', 200)
 
-  const confirmed = new Set<Job['number']>()
+  const confirmed = new Set<number | undefined>()
   const end = new AbortController()
-  const confirm = async ({ number }: Job) => void confirmed.add(number)
+  const confirm = async ({ task }: Job) => void confirmed.add(task.order?.number)
   const workers = [shop.work(confirm, end.signal), shop.work(confirm, end.signal)]
 
   // Each customer buys one apple at a time until the apples are sold out.
@@ -88,7 +88,7 @@ test('no customer notices that a node fails', async () => {
   assert.deepEqual(await db.get('stock/apples'), { item: 'apples', left: 0 })
   while (confirmed.size < 200) await pause(5)
   end.abort()
-  await Promise.allSettled(workers)
+  await Promise.all(workers)
 })
 
 test('an address belongs to one account', async () => {
@@ -159,13 +159,12 @@ test('a worker finds a job while 100 others are reserved', async () => {
   assert.equal(await takeJob(), null)
 })
 
-test('a job is set aside after five attempts', async () => {
-  const { store, takeJob, failedJob } = await shopWithOrders(1)
-  for (const attempts of [1, 2, 3, 4, 5]) {
-    assert.equal((await takeJob())?.attempts, attempts)
-    assert.equal(await failedJob(), null)
-    await store.advance(31_000)
-  }
-  assert.equal(await takeJob(), null)
-  assert.equal((await failedJob())?.number, 1)
+test('a worker receives the nightly report', async () => {
+  const { store, opened } = await shopWithOrders(0)
+  await opened.scheduleReport()
+  const end = new AbortController()
+  const working = opened.work(async ({ task }) => end.abort(task.kind), end.signal)
+  await store.advance(25 * 3_600_000)
+  await working
+  assert.equal(end.signal.reason, 'report')
 })

@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import { type Database, type LiveOptions, readModule } from 'decree'
 import type { Admin } from 'decree/admin'
 import { type Cart, type History, type Job, type Storefront, shopClient, shopLive } from './shop.gen.js'
+import { type WorkerOptions, work } from './worker.js'
 
 /** Deploys the module to a test's cluster. A release runs `decree-client deploy` instead. */
 export async function deploy({ modules }: Pick<Admin, 'modules'>): Promise<void> {
@@ -62,23 +63,14 @@ export class Shop {
     return this.#live.storefront({}, options)
   }
 
-  /**
-   * Processes jobs until `signal` is aborted. Any number of workers can run concurrently. If a worker or `confirm`
-   * fails, the job is retried when its reservation expires, so a job may be processed twice.
-   */
-  async work(confirm: (job: Job) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const options = { signal, timeoutMs: Number.POSITIVE_INFINITY }
-    while (!signal.aborted) {
-      const job = await this.#programs.takeJob({}, options)
-      if (job === null) {
-        for await (const next of this.#live.nextJob({}, { signal })) if (next !== null) break
-        continue
-      }
-      await confirm(job).then(
-        () => this.#programs.finishJob({ number: job.number }, options),
-        (error: unknown) => console.error(`order ${job.number}: attempt ${job.attempts} failed`, error),
-      )
-    }
+  /** Schedules the nightly report. Every process can call this when it starts. */
+  async scheduleReport(): Promise<void> {
+    await this.#programs.scheduleDaily({ name: 'report', task: { kind: 'report' }, at: '02:30', zone: 'Europe/Berlin' })
+  }
+
+  /** Processes jobs until `signal` is aborted. Failed attempts are retried, so a job may be processed twice. */
+  work(handle: WorkerOptions<Job>['handle'], signal: AbortSignal): Promise<void> {
+    return work({ jobs: this.#programs, live: this.#live, handle, signal })
   }
 }
 
