@@ -18,8 +18,10 @@ test('the balances add up to 0 in every query, while two mirrors are killed, rel
     const [active, standby] = [`${round}`, `${round + 1}`]
     mirrors.start(standby, 'bank')
     await mirrors.prints(standby, 'another mirror is using the schema')
-    // A renamed part makes the mirror reload that table alone.
-    await administer(cluster.addresses).modules.deploy(BANK.replace('id: int', `id${round}: int`))
+    // A part with another type makes the mirror reload that table alone.
+    await administer(cluster.addresses).modules.deploy(
+      BANK.replace('id: int', round % 2 === 0 ? 'id: float' : 'id: int'),
+    )
     await mirrors.kill(active)
     await mirrors.prints(standby, 'is current')
     expect(mirrors.output(active) + mirrors.output(standby)).toContain('copying all records of account\n')

@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -9,7 +10,7 @@ import { Random } from '../support/random.ts'
 import { SEED } from '../support/rounds.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
-import { openBank, withAudits, withTransfers } from './bank.ts'
+import { BANK, openBank, withAudits, withTransfers } from './bank.ts'
 import { Mirrors } from './mirrors.ts'
 
 const FEES = 'SELECT value FROM bank.fees'
@@ -51,7 +52,7 @@ test.each(['a cluster', 'servers on PostgreSQL'])(
   },
 )
 
-test('queries see the old copy until a restored or recreated cluster is complete', async () => {
+test.each(['name', 'path'])('with a %s, queries see the old copy until a new cluster has its data', async (kind) => {
   await using postgres = await PostgresServer.start()
   await using cluster = await ProcessCluster.start(1)
   const [servers, [node = '']] = [cluster.addresses, cluster.addresses]
@@ -66,7 +67,9 @@ test('queries see the old copy until a restored or recreated cluster is complete
     const { length } = mirrors.output('mirror')
     cluster.start(node)
     await leaderOf(servers)
-    await waitFor('the mirror to notice', () => mirrors.output('mirror').includes('no module bank', length))
+    await waitFor('the mirror to notice', () =>
+      mirrors.output('mirror').includes(kind === 'name' ? 'no module bank' : 'the old copy is kept', length),
+    )
   }
   {
     await using db = await connect({ servers })
@@ -75,15 +78,17 @@ test('queries see the old copy until a restored or recreated cluster is complete
     await backup('backup')
     await db.call('bank.transfer', { source: 3, target: 4 })
   }
-  mirrors.start('mirror', 'bank')
+  const path = join(mirrors.directory, 'bank.decree')
+  writeFileSync(path, BANK)
+  mirrors.start('mirror', kind === 'name' ? 'bank' : path)
   await mirrors.shows(FEES, '-5998')
   await withAudits(postgres, async () => {
     await recreate()
     await backup('restore')
     await mirrors.shows(FEES, '-5999')
     await recreate()
-    await using db = await connect({ servers })
-    await openBank(servers, db)
-    await mirrors.shows(FEES, '-6000')
   })
+  await using db = await connect({ servers })
+  await openBank(servers, db)
+  await mirrors.shows(FEES, '-6000')
 })

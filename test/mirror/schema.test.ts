@@ -60,9 +60,13 @@ test('values and names arrive exactly, in typed columns', async () => {
 })
 
 test('records that do not fit are reported until they are corrected, and stop nothing', async () => {
-  await deploy('unfit', 'key row("row", id: string): {n: int, note: string?, data: bytes?};')
+  await deploy(
+    'unfit',
+    'key row("row", id: string): {n: int, note: string?, data: bytes?, lines: [{[string]: {n: int}}]?};',
+  )
   const records = {
-    a: { n: 1 },
+    a: { n: 1, lines: [{ x: { n: 1 } }] },
+    aa: { n: 0, lines: [{ x: { n: '1' } }] },
     b: { n: '2' },
     c: { n: 1.5 },
     d: { n: float(1e300) },
@@ -74,9 +78,9 @@ test('records that do not fit are reported until they are corrected, and stop no
   }
   await db.load(Object.entries(records).map(([id, record]) => [`row/${id}`, record] as const))
   const { status, stdout, stderr } = await mirrors.once('unfit')
-  expect([status, stdout]).toEqual([5, expect.stringContaining('except for 8 records listed in unfit._problems')])
+  expect([status, stdout]).toEqual([5, expect.stringContaining('except for 9 records listed in unfit._problems')])
   expect(stderr).toContain('warning: "row/b": the value.n must be int, not string')
-  expect(postgres.query('SELECT count(*), sum(n), max(note), count(data) FROM unfit.row')).toBe('8|45|x\ufffd|0')
+  expect(postgres.query('SELECT count(*), sum(n), max(note), count(data) FROM unfit.row')).toBe('9|45|x\ufffd|0')
   await db.run('delete scan "row/"; put "row/e" {n: 4};')
   expect(await mirrors.once('unfit')).toMatchObject({ status: 0, stderr: '' })
   expect(postgres.query('SELECT id, n FROM unfit.row')).toBe('e|4')
@@ -89,27 +93,29 @@ test("a new version waits for reports without stopping the copy, and keeps the u
   await mirrors.prints('mirror', 'shop is current')
   postgres.query(`CREATE VIEW shop.sale AS SELECT price, size, value FROM shop.item, shop.old;
     CREATE INDEX by_size ON shop._raw_item (shop._bigint(value -> 'size'));
+    ALTER VIEW shop.item SET (security_barrier);
     CREATE ROLE analyst; GRANT USAGE ON SCHEMA shop TO analyst; GRANT SELECT ON shop.item TO analyst`)
   await using report = await connectSql(postgres)
   await report.query('BEGIN; SELECT * FROM shop.item')
   await deploy(
     'shop',
-    'key item("item", id: string): {colour: string, price: float}; key sale("sale", id: string): int;',
+    'key item("item", sku: string): {colour: string, price: float}; key sale("sale", id: string): int;',
   )
   await mirrors.prints('mirror', 'when no query is using them')
   await db.put('old', 2)
-  await mirrors.shows('SELECT * FROM shop.sale', '4|1|2')
+  await mirrors.shows('SELECT * FROM shop.sale, shop.sale_2', '4|1|2|a|7')
   await mirrors.kill('mirror')
   await report.query('COMMIT')
   expect(await mirrors.once('shop')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('copying') })
   expect(mirrors.output('mirror').match(/(?<=copying all records of ).*/g)).toEqual(['item, old', 'sale_2'])
   expect(postgres.query('SELECT * FROM shop.sale, shop.sale_2')).toBe('4|1|2|a|7')
-  expect(postgres.query('SET ROLE analyst; SELECT colour, price / 8, price_old FROM shop.item')).toBe(
-    'SET\ngreen|0.5|4',
+  expect(postgres.query('SET ROLE analyst; SELECT id, sku, colour, price / 8, price_old FROM shop.item')).toBe(
+    'SET\ntea|tea|green|0.5|4',
   )
   expect(postgres.query('SET enable_seqscan = off; EXPLAIN SELECT * FROM shop.item WHERE size = 1')).toContain(
     'by_size',
   )
+  expect(postgres.query(`SELECT reloptions FROM pg_class WHERE relname = 'item'`)).toBe('{security_barrier=true}')
 
   postgres.query('DROP VIEW shop.item CASCADE; DROP TABLE shop._raw_old, shop._raw_sale_2 CASCADE')
   expect(await mirrors.once('shop')).toMatchObject({ status: 0 })

@@ -3,6 +3,7 @@ import { Rate } from '../../admin/rate.ts'
 import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
+import { parsePosition } from '../../watch/position.ts'
 import type { Progress } from '../command-result.ts'
 import type { Copy } from './copy.ts'
 import { PendingRows } from './rows.ts'
@@ -20,8 +21,15 @@ export interface Reporter {
 /**
  * Applies the source's changes to the copy, and yields the revision after each commit. Every commit is a state that the
  * cluster has had. After an error, the caller must roll back.
+ *
+ * Returns when `module` is outdated. The transaction then stays open for the next version, which may declare more keys.
  */
-export async function* follow(source: Source, copy: Copy, reporter: Reporter): AsyncGenerator<bigint> {
+export async function* follow(
+  source: Source,
+  module: Source['module'],
+  copy: Copy,
+  reporter: Reporter,
+): AsyncGenerator<bigint> {
   /** Before this revision, the tables may disagree with each other. */
   let consistentFrom = 0n
   // A new declaration needs only its own records. The other tables then catch up with it.
@@ -50,18 +58,26 @@ export async function* follow(source: Source, copy: Copy, reporter: Reporter): A
       if (isListing) {
         // This may be a new cluster. Keep the old copy until the cluster has the module, and has finished any restore.
         await source.loadModule()
+        if (writer.records === 0 && source.readsFile && isOtherCluster(copy.position, part.position))
+          throw new DecreeError('unreachable', 'the cluster is a new one without records, so the old copy is kept')
         consistentFrom = await source.sampleRevision()
         isListing = false
       }
       if (part.revision < consistentFrom || (await settlesBefore(next, dueMs))) continue
       await writer.flush()
-      await copy.commit(part, source.currentAtMs(part.revision))
+      await copy.advance(part, source.currentAtMs(part.revision))
+      if (source.module !== module) return
+      await copy.commit()
       dueMs = performance.now() + COMMIT_INTERVAL_MS
       yield part.revision
     }
   } finally {
     stop.abort()
   }
+}
+
+function isOtherCluster(before: string, now: string): boolean {
+  return before !== '0' && parsePosition(before)?.cluster !== parsePosition(now)?.cluster
 }
 
 function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<boolean> | false {
@@ -85,7 +101,10 @@ class PartWriter {
   readonly #rate = new Rate()
   #rows: PendingRows
   #isMidBatch = false
-  #records = 0
+  /** Clearing a large table is slow, so it waits until there is something to write. */
+  #isClearDue = false
+  /** The number of records in the latest batch. */
+  records = 0
 
   constructor(copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
     this.#copy = copy
@@ -95,25 +114,30 @@ class PartWriter {
   }
 
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
-    const { progress, log } = this.#reporter
+    const { progress } = this.#reporter
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
-    if (first) this.#records = 0
+    if (first) this.records = 0
     if (reset) {
-      log(`copying all records of ${this.#keys.map(({ name }) => name).join(', ')}`)
-      await this.flush()
-      await this.#copy.clear(this.#keys)
+      // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
+      this.#rows = new PendingRows(this.#copy.keys, this.#reporter.problem)
+      this.#isClearDue = true
     }
     this.#isMidBatch = !last
     for (const change of changes) {
-      if (this.#rows.add(change)) this.#records += 1
+      if (this.#rows.add(change)) this.records += 1
       if (this.#rows.isFull) await this.flush()
     }
     if (last && !first) progress.clear()
-    if (!last && this.#rate.sample(this.#records))
-      progress.show(`${countText(this.#records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
+    if (!last && this.#rate.sample(this.records))
+      progress.show(`${countText(this.records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
   }
 
   async flush(): Promise<void> {
+    if (this.#isClearDue) {
+      this.#reporter.log(`copying all records of ${this.#keys.map(({ name }) => name).join(', ')}`)
+      await this.#copy.clear(this.#keys)
+      this.#isClearDue = false
+    }
     await this.#copy.write(this.#rows)
     this.#rows = new PendingRows(this.#copy.keys, this.#reporter.problem)
   }

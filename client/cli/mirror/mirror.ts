@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { sqlStateOf } from '../../../node/postgres/failures.ts'
 import { DecreeError } from '../../errors.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import { UsageError } from '../usage.ts'
@@ -9,6 +10,8 @@ import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
 
 const RETRY_MS = 1_000
+/** The delay grows while PostgreSQL rejects statements, because each attempt can leave a reload's dead rows behind. */
+const RETRY_MS_MAX = 300_000
 const SAMPLE_INTERVAL_MS = 250
 const MODULE_INTERVAL_MS = 5_000
 /** The log names at most this many records with problems per minute. */
@@ -29,24 +32,28 @@ interface MirrorResult {
 
 /**
  * Keeps the copy current. With `once`, it returns when the copy is current, and throws on any failure. Otherwise it
- * throws only for a mistake in its settings, that is, for a permanent failure before the first commit.
+ * throws only for a mistake in its settings, that is, if the first attempt fails permanently before it commits.
  */
 export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const reporter = { ...options, problem: problemLog(options.log) }
   const failures = failureLog(options.log)
-  let hasCommitted = false
+  let [isStarting, retryMs] = [true, RETRY_MS]
   for (;;) {
     try {
       return await connectAndFollow(options, reporter, () => {
-        hasCommitted = true
+        isStarting = false
+        retryMs = RETRY_MS
         failures.succeeded()
       })
     } catch (error) {
-      const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(DecreeError.from(error).code)
-      if (options.once || !(isTemporary || hasCommitted)) throw error
+      const { code, cause } = DecreeError.from(error)
+      const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
+      if (options.once || (isStarting && !isTemporary)) throw error
+      isStarting = false
+      retryMs = isTemporary || sqlStateOf(cause) === null ? RETRY_MS : Math.min(2 * retryMs, RETRY_MS_MAX)
       failures.failed(error)
     }
-    await pause(RETRY_MS)
+    await pause(retryMs)
   }
 }
 
@@ -75,9 +82,8 @@ async function connectAndFollow(
       await source.sampleRevision()
       const copy = await Copy.open(target, module.keys, log)
       let isCurrent = false
-      for await (const revision of follow(source, copy, reporter)) {
+      for await (const revision of follow(source, module, copy, reporter)) {
         committed()
-        if (source.module !== module) break
         if (isCurrent || !copy.hasCurrentViews || (source.currentAtMs(revision) ?? 0) < beganMs) continue
         if (once) return { schema, revision: Number(revision), problems: await copy.countProblems() }
         log(`${schema} is current at revision ${revision}, and follows further changes`)

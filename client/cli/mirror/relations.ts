@@ -7,12 +7,14 @@ import { snakeCase } from '../transfer/snake-case.ts'
 const NAME_BYTES_MAX = 52
 /** A view can have 1,600 columns. The rest is for those of earlier versions. */
 const FIELDS_MAX = 1_000
+/** Bounds the SQL that checks the inside of one column. Named types can expand exponentially. */
+const NESTED_CHECKS_MAX = 200
 
 /** What the schema contains for a declaration. It is stored as JSON, so later releases must be able to read it. */
 export interface Relation {
   /** The name of the view. */
   readonly name: string
-  /** Determines which keys are in the table. The type of the value is `any`. */
+  /** Determines which keys are in the table. It keeps the original names of the parts, and its value is `any`. */
   readonly key: DeclaredKey
   readonly columns: readonly Column[]
 }
@@ -51,6 +53,14 @@ export const identifier = (name: string): string => `"${name.replaceAll('"', '""
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
 export const tableOf = (view: string): string => `_raw_${view}`
 
+/** Whether two declarations produce the same keys. */
+export function hasSameKeys(a: DeclaredKey, b: DeclaredKey): boolean {
+  const valuesOf = (type: Type) => (type.kind === 'union' ? type.values.toSorted() : { kind: type.kind })
+  const layoutOf = ({ parts }: DeclaredKey) =>
+    parts.map((part) => (typeof part === 'string' ? part : valuesOf(part.type)))
+  return JSON.stringify(layoutOf(a)) === JSON.stringify(layoutOf(b))
+}
+
 /** PostgreSQL's text cannot contain U+0000. */
 export function storable(text: string): string {
   return text.replaceAll('\0', '\ufffd')
@@ -70,8 +80,12 @@ export function claimName(wanted: string, taken: Set<string>): string {
  * Returns the columns for a declaration. The `earlier` ones keep their positions and types, because the user's views
  * may depend on them. If a column's type has changed, the earlier column gets another name.
  */
-export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): readonly Column[] {
-  const wanted = new Map(declaredColumns(declared).map((column) => [column.name, column]))
+export function columnsOf(
+  declared: DeclaredKey,
+  stored: Relation['key'],
+  earlier: readonly Column[],
+): readonly Column[] {
+  const wanted = new Map(declaredColumns(declared, stored).map((column) => [column.name, column]))
   const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
   const kept = earlier.map(({ name, type, json }) => {
     const column = wanted.get(name)
@@ -82,20 +96,22 @@ export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): re
   return [...kept, ...wanted.values()]
 }
 
-function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] {
+function declaredColumns({ parameters, value }: DeclaredKey, stored: Relation['key']): readonly Column[] {
   const taken = new Set<string>()
   const column = (name: string, type: Type, json: string) => ({
     name: claimName(name, taken),
     type: sqlType(type),
     json,
   })
-  const parts = parameters.map(({ name, type }) => column(name, type, `parts -> ${literal(name)}`))
+  const parts = parameters.map(({ name, type }, at) =>
+    column(name, type, `parts -> ${literal(stored.parameters[at]?.name ?? name)}`),
+  )
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
     return [...parts, { ...column('value', value, 'value'), fits: fits('value', value) }]
   const fields = record.fields.map(({ name, type }) => {
     const json = `value -> ${literal(name)}`
-    return { ...column(name, type, json), fits: `${fits('value', record)} AND ${fits(json, type)}` }
+    return { ...column(name, type, json), fits: `jsonb_typeof(value) = 'object' AND ${fits(json, type)}` }
   })
   return [...parts, ...fields]
 }
@@ -104,37 +120,40 @@ function sqlType(type: Type): Column['type'] {
   return SQL_TYPES[required(type).kind] ?? 'jsonb'
 }
 
-/** The contents of lists and maps need no check, because a `jsonb` column shows them whatever their types. */
-function fits(json: string, type: Type): string {
+function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
+  if (budget.checks-- <= 0) return 'true'
+  const each = (kind: string, elements: string, of: Type) => {
+    const alias = `e${budget.checks}`
+    const misfits = `SELECT FROM ${elements}(${json}) ${alias} WHERE (${fits(`${alias}.value`, of, budget)}) IS NOT TRUE`
+    return `CASE WHEN jsonb_typeof(${json}) = '${kind}' THEN NOT EXISTS (${misfits}) END`
+  }
   switch (type.kind) {
     case 'any':
       return 'true'
     case 'optional':
-      return `(_jsonb(${json}) IS NULL OR ${fits(json, type.of)})`
+      return `(_jsonb(${json}) IS NULL OR ${fits(json, type.of, budget)})`
     case 'union':
       return `_text(${json}) IN (${type.values.map(literal).join(', ')})`
     case 'list':
-      return `jsonb_typeof(${json}) = 'array'`
+      return each('array', 'jsonb_array_elements', type.of)
     case 'map':
-    case 'record':
-      return `jsonb_typeof(${json}) = 'object'`
+      return each('object', 'jsonb_each', type.of)
+    case 'record': {
+      const fields = type.fields.map((field) => fits(`${json} -> ${literal(field.name)}`, field.type, budget))
+      return [`jsonb_typeof(${json}) = 'object'`, ...fields.filter((field) => field !== 'true')].join(' AND ')
+    }
     default:
       return `_${sqlType(type)}(${json}) IS NOT NULL`
   }
 }
 
-/** Returns the statements that create a relation's view, or extend one with the `earlier` columns. */
-export function viewStatements({ name, columns }: Relation, earlier: readonly Column[]): readonly string[] {
-  const renames = earlier.flatMap((old, at) => {
-    const [from, to] = [old.name, columns[at]?.name ?? old.name].map(identifier)
-    return from === to ? [] : `ALTER VIEW ${identifier(name)} RENAME COLUMN ${from} TO ${to}`
-  })
+export function recordsQuery({ name, columns }: Relation): string {
   const list = columns.map(({ name, type, json }) => `_${type}(${json}) AS ${identifier(name)}`).join(', ')
-  return [...renames, `CREATE OR REPLACE VIEW ${identifier(name)} AS SELECT ${list} FROM ${identifier(tableOf(name))}`]
+  return `SELECT ${list} FROM ${identifier(tableOf(name))}`
 }
 
 /** Type problems are computed by each query, so that they always refer to the current version of the module. */
-export function problemsView(relations: readonly Relation[]): string {
+export function problemsQuery(relations: readonly Relation[]): string {
   const selects = relations.flatMap(({ name, columns }) => {
     const cases = columns.flatMap(({ name, fits }) =>
       fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
@@ -143,5 +162,5 @@ export function problemsView(relations: readonly Relation[]): string {
     return `SELECT ${literal(name)}, key, CASE ${cases.join(' ')} END FROM ${identifier(tableOf(name))}`
   })
   const all = ['SELECT relation, key, problem FROM _unstorable', ...selects].join(' UNION ALL ')
-  return `CREATE OR REPLACE VIEW _problems AS SELECT * FROM (${all}) AS records WHERE problem IS NOT NULL`
+  return `SELECT * FROM (${all}) AS records WHERE problem IS NOT NULL`
 }

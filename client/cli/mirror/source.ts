@@ -10,7 +10,7 @@ import { DecreeError } from '../../errors.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { WatchBatch } from '../../watch/options.ts'
-import { loadSource } from '../selected-module.ts'
+import { isPath, loadSource } from '../selected-module.ts'
 
 const TIMEOUT_MS = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
@@ -44,6 +44,10 @@ export class Source {
   private constructor(db: Database, options: SourceOptions) {
     this.#db = db
     this.#options = options
+  }
+
+  get readsFile(): boolean {
+    return isPath(this.#options.module)
   }
 
   async loadModule(): Promise<void> {

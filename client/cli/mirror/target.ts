@@ -35,6 +35,7 @@ export class Target {
   readonly schema: string
   readonly #client: Client
   readonly #address: string
+  #isInTransaction = false
 
   /** Creates the schema unless it exists. Throws a DecreeError, with the code `unreachable` if a retry may help. */
   static async open(url: string, schema: string, module: string): Promise<Target> {
@@ -56,18 +57,25 @@ export class Target {
     this.schema = schema
   }
 
-  /** Begins a transaction, in which names refer to the schema. */
-  async begin(): Promise<void> {
-    await this.query(`BEGIN; SET LOCAL search_path = ${identifier(this.schema)}`)
+  /** Runs a statement in the open transaction, or in a new one. Names refer to the schema. */
+  async query<Row>(text: string, values?: unknown[], timeoutMs?: number): Promise<Row[]> {
+    if (!this.#isInTransaction) await this.#send(`BEGIN; SET LOCAL search_path = ${identifier(this.schema)}`)
+    this.#isInTransaction = true
+    return this.#send(text, values, timeoutMs)
   }
 
-  async query<Row>(text: string, values: unknown[] = [], timeoutMs = QUERY_MS_MAX): Promise<Row[]> {
+  async commit(): Promise<void> {
+    await this.#send('COMMIT')
+    this.#isInTransaction = false
+  }
+
+  async #send<Row>(text: string, values: unknown[] = [], timeoutMs = QUERY_MS_MAX): Promise<Row[]> {
     const statement = { text, values, query_timeout: timeoutMs }
     try {
       return (await this.#client.query(statement)).rows
     } catch (cause) {
       const state = sqlStateOf(cause)
-      const isTemporary = state === null || failureKindOf(cause) !== 'failed'
+      const isTemporary = state === null || failureKindOf(cause) === 'lost'
       const code = isTemporary ? 'unreachable' : state === INSUFFICIENT_PRIVILEGE ? 'not_allowed' : 'invalid_argument'
       throw new DecreeError(code, `${this.#address}: ${describeDatabaseError(cause)}`, { cause })
     }
@@ -80,14 +88,13 @@ export class Target {
 
   async #claim(module: string): Promise<void> {
     const subject = `the schema ${identifier(this.schema)} in ${this.#address}`
-    await this.query(SETTINGS)
+    await this.#send(SETTINGS)
     const [server] = await this.query<{ locked: boolean; usable: boolean }>(
       `SELECT pg_try_advisory_lock(hashtextextended('decree mirror ' || $1, 0)) AS locked,
         getdatabaseencoding() = 'UTF8' AND current_setting('server_version_num')::int >= 130000 AS usable`,
       [this.schema],
     )
     if (!server?.usable) throw invalid(`${this.#address} must be PostgreSQL 13 or newer, with the encoding UTF8`)
-    await this.begin()
     const [found] = await this.query<{ ours: boolean }>(
       `SELECT EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = '_decree_mirror') AS ours
         FROM pg_namespace n WHERE nspname = $1`,
@@ -104,7 +111,7 @@ export class Target {
     }
     if (!server.locked) throw new DecreeError('unreachable', `another mirror is using ${subject}`)
     if (found === undefined) await this.query(creationOf(this.schema, module))
-    await this.query('COMMIT')
+    await this.commit()
   }
 }
 
