@@ -17,7 +17,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   watch: ['order/'],
   mirror: ['bank postgres://reports@10.0.0.9/reports', './bank.decree postgres://localhost/reports --once'],
   import: ['users.csv --key id --prefix user/', 'users.csv --module shop.decree --as user'],
-  export: ['user/ --format csv > users.csv'],
+  export: ['user/ --format csv > users.csv', '--format postgres-csv --module shop.decree --as user'],
   call: ['bank.transfer from=ann to=ben cents=30'],
   dev: ['bank.decree', 'src/*.decree --int number'],
   deploy: ['bank.decree'],

@@ -29,9 +29,19 @@ export function zoneOf(given: Value | undefined, call: BuiltinCall): Zone {
   isAnyZoneUsed ||= id !== 'utc'
   return (ms) => {
     call.weigh(weights.zoneOffset)
-    const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(formatter.format(ms)) ?? []
-    return (sign === '+' ? 1_000 : -1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds))
+    return offsetAt(formatter, ms)
   }
+}
+
+/** Returns a zone for use outside a program, or undefined if there is no such zone. */
+export function namedZone(name: string): Zone | undefined {
+  const formatter = formatterOf(idOf(name))
+  return formatter && ((ms) => offsetAt(formatter, ms))
+}
+
+function offsetAt(formatter: Intl.DateTimeFormat, ms: number): number {
+  const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(formatter.format(ms)) ?? []
+  return (sign === '+' ? 1_000 : -1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds))
 }
 
 /** Explains why `name` is not a time zone. Returns undefined if it is one. */

@@ -21,14 +21,18 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     'import <files...>',
     'imports entries from files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
     async (given, files) => {
-      const { key, format, encoding, strings = [], decimalComma = false } = given
+      const { key, format, encoding, timeZone, strings = [], decimalComma = false } = given
       if (given.as !== undefined && given.module === undefined) throw new UsageError('--as needs --module.')
+      if (timeZone !== undefined && (format !== 'postgres-csv' || given.as === undefined))
+        throw new UsageError('--time-zone needs --format postgres-csv and --as.')
+      if (format === 'postgres-csv' && (decimalComma || strings.length > 0))
+        throw new UsageError('--format postgres-csv takes its types from --as; omit --strings and --decimal-comma.')
       warnAboutIgnoredFiles(streams.stderr, given.module)
       const { importByModule } = await import('./declared.ts')
       const declared = given.module === undefined ? undefined : await importByModule(given.module, given)
       const options = {
         ...given,
-        reading: { key, format, encoding, strings, decimalComma, ...declared?.reading },
+        reading: { key, format, encoding, strings, decimalComma, timeZone, ...declared?.reading },
         convert: declared?.convert,
         prefix: checkArgument(given.prefix ?? '', '--prefix'),
         timeoutMs: explicitTimeoutOf(given) ?? IMPORT_TIMEOUT_MS,
@@ -48,6 +52,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     )
     .option('--strings <names>', 'columns that stay text, even if they look like numbers; separated by commas', names)
     .option('--decimal-comma', 'read 12,5 in a table as a number')
+    .option('--time-zone <name>', 'postgres-csv: the zone of timestamps that have none, such as UTC')
     .option('--rejects <file>', 'save the lines that are not imported')
     .option('--resume', 'continue an import of the same files that was interrupted')
   define<ExportCommandOptions & RecoveryPoint>(
@@ -63,9 +68,13 @@ export function addTransferCommands(define: Define, streams: Streams): void {
         throw new UsageError(`--from and --${given.serverIp ? 'server-ip' : 'timeout'} cannot be used together.`)
       }
       if (from === undefined && given.at !== undefined) throw new UsageError('--at needs --from.')
-      if ((columns !== undefined || plain) && format !== 'csv' && format !== 'tsv') {
+      if ((columns !== undefined || plain) && (format === 'json' || format === 'jsonl')) {
         throw new UsageError(`--${plain ? 'plain' : 'columns'} needs --format csv or tsv.`)
       }
+      const isDeclared = given.module !== undefined && given.as !== undefined && format === 'postgres-csv'
+      if ((given.module ?? given.as ?? given.timestamps ?? given.jsonb) !== undefined && !isDeclared)
+        throw new UsageError('an export by declaration needs --module, --as and --format postgres-csv.')
+      warnAboutIgnoredFiles(streams.stderr, given.module)
       const { exportEntries } = await import('./export.ts')
       const { fromBackup, fromCluster } = await import('./export-source.ts')
       const source =
@@ -80,5 +89,9 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     .option(...AT_OPTION)
     .option(...YES_OPTION)
     .option('--columns <names>', 'CSV and TSV: fields to export as separate columns, separated by commas', names)
+    .option('--module <file>', 'postgres-csv: the module that declares the key of --as')
+    .option('--as <name>', "export this declaration's records, with a column for each part and field")
+    .option('--timestamps <names>', 'with --as: int columns to write as timestamps, separated by commas', names)
+    .option('--jsonb <names>', 'with --as: columns to write as JSON, separated by commas', names)
     .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
 }

@@ -15,40 +15,84 @@ import { readSource } from '../modules/check-file.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell } from './cell.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
-import { type Entry, type FieldWarner, indexOfName, isObject, VALUE } from './record.ts'
+import { type Entry, type FieldWarner, indexOfName, isObject, type ParsedRecord, VALUE } from './record.ts'
 
 /** Returns the entry to store, or the reason for rejecting it. `warn` concerns the file that contains the entry. */
-export type Convert = (entry: Entry, warn: FieldWarner) => Entry | string
+export type Convert = (entry: Entry, warn: FieldWarner, found: ParsedRecord) => Entry | string
 
 /** Implements `--module` and `--as`. Returns how the files are read, and how their entries are converted. */
 export async function importByModule(
   file: string,
-  { as: name, key: columnList, prefix }: ImportCommandOptions,
+  { as: name, key: columnList, prefix, format }: ImportCommandOptions,
 ): Promise<{ readonly reading: Partial<ReadOptions>; readonly convert: Convert }> {
   const { keys } = await compile(readSource(file))
   if (keys.length === 0) throw new UsageError(`${file} declares no keys.`)
   const declarations = keys.map(keyFingerprint)
-  if (name === undefined)
-    return { reading: { declarations }, convert: (entry) => matchEntry(keys, entry)?.problem ?? entry }
+  if (name === undefined) return { reading: { declarations }, convert: rejectMisfits(keys) }
   if (prefix !== undefined) throw new UsageError('--as and --prefix cannot be used together.')
-  const declared = keys.find((each) => each.name === name && each.parameters.length > 0)
-  if (declared === undefined) {
-    const known = formatNames(keys.flatMap((each) => (each.parameters.length > 0 ? each.name : [])))
-    throw new UsageError(`--as must name a key with parameters in ${file}: ${known}.`)
-  }
+  const declared = declarationNamed(keys, name, file)
   const names = declared.parameters.map((part) => part.name)
   const columns = columnList?.split(',').map((column) => column.trim()) ?? names
   if (columns.length !== names.length)
     throw new UsageError(`--key must name one column for each part of ${name}: ${formatNames(names)}.`)
+  if (format === 'postgres-csv') {
+    const reading = { target: { declared, columns }, declarations: [keyFingerprint(declared)] }
+    return { reading, convert: rejectMisfits([declared]) }
+  }
   const { value } = declared
   const fields = [...(value.kind === 'record' ? value.fields : [{ name: VALUE, type: value }])]
-  const texts = fields.filter(({ type }) => ['string', 'union'].includes(required(type).kind))
+  const texts = fields.filter(isText)
   const textColumns = [
     ...columns.map((column) => ({ name: column, isOptional: false })),
     ...texts.map((field) => ({ name: field.name, isOptional: field.type.kind === 'optional' })),
   ]
   const reading = { key: columns[0], textColumns, declarations: [keyFingerprint(declared)] }
-  return { reading, convert: (entry, warn) => buildEntry(declared, columns, entry, warn) }
+  const convert: Convert = (entry, warn, found) => {
+    const built = buildEntry(declared, columns, entry, warn)
+    if (typeof built !== 'string') warnOfChangedText(declared, found, warn, columns)
+    return built
+  }
+  return { reading, convert }
+}
+
+/** Returns the declaration that `--as` names, or throws `UsageError`. */
+export function declarationNamed(keys: readonly DeclaredKey[], name: string | undefined, file: string): DeclaredKey {
+  const declared = keys.find((each) => each.name === name && each.parameters.length > 0)
+  if (declared === undefined) {
+    const known = formatNames(keys.flatMap((each) => (each.parameters.length > 0 ? each.name : [])))
+    throw new UsageError(`--as must name a key with parameters in ${file}: ${known}.`)
+  }
+  return declared
+}
+
+/** Returns a record's fields. Any other value counts as one field, named `value`. */
+export function fieldsOf({ value }: DeclaredKey): readonly Pick<Field, 'name' | 'type'>[] {
+  const type = required(value)
+  return type.kind === 'record' ? type.fields : [{ name: VALUE, type }]
+}
+
+function isText({ type }: Pick<Field, 'type'>): boolean {
+  return ['string', 'union'].includes(required(type).kind)
+}
+
+function rejectMisfits(keys: readonly DeclaredKey[]): Convert {
+  return (entry, warn, found) => matchEntry(keys, entry, warn, found)?.problem ?? entry
+}
+
+/** `columns` names the columns with the key's parts. Without it, one column contains the whole key. */
+function warnOfChangedText(declared: DeclaredKey, found: ParsedRecord, warn: FieldWarner, columns?: readonly string[]) {
+  for (const { column, isKey, how } of found.changes?.() ?? []) {
+    const parts = declared.parameters.filter((_, at) => (columns ? indexOfName(columns, column) === at : isKey))
+    const fields = fieldsOf(declared)
+    const field = fields[
+      indexOfName(
+        fields.map(({ name }) => name),
+        column,
+      )
+    ] ?? { type: partType(declared.value, column) }
+    if ([...parts, field].some(isText))
+      warn('column', column, `has text that ${how} on line ${found.line}; --format postgres-csv reads text unchanged`)
+  }
 }
 
 /** The readers have taken the first part from the row. The other parts are still among the fields. */
@@ -109,8 +153,16 @@ function languageValueOf(value: Input): Value {
   return toLanguageValue(encodeValue(value, 'the value'))
 }
 
-function matchEntry<K extends DeclaredKey>(keys: readonly K[], [key, value]: Entry) {
-  return keys.length === 0 ? undefined : matchRecord(keys, key, () => languageValueOf(value))
+/** Finds an entry's declaration. If the entry fits, warns of the strings that the reader has changed. */
+function matchEntry<K extends DeclaredKey>(
+  keys: readonly K[],
+  [key, value]: Entry,
+  warn: FieldWarner,
+  found: ParsedRecord,
+) {
+  const match = keys.length === 0 ? undefined : matchRecord(keys, key, () => languageValueOf(value))
+  if (match !== undefined && match.problem === undefined) warnOfChangedText(match.declared, found, warn)
+  return match
 }
 
 /** Returns a conversion that changes nothing, but warns once per declaration if a deployed module cannot read an entry. */
@@ -127,8 +179,8 @@ export async function warnOfDeployedKeys(access: ClusterAccess, notify: (line: s
       notify(`warning: the entries are not compared with the deployed modules: ${message}`)
   }
   const warned = new Set<DeclaredKey>()
-  return (entry) => {
-    const { declared, problem } = matchEntry(keys, entry) ?? {}
+  return (entry, warn, found) => {
+    const { declared, problem } = matchEntry(keys, entry, warn, found) ?? {}
     if (declared === undefined || problem === undefined || warned.has(declared)) return entry
     warned.add(declared)
     notify(`warning: the deployed module ${declared.module} cannot read ${quoted(entry[0])}: ${problem}`)

@@ -19,8 +19,8 @@ export interface ExportedEntry extends Pick<FoundEntry, 'key' | 'expiresMs' | 'o
 
 /** Supplies the entries under the exported prefix, in key order. */
 interface ExportSource {
-  /** Whether any entry has an expiry time. */
-  hasExpiring(): Promise<boolean>
+  /** Whether any of the included entries has an expiry time. */
+  hasExpiring(includes: (key: string) => boolean): Promise<boolean>
   /** Yields the entries in batches. `notify` receives warnings, e.g. that the export is not a consistent snapshot. */
   entries(notify: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
@@ -50,7 +50,7 @@ const PAGING_FALLBACK_CODES: ReadonlySet<string> = new Set(['limit_exceeded', 'v
 /** Serves entries from a point-in-time snapshot. */
 function snapshotSource(found: readonly KeyChange[]): ExportSource {
   return {
-    hasExpiring: async () => found.some(({ expiresMs }) => expiresMs !== 0),
+    hasExpiring: async (includes) => found.some(({ key, expiresMs }) => expiresMs !== 0 && includes(key)),
     entries: async function* () {
       for (let from = 0; from < found.length; from += PAGE_ENTRIES) {
         yield found.slice(from, from + PAGE_ENTRIES)
@@ -66,9 +66,9 @@ const PAGE_ENTRIES = 500
  */
 function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
-    hasExpiring: async () => {
+    hasExpiring: async (includes) => {
       for await (const { entries } of scanPages(request, prefix, { keysOnly: true }, { needsMetadata: true }))
-        if (entries.some(({ expiresMs }) => expiresMs !== 0)) return true
+        if (entries.some(({ key, expiresMs }) => expiresMs !== 0 && includes(key))) return true
       return false
     },
     entries: async function* (notify) {
@@ -82,9 +82,10 @@ export function fromBackup(path: string, point: RecoveryPoint, streams: Streams)
   return (prefix, act) =>
     withBackup(path, prefix, point, streams, (backup) => {
       const entries = () => liveEntriesOf(backup, prefix)
-      const hasExpiring = async () => {
+      const hasExpiring = async (includes: (key: string) => boolean) => {
         if (!backup.head.expires) return false
-        for await (const found of entries()) if (found.some(({ expiresMs }) => expiresMs !== 0)) return true
+        for await (const found of entries())
+          if (found.some(({ key, expiresMs }) => expiresMs !== 0 && includes(key))) return true
         return false
       }
       return act({ hasExpiring, entries })

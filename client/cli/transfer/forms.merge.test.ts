@@ -87,11 +87,19 @@ describe('imports the same entries from a table', () => {
     ['with empty lines', `\n${ROWS.join('\n   \n\n')}\n\n\n`],
     ['with rows of commas', `${TABLE},,,,,\n,,,,,\n`],
     ['with empty columns', tableVariant(quoteIfNeeded(',')).replace(/^(id|ann|cleo)(.*)$|(lines")$/gm, '$1$2$3,,')],
-    ['concatenated with itself, header included', TABLE + TABLE],
   ])('%s', async (_, content, ...args) => {
     const { status, messages, exported } = await importFile('members.csv', content, '--key', 'id', ...args)
     expect({ status, messages }).toEqual({ status: 0, messages: '' })
     expect(exported).toBe(ENTRIES)
+  })
+
+  test('concatenated with itself, header included', async () => {
+    const messages = expect.stringMatching(/^(members.csv:\d+: the key "\w+" is repeated; the last entry wins\n){3}$/)
+    expect(await importFile('members.csv', TABLE + TABLE, '--key', 'id')).toEqual({
+      status: 0,
+      messages,
+      exported: ENTRIES,
+    })
   })
 })
 

@@ -1,5 +1,6 @@
 import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
-import { escapeInvisible } from '../../../lang/tools/visible.ts'
+import { zoneProblem } from '../../../lang/builtins/time-zones.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
 import { describePartialChange, readRevision } from '../../admin/partial-change.ts'
 import { systemReason } from '../../admin/words.ts'
@@ -18,6 +19,7 @@ import { type Convert, warnOfDeployedKeys } from './declared.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
 import { formatCount, Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
+import { SEEN_KEYS_MAX, SeenKeys } from './seen-keys.ts'
 import { createSource, type Origin, type Source } from './source.ts'
 
 interface ImportOptions extends Pick<ImportCommandOptions, 'rejects' | 'resume' | 'json'> {
@@ -39,6 +41,9 @@ export async function importFiles(
   connect: Connect,
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
+  const { timeZone } = options.reading
+  const problem = timeZone === undefined ? undefined : zoneProblem(timeZone)
+  if (problem !== undefined) throw new UsageError(`--time-zone: ${problem}.`)
   const source = createSource(files, stdin, options.reading)
   const { resume, rejects } = options
   if (resume && !source.isRepeatable) {
@@ -147,8 +152,19 @@ async function transfer(
   let now: LoadProgress = { stored: 0, resumed: 0, rejected: 0 }
   let expired = 0
   let error: Error | null = null
+  const seen = new SeenKeys()
+  let overwritten = 0
+  async function* entries() {
+    for await (const entry of source.entries(prefix, rejects.add, notify, convert)) {
+      const [key, , { name, found }, expiresMs] = entry
+      const isLive = expiresMs === null || expiresMs > Date.now()
+      if (isLive && seen.repeats(key) && ++overwritten <= SHOWN_MAX)
+        notify(`${name}:${found.line}: the key ${quoted(key)} is repeated; the last entry wins`)
+      yield entry
+    }
+  }
   try {
-    await load(createRequester(connection.session), source.entries(prefix, rejects.add, notify, convert), {
+    await load(createRequester(connection.session), entries(), {
       timeoutMs,
       progressKey,
       onProgress: (latest) => {
@@ -165,20 +181,24 @@ async function transfer(
     error = thrown instanceof UsageError ? thrown : await diagnose(thrown, connection)
   }
   if (expired > 0) notify(`${formatCount(expired)} expired ${expired === 1 ? 'entry was' : 'entries were'} left out`)
+  if (seen.isIncomplete)
+    notify(`warning: only the first ${formatCount(SEEN_KEYS_MAX)} keys were checked for repetitions`)
   const rejected = rejects.end()
   const { stored, resumed } = now
   const seconds = (performance.now() - beganMs) / 1_000
-  return { stored, resumed, rejected, seconds, error, isResumable: progressKey !== undefined }
+  return { stored, resumed, rejected, overwritten, seconds, error, isResumable: progressKey !== undefined }
 }
 
 interface ImportResult extends LoadProgress {
+  /** The number of entries that a later entry of the input has replaced. */
+  readonly overwritten: number
   readonly seconds: number
   /** The error that stopped the import, or null on success. */
   readonly error: Error | null
   readonly isResumable: boolean
 }
 
-function resultText({ stored, resumed, rejected, seconds, error, isResumable }: ImportResult): string {
+function resultText({ stored, resumed, rejected, overwritten, seconds, error, isResumable }: ImportResult): string {
   if (error !== null) {
     const remedy = isResumable && stored > 0 ? '; the same command with --resume continues after them' : ''
     return `error: ${error.message.replace(/\.$/, '')}. ${formatCount(stored)} entries are stored${remedy}.`
@@ -186,17 +206,18 @@ function resultText({ stored, resumed, rejected, seconds, error, isResumable }: 
   const earlier = resumed === 0 ? '' : `, ${formatCount(resumed)} of them earlier`
   const others =
     rejected === 0 ? '' : `; ${formatCount(rejected)} ${rejected === 1 ? 'line was' : 'lines were'} rejected`
-  return `imported ${formatCount(stored)} entries in ${seconds.toFixed(1)} s${earlier}${others}`
+  const lost = overwritten === 0 ? '' : `; ${formatCount(overwritten)} overwrote an earlier entry of the input`
+  return `imported ${formatCount(stored)} entries in ${seconds.toFixed(1)} s${earlier}${lost}${others}`
 }
 
-function resultFields({ stored, resumed, rejected, error }: ImportResult): object {
-  const numbers = { stored, resumed, rejected }
+function resultFields({ stored, resumed, rejected, overwritten, error }: ImportResult): object {
+  const numbers = { stored, resumed, rejected, ...(overwritten > 0 && { overwritten }) }
   if (error === null) return { status: 'imported', ...numbers }
   const { code, outcome } = error instanceof DecreeError ? error : { code: 'invalid_argument', outcome: 'unknown' }
   return { status: 'error', code, message: error.message, outcome, ...numbers }
 }
 
-/** The maximum number of rejected lines that are reported individually. */
+/** The maximum number of rejected lines, and of repeated keys, that are reported individually. */
 const SHOWN_MAX = 20
 /** The maximum number of distinct reasons listed in the summary of rejected lines. */
 const REASONS_MAX = 10

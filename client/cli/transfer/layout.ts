@@ -4,12 +4,14 @@ import { type JsonPart, JsonSplitter, type Shape } from '../../../lang/json/spli
 import { UsageError } from '../usage.ts'
 import { hasConsulField, isConsulEntry, resembleConsulEntries } from './consul.ts'
 import type { ImportFormat, ReadOptions } from './options.ts'
+import { firstRow } from './postgres-csv.ts'
 import { EXPIRES, KEY, VALUE } from './record.ts'
 import { findHeader, type TableHeader } from './table-head.ts'
 
 /** The detected structure of an import file, which determines how it is parsed. */
 export type Layout =
   | { readonly type: 'table'; readonly head: TableHeader }
+  | { readonly type: 'postgres'; readonly head: { readonly raw: string } }
   | { readonly type: 'lines' }
   /** `isConsul` is true if the elements are in Consul's export format, and `mayBeConsul` if that is ambiguous. */
   | { readonly type: 'json'; readonly shape: Shape; readonly isConsul: boolean; readonly mayBeConsul?: boolean }
@@ -32,6 +34,7 @@ const SAMPLE_LINES = 20
  */
 export function layoutOf(sample: string, name: string, { format: named, key }: ReadOptions): Layout {
   const format = named ?? EXTENSIONS[extname(name).toLowerCase()]
+  if (format === 'postgres-csv') return { type: 'postgres', head: { raw: firstRow(sample) } }
   const text = sample.trimStart()
   const isJson = /^[[{]/.test(text)
   if (format === 'csv' || format === 'tsv' || (format === undefined && !isJson)) {

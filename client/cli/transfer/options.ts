@@ -1,10 +1,11 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
 import type { SharedOptions } from '../shared-options.ts'
 import type { CellOptions } from './columns.ts'
 
-export const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'etcd', 'consul'] as const
+export const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'postgres-csv', 'etcd', 'consul'] as const
 export type ImportFormat = (typeof IMPORT_FORMATS)[number]
 
-export const EXPORT_FORMATS = ['jsonl', 'json', 'csv', 'tsv'] as const
+export const EXPORT_FORMATS = ['jsonl', 'json', 'csv', 'tsv', 'postgres-csv'] as const
 export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
 export interface ReadOptions extends CellOptions {
@@ -15,6 +16,10 @@ export interface ReadOptions extends CellOptions {
   readonly encoding?: string | undefined
   /** Identifies the key declarations in use, so that an import cannot be resumed with different ones. */
   readonly declarations?: readonly string[]
+  /** For `postgres-csv`: the declaration that `--as` names, and the columns with its parts. */
+  readonly target?: { readonly declared: DeclaredKey; readonly columns: readonly string[] }
+  /** For `postgres-csv`: the zone of timestamps without an offset. */
+  readonly timeZone?: string | undefined
 }
 
 export interface ImportCommandOptions extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
@@ -27,6 +32,12 @@ export interface ImportCommandOptions extends SharedOptions, Partial<Omit<ReadOp
 
 export interface ExportCommandOptions extends SharedOptions {
   readonly from?: string
+  readonly module?: string
+  readonly as?: string
+  /** The declared ints to write as timestamps. */
+  readonly timestamps?: readonly string[]
+  /** The declared fields to write as JSON, whatever their type. */
+  readonly jsonb?: readonly string[]
   readonly format: ExportFormat
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]

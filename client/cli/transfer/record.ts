@@ -85,6 +85,15 @@ export type Entry = readonly [key: string, value: Input, expiresMs: number | nul
 /** An entry parsed from a file, or an error message. */
 export interface ParsedRecord extends FilePlace {
   readonly entry: Entry | string
+  /** Returns the cells whose text the reader has changed. Only the reader of CSV and TSV changes text. */
+  readonly changes?: () => readonly ChangedCell[]
+}
+
+export interface ChangedCell {
+  readonly column: string
+  readonly isKey: boolean
+  /** What happens to the text, as in "becomes null". */
+  readonly how: string
 }
 
 /** Decodes base64 exported by another store. Returns a string if the content is valid UTF-8, otherwise bytes. */

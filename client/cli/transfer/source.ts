@@ -10,6 +10,8 @@ import { readEtcd, readJson, readLines } from './json-reader.ts'
 import { layoutOf } from './layout.ts'
 import { withoutNullMarks } from './null-marks.ts'
 import type { ReadOptions } from './options.ts'
+import { splitRows } from './postgres-csv.ts'
+import { readPostgresTable } from './postgres-import.ts'
 import { createFieldWarner, type Entry, type ParsedRecord } from './record.ts'
 import { readTable } from './table-reader.ts'
 import { decodeStream } from './text-stream.ts'
@@ -57,7 +59,12 @@ export function createSource(files: readonly string[], stdin: Readable, options:
    */
   async function open(file: string, onNote: (text: string) => void, onChunk?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file
-    const texts = decodeStream(bytesOf(file, onChunk), name, options.encoding)
+    const returnLines = new Set<number>()
+    // Only `readTable` empties the set, and `check` does not run it.
+    let tracksReturns = onChunk === undefined
+    const returns =
+      options.format === 'postgres-csv' ? 'keep' : (line: number) => tracksReturns && returnLines.add(line)
+    const texts = decodeStream(bytesOf(file, onChunk), name, options.encoding, returns)
     let sample = ''
     while (sample.length < SAMPLE_UNITS || (sample.length < LONG_SAMPLE_UNITS && !sample.trimStart().includes('\n'))) {
       const { done, value } = await texts.next()
@@ -65,6 +72,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
       sample += value
     }
     const layout = layoutOf(sample, name, options)
+    tracksReturns &&= layout.type === 'table'
     const whole = (async function* () {
       yield sample
       yield* texts
@@ -76,8 +84,10 @@ export function createSource(files: readonly string[], stdin: Readable, options:
         case 'table': {
           const { head } = layout
           const entryOf = createRowParser(head, options, `${name}:${head.line}`, note)
-          return readTable(all, name, head, entryOf)
+          return readTable(all, name, head, entryOf, returnLines)
         }
+        case 'postgres':
+          return readPostgresTable(all, name, layout.head.raw, options, note)
         case 'lines':
           return readLines(all, name, note, options.key)
         case 'json':
@@ -88,7 +98,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
           return readEtcd(all, name, note)
       }
     }
-    return { name, head: layout.type === 'table' ? layout.head.raw : '', texts: all, note, found: reading() }
+    return { name, head: 'head' in layout ? layout.head.raw : '', texts: all, note, found: reading() }
   }
 
   return {
@@ -105,12 +115,14 @@ export function createSource(files: readonly string[], stdin: Readable, options:
      * `purpose`, which is the key prefix.
      */
     async check(purpose: string, onProgress: () => void): Promise<{ readonly bytes: number; readonly hash: string }> {
-      const hash = createHash('sha256').update(JSON.stringify([options, purpose]))
+      const hash = createHash('sha256').update(
+        JSON.stringify([{ ...options, target: options.target?.columns }, purpose]),
+      )
       for (const file of files) {
         const each = createHash('sha256')
         const onChunk = (chunk: Uint8Array) => each.update(chunk)
         const { texts } = await open(file, () => {}, onChunk)
-        for await (const _ of texts) onProgress()
+        for await (const _ of options.format === 'postgres-csv' ? splitRows(texts, file) : texts) onProgress()
         hash.update(each.digest())
       }
       const bytes = read
@@ -131,7 +143,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
         const { name, head, note, found } = await open(file, onNote)
         for await (const all of found) {
           for (const each of all) {
-            const entry = converted(each.entry, prefix, (given) => convert(given, note))
+            const entry = converted(each.entry, prefix, (given) => convert(given, note, each))
             const origin = { name, found: each, head }
             if (typeof entry === 'string') onFault(origin, entry)
             else yield [entry[0], entry[1], origin, entry[2]]

@@ -1,5 +1,6 @@
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
+import { changedCells } from './changed-cells.ts'
 import type { createRowParser } from './columns.ts'
 import type { FilePlace, ParsedRecord } from './record.ts'
 import { parseRows, type TableHeader } from './table-head.ts'
@@ -15,28 +16,34 @@ const OPEN_BYTES_MAX = 2 ** 21
 /** The maximum line length. A file with a longer line is rejected. */
 const LINE_BYTES_MAX = 2 ** 24
 
-/** Reads the rows after a table's header. `name` is the file name. */
+/**
+ * Reads the rows after a table's header. `name` is the file name. `returnLines` contains the lines that ended with a
+ * carriage return, and the reader removes those that it has passed.
+ */
 export async function* readTable(
   texts: AsyncIterable<string>,
   name: string,
   head: TableHeader,
   entryOf: ReturnType<typeof createRowParser>,
+  returnLines: Set<number>,
 ): AsyncGenerator<ParsedRecord[]> {
   /** The line on which the next row begins. */
   let line = head.line + countLines(head.raw) + 1
 
   /** Returns the location of `row` in the file, and advances `line` to the next row. */
-  const take = (row: Buffer): FilePlace => {
+  const take = (row: Buffer): FilePlace & { readonly returns: readonly number[] } => {
+    const returns: number[] = []
     let [start, first] = [0, line]
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
+      const hadReturn = returnLines.delete(line)
       line += 1
       // `row` may begin with blank lines. Skip them, so that we report the line on which its cells start.
       if (end < row.length - 1 && isBlank(row, start, end)) {
         start = end + 1
         first = line
-      }
+      } else if (hadReturn) returns.push(line - 1 - first)
     }
-    return { line: first, raw: () => row.toString('utf8', start).replace(/\n$/, '') }
+    return { line: first, returns, raw: () => row.toString('utf8', start).replace(/\n$/, '') }
   }
   /** Whether a row is empty or is a copy of the header. Such copies appear when files are concatenated. */
   const isSkipped = (cells: readonly string[], { raw }: FilePlace) =>
@@ -53,7 +60,11 @@ export async function* readTable(
       const { rows, fault } = parseRows(text.subarray(at), head.delimiter)
       for (const { cells, start, end } of rows) {
         const place = take(text.subarray(at + start, at + end))
-        if (!isSkipped(cells, place)) all.push({ ...place, entry: entryOf(cells) })
+        if (isSkipped(cells, place)) continue
+        const entry = entryOf(cells)
+        const changes = () =>
+          typeof entry === 'string' ? [] : changedCells(head, place.raw(), cells, place.returns, entry)
+        all.push({ line: place.line, raw: place.raw, entry, changes })
       }
       at += rows.at(-1)?.end ?? 0
       if (fault === 'open' && !isLast && text.length - at < OPEN_BYTES_MAX) return { all, bytes: at }

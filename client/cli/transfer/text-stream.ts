@@ -15,11 +15,14 @@ const DIGIT_ZERO = 0x30
  * Decodes a file that arrives in chunks, normalizing line endings to line feeds. `name` identifies the file in error
  * messages. `encoding` (default UTF-8) applies if the file has no byte-order mark. Throws `UsageError` if the file
  * cannot be decoded.
+ *
+ * @param returns `keep` leaves the line endings alone. A function receives each line that loses a carriage return.
  */
 export async function* decodeStream(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
   encoding?: string,
+  returns?: 'keep' | ((line: number) => void),
 ): AsyncGenerator<string, void, undefined> {
   let rest: Uint8Array = new Uint8Array()
   let found: string | undefined
@@ -28,10 +31,16 @@ export async function* decodeStream(
   const decode = (bytes: Uint8Array, known: string) => {
     const text = withDecodeErrors(name, () => decodePart(bytes, known, lines))
     const whole = isAfterReturn && text.startsWith('\n') ? text.slice(1) : text
-    isAfterReturn = text.endsWith('\r')
-    const unified = whole.includes('\r') ? whole.replace(/\r\n?/g, '\n') : whole
-    lines += countLines(unified)
-    return unified
+    isAfterReturn = returns !== 'keep' && text.endsWith('\r')
+    if (returns === 'keep' || !whole.includes('\r')) {
+      lines += countLines(whole)
+      return whole
+    }
+    return whole.replace(/\r\n?|\n/g, (ending) => {
+      lines += 1
+      if (ending !== '\n') returns?.(lines)
+      return '\n'
+    })
   }
   /** Decodes the buffered bytes. A chunk can end in mid-character, so the tail may be left for the next call. */
   const take = (isLast: boolean): string => {

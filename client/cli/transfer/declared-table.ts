@@ -1,0 +1,78 @@
+import type { Type } from '../../../lang/ast.ts'
+import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
+import { fillParts, joinKey, parseKey } from '../../../lang/key-parts.ts'
+import { required } from '../../../lang/module/conform.ts'
+import { matchRecord } from '../../../lang/module/stored-records.ts'
+import { compile } from '../../admin/modules/compile.ts'
+import { toLanguageValue } from '../../admin/modules/verify.ts'
+import { invalid } from '../../arguments.ts'
+import { encodeValue } from '../../value.ts'
+import { asPairs, NULL_VALUE } from '../../wire/parts.ts'
+import { readSource } from '../modules/check-file.ts'
+import { UsageError } from '../usage.ts'
+import { declarationNamed, fieldsOf } from './declared.ts'
+import type { ExportedEntry } from './export-source.ts'
+import type { ExportCommandOptions } from './options.ts'
+import { type Form, inColumn, writeValue } from './postgres-values.ts'
+import { type FieldWarner, VALUE } from './record.ts'
+import { isSimilarName, snakeCase } from './snake-case.ts'
+
+export type DeclaredTable = Awaited<ReturnType<typeof declaredTable>>
+
+/** Implements `export --as`: presents a declaration's records as a table, with a column for each part and field. */
+export async function declaredTable(file: string, options: ExportCommandOptions, warn: FieldWarner) {
+  const { keys } = await compile(readSource(file))
+  const declared = declarationNamed(keys, options.as, file)
+  const types = new Map([...fieldsOf(declared), ...declared.parameters].map(({ name, type }) => [name, type]))
+  const all = [...new Set([...declared.parameters.map(({ name }) => name), ...types.keys()])]
+  const similarTo = (name: string) => all.filter((each) => isSimilarName(each, name))
+  const resolve = (name: string) => {
+    const [found, ...more] = all.includes(name) ? [name] : similarTo(name)
+    if (found !== undefined && more.length === 0) return found
+    throw new UsageError(`${JSON.stringify(name)} is not one of the columns of ${declared.name}: ${formatNames(all)}.`)
+  }
+  const [timestamps, jsonb] = [options.timestamps?.map(resolve), options.jsonb?.map(resolve)]
+  const formOf = (name: string): Form => {
+    const kind = innermostKind(types.get(name))
+    if (!timestamps?.includes(name))
+      return jsonb?.includes(name) || ['any', 'map', 'record'].includes(kind) ? 'json' : 'array'
+    if (kind === 'int' && !jsonb?.includes(name)) return 'timestamp'
+    throw new UsageError(`--timestamps takes int columns that are not in --jsonb, but names ${name}.`)
+  }
+  const columns = (options.columns?.map(resolve) ?? all).map((name) => ({
+    name,
+    form: formOf(name),
+    partAt: declared.parts.findIndex((part) => typeof part !== 'string' && part.name === name),
+  }))
+  const isRecord = required(declared.value).kind === 'record'
+  // With values of any type, only the key decides a match.
+  const patterns = keys.map((each) => ({ ...each, value: { kind: 'any' } as const }))
+  patterns.sort((a, b) => Number(b.name === declared.name) - Number(a.name === declared.name))
+  return {
+    prefix: joinKey([...fillParts<string>(declared.parts, []), '']),
+    names: columns.map(({ name }) => (similarTo(name).length > 1 ? name : snakeCase(name))),
+    includes: (key: string) => matchRecord(patterns, key, () => null)?.declared.name === declared.name,
+    /** Throws `invalid_argument` if the entry does not fit the declaration or PostgreSQL. */
+    cellsOf({ key, value = NULL_VALUE }: ExportedEntry) {
+      const problem = matchRecord([declared], key, () => toLanguageValue(value))?.problem
+      if (problem !== undefined) throw invalid(`${problem}; the command verify finds all such records`)
+      const fields = new Map(isRecord ? asPairs(value)?.map((pair) => [pair.key, pair.value]) : [[VALUE, value]])
+      for (const name of fields.keys())
+        if (!types.has(name)) warn('field', name, `is not exported, because ${declared.name} does not declare it`)
+      const parts = parseKey(key)
+      return columns.map(({ name, form, partAt }) =>
+        inColumn(name, () => {
+          const [field, part] = [fields.get(name), parts[partAt]]
+          if (part === undefined) return writeValue(field, form)
+          if (String(toLanguageValue(field ?? NULL_VALUE) ?? part) !== String(part))
+            throw invalid('differs between the key and the value; rename the part in the module')
+          return writeValue(encodeValue(part, 'the key'), form)
+        }),
+      )
+    },
+  }
+}
+
+function innermostKind(type: Type = { kind: 'any' }): Type['kind'] {
+  return type.kind === 'list' || type.kind === 'optional' ? innermostKind(type.of) : type.kind
+}
