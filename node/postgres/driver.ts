@@ -25,7 +25,7 @@ export function rejectionToConnect(address: string, error: unknown): PostgresRej
   const rejection = (code: PostgresRejection['code'], what: string) =>
     new PostgresRejection(code, address + what, error)
   if (state?.startsWith('28') === true || /password/i.test(why)) {
-    return rejection('not_allowed', ` rejected the user: ${why}. Check the URL.`)
+    return rejection('not_allowed', ` rejected the user: ${why}. Check the URL, or set PGPASSWORD.`)
   }
   if (state === '3D000') return rejection('invalid_argument', `: ${why}. Create it first.`)
   if (state === INSUFFICIENT_PRIVILEGE) return rejection('not_allowed', `: ${why}. Grant the user CONNECT on it.`)

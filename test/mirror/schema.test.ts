@@ -137,7 +137,7 @@ test('expiry arrives, and the status follows writes to other keys', async () => 
   )
 })
 
-test('a foreign schema is rejected, and a token needs only the right to read', async () => {
+test('a foreign schema is rejected, and a token needs only the right to read until it is revoked', async () => {
   await using guarded = await ProcessCluster.start(1)
   await using own = new Mirrors(guarded.addresses, postgres)
   const file = (name: string, text: string) => {
@@ -153,5 +153,10 @@ test('a foreign schema is rejected, and a token needs only the right to read', a
   expect(await once(`module m; ${keys}`)).toMatchObject({ status: 0 })
   expect(await once(`module m; ${keys}`, '--schema', 'public')).toMatchObject(rejection('was not created by mirror'))
   expect(await once(`module n; ${keys}`, '--schema', 'm')).toMatchObject(rejection('is a copy of the module m'))
-  expect(await once(`module n; ${keys} key d("d"): int;`)).toMatchObject(rejection('a token with --read ""'))
+  expect(await once(`module n; ${keys} key d("d"): int;`)).toMatchObject(rejection('token with --read ""'))
+
+  own.start('mirror', file('m.decree', `module m; ${keys}`), '--token-file', file('token', reader.secret))
+  await own.prints('mirror', 'is current')
+  await administer({ servers: guarded.addresses, token }).tokens.revoke('reports')
+  await expect(own.died).rejects.toThrow(/exit status 1.*revoked/s)
 })

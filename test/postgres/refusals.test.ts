@@ -82,7 +82,9 @@ describe('connectPostgres', () => {
   test('reports a wrong password without revealing it', async () => {
     const { code, message } = await connectError(`postgres://asker:falsch@127.0.0.1:${server.port}/postgres`)
     expect(code).toBe('not_allowed')
-    expect(message).toMatch(/rejected the user: password authentication failed for user "asker"\. Check the URL\.$/)
+    expect(message).toMatch(
+      /rejected the user: password authentication failed for user "asker"\. Check the URL, or set PGPASSWORD\.$/,
+    )
     expect(message).not.toContain('falsch')
   })
 

@@ -4,12 +4,15 @@ import { createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport } from '..
 import { warnAboutIgnoredFiles } from '../modules/check-file.ts'
 import { isPath } from '../selected-module.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
+import { UsageError } from '../usage.ts'
 
 type Options = SharedOptions & { readonly schema?: string; readonly once?: boolean }
 
 export function addMirrorCommand(define: Define, streams: Streams): void {
   const description = "keeps a copy of a module's records current in a PostgreSQL schema, for reports"
   define<Options>('mirror', description, async (given, [module = '', url = '']) => {
+    // A later error would print the URL, with its password.
+    if (module.includes('://')) throw new UsageError('mirror takes the module first, and then the URL.')
     // Loaded lazily, so that other commands start faster.
     const { mirror } = await import('./mirror.ts')
     if (isPath(module)) warnAboutIgnoredFiles(streams.stderr, module)
@@ -33,5 +36,6 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .argument('<module>', "the name of a deployed module, or the path of a module's file or directory")
     .argument('<url>', 'postgres://user@host:port/database; the password can be in PGPASSWORD')
     .option('--schema <name>', "the schema to create and use (default: the module's name)")
+    .option('--timeout <time>', 'how long Decree may take to respond (default: 10s)')
     .option('--once', 'exit when the copy is current')
 }

@@ -112,7 +112,9 @@ export class Copy {
       this.#viewChanges.push(
         `ALTER VIEW ${identifier(view)} RENAME COLUMN ${identifier(name)} TO ${identifier(renamed)}`,
       )
-      this.#log(`${view}.${name} has a new type; your views read ${renamed} until you recreate them`)
+      this.#log(
+        `${view}.${name} has a new type; the previous column is now ${renamed}, so recreate the views that use it`,
+      )
     }
   }
 

@@ -32,7 +32,7 @@ interface MirrorResult {
 
 /**
  * Keeps the copy current. With `once`, it returns when the copy is current, and throws on any failure. Otherwise it
- * throws only for a mistake in its settings, that is, if the first attempt fails permanently before it commits.
+ * throws only for a mistake in its settings, that is, if access is denied or the first attempt fails permanently.
  */
 export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const reporter = { ...options, problem: problemLog(options.log) }
@@ -48,7 +48,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
     } catch (error) {
       const { code, cause } = DecreeError.from(error)
       const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
-      if (options.once || (isStarting && !isTemporary)) throw error
+      if (options.once || code === 'not_allowed' || (isStarting && !isTemporary)) throw error
       isStarting = false
       retryMs = isTemporary || sqlStateOf(cause) === null ? RETRY_MS : Math.min(2 * retryMs, RETRY_MS_MAX)
       failures.failed(error)
@@ -67,8 +67,8 @@ async function connectAndFollow(
   const stop = new AbortController()
   let target: Target | undefined
   /** The watch outlasts an outage silently, so these calls report it. */
-  const repeat = async (intervalMs: number, act: () => Promise<unknown>): Promise<never> => {
-    for (const failures = failureLog(log); ; ) {
+  const repeat = async (intervalMs: number, subject: string, act: () => Promise<unknown>): Promise<never> => {
+    for (const failures = failureLog((line) => log(`${subject}: ${line}`)); ; ) {
       await pause(intervalMs, undefined, stop)
       await act().then(failures.succeeded, (error) => {
         if (once || stop.signal.aborted) throw error
@@ -98,8 +98,8 @@ async function connectAndFollow(
     target = await Target.open(url, options.schema ?? inUrl ?? snakeCase(name), name)
     return await Promise.race([
       followVersions(target),
-      repeat(SAMPLE_INTERVAL_MS, () => source.sampleRevision()),
-      repeat(MODULE_INTERVAL_MS, () => source.loadModule()),
+      repeat(SAMPLE_INTERVAL_MS, 'contacting the cluster', () => source.sampleRevision()),
+      repeat(MODULE_INTERVAL_MS, `looking for a new version of ${options.source.module}`, () => source.loadModule()),
     ])
   } finally {
     stop.abort()
@@ -114,7 +114,7 @@ function failureLog(log: (line: string) => void) {
     failed(error: unknown): void {
       const { message } = error instanceof UsageError ? error : DecreeError.from(error)
       const kind = message.replace(/\d+/g, '')
-      if (kind !== last) log(`${message.replace(/\.$/, '')}; retrying`)
+      if (kind !== last) log(`${message.replace(/\.$|\n.*/s, '')}; retrying`)
       last = kind
     },
     succeeded(): void {

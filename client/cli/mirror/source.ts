@@ -81,7 +81,7 @@ export class Source {
       yield* this.#db.watch(prefix, { after, parts: true, progress: true, signal })
     } catch (cause) {
       const { code, message } = DecreeError.from(cause)
-      const advice = `${message.replace(/\.$/, '')}; mirror needs a token with --read ${quoted(prefix)}`
+      const advice = `${message.replace(/\.$/, '')}; mirror needs a valid token with --read ${quoted(prefix)}`
       throw code === 'not_allowed' ? new DecreeError(code, advice, { cause }) : cause
     }
     throw new DecreeError('closed', 'the watch has ended')
