@@ -45,6 +45,8 @@ export function describeAdminCall(
   if (method === 'Restore' && why === undefined && !isLast && (request.undo || request.from !== 0)) return null
   // The same holds for the steps of an index.
   if (method === 'ManageIndexes' && why === undefined && response.report?.after !== undefined) return null
+  // A deployment that is still waiting for the compiler has changed nothing.
+  if (request.ifPrepared && why === undefined && response.modules?.length === 0) return null
   const module = moduleIn(request)
   const { read, write, call, admin } = request.token ?? {}
   const texts = {
