@@ -55,5 +55,6 @@ it.each(['a cluster', 'PostgreSQL'])('no call is parsed after a deployment, cras
 
   await cluster.killAll()
   await startAll()
-  await expectWarm(servers)
+  // Connecting sends a greeting program. On PostgreSQL each server can compile it, possibly after `connect` has returned.
+  for (const group of isCluster ? [servers] : servers.map((one) => [one])) await expectWarm(group)
 })
