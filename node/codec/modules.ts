@@ -48,9 +48,15 @@ export function decodeModule(value: Value): StoredModule {
  * A marker's value is not checked.
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
+  return key === GRANTS_KEY || SYNTAX_MARKERS.has(key) || decodeIfValid(key, value) !== undefined
+}
+
+/** Returns undefined if the value is malformed, or if the module's name does not match the key. */
+export function decodeIfValid(key: string, value: Value): StoredModule | undefined {
   try {
-    return key === GRANTS_KEY || SYNTAX_MARKERS.has(key) || keysOfModule(decodeModule(value).name).includes(key)
+    const module = decodeModule(value)
+    return keysOfModule(module.name).includes(key) ? module : undefined
   } catch {
-    return false
+    return undefined
   }
 }

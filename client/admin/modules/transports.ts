@@ -5,7 +5,13 @@ import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { withCluster } from '../diagnosis.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
-import { ADMIN_RETRY_MS_MAX, callLeader, checkAdminResponse, retryTemporaryFailures } from '../leader-client.ts'
+import {
+  ADMIN_RETRY_MS_MAX,
+  type AdminRpc,
+  checkAdminResponse,
+  retryTemporaryFailures,
+  withLeader,
+} from '../leader-client.ts'
 import { type AdminModules, administerModules } from './modules.ts'
 
 /** How long a deployment waits for the leader to compile its programs. It then takes effect regardless. */
@@ -32,16 +38,21 @@ export async function sendToLeader(
   timeoutMs: number = ADMIN_RETRY_MS_MAX,
 ): Promise<ModulesResponse> {
   const untilMs = performance.now() + PREPARATION_MS_MAX
-  for (let pauseMs = PAUSE_MS_MIN; request.type === 'deploy' && performance.now() < untilMs; pauseMs *= 1.5) {
-    const response = await send(access, { ...request, ifPrepared: true }, timeoutMs)
-    if (response.modules.length > 0) return response
-    await pause(Math.min(pauseMs, PAUSE_MS_MAX))
-  }
-  return send(access, request, timeoutMs)
+  // One client serves all requests, so that only the first one has to find the leader.
+  return withLeader(access, async (leader) => {
+    const send = (sent: ModuleRequest) =>
+      retryTemporaryFailures(timeoutMs, () => leader.attempt(rpcOf(sent)), access.signal)
+    for (let pauseMs = PAUSE_MS_MIN; request.type === 'deploy' && performance.now() < untilMs; pauseMs *= 1.5) {
+      const response = await send({ ...request, ifPrepared: true })
+      if (response.modules.length > 0) return response
+      await pause(Math.min(pauseMs, PAUSE_MS_MAX))
+    }
+    return send(request)
+  })
 }
 
-function send(access: ClusterAccess, request: ModuleRequest, timeoutMs: number): Promise<ModulesResponse> {
-  return callLeader<ModulesResponse>(access, timeoutMs, (client, ...rest) => {
+function rpcOf(request: ModuleRequest): AdminRpc<ModulesResponse> {
+  return (client, ...rest) => {
     switch (request.type) {
       case 'list':
         return client.listModules({}, ...rest)
@@ -54,7 +65,7 @@ function send(access: ClusterAccess, request: ModuleRequest, timeoutMs: number):
       case 'index':
         return client.manageIndexes(request, ...rest)
     }
-  })
+  }
 }
 
 /** Returns the module administration API for an in-process store. `attempt` sends one request to the current leader. */

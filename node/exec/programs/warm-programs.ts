@@ -9,7 +9,7 @@ import {
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { TimeBudget, type WorkClock } from '../../../proto/util/time-budget.ts'
 import { programText } from '../../../proto/wire/packed-module.ts'
-import { decodeModule, FULL_MODULE_PREFIX, isValidModuleEntry, SUMMARY_PREFIX } from '../../codec/modules.ts'
+import { decodeIfValid, FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
 
 /** The main thread's time for one call of `advance`. */
@@ -88,8 +88,8 @@ export class WarmPrograms {
       const name = key.slice(SUMMARY_PREFIX.length)
       const known = this.#stored.get(name)
       removed.delete(name)
-      if (known?.revision === revision || !isValidModuleEntry(key, value)) continue
-      const { hash } = decodeModule(value)
+      const hash = known?.revision === revision ? undefined : decodeIfValid(key, value)?.hash
+      if (hash === undefined) continue
       if (known !== undefined) known.work = 'done'
       this.#stored.set(name, { revision, hash, programs: known?.programs ?? new Map(), work: 'unread' })
     }
@@ -107,7 +107,7 @@ export class WarmPrograms {
   load(name: string, value: Value): void {
     const warm = this.#stored.get(name)
     if (warm === undefined) return
-    const module = isValidModuleEntry(FULL_MODULE_PREFIX + name, value) ? decodeModule(value) : undefined
+    const module = decodeIfValid(FULL_MODULE_PREFIX + name, value)
     if (module?.hash !== warm.hash) {
       // Snapshots and restores deliver the summary first. Try again after the next update.
       warm.revision = -1
