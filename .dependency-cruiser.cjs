@@ -88,7 +88,15 @@ const MAY_IMPORT = {
   [POSTGRES]: [...LIBRARY, IN_PROCESS, 'client/admin/modules', 'node/postgres/index.ts'],
   [ADMIN]: [...LIBRARY, 'type node/api/status.ts'],
   [FRONTENDS]: [...LIBRARY, ADMIN],
-  [CLI]: [...LIBRARY, ADMIN, FRONTENDS, IN_PROCESS, POSTGRES, 'node/{server/embedded,shared/version}.ts', 'node/postgres/{address,driver,failures}.ts'],
+  [CLI]: [
+    ...LIBRARY,
+    ADMIN,
+    FRONTENDS,
+    IN_PROCESS,
+    POSTGRES,
+    'node/{server/embedded,shared/version}.ts',
+    'node/postgres/{address,driver,failures}.ts',
+  ],
   'client/console': [...LIBRARY, ADMIN, CLI, `type ${FRONTENDS}`],
 }
 
