@@ -18,7 +18,7 @@ import { live } from './live/rounds.ts'
 import { modules } from './modules.ts'
 import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
-import { drawPlot } from './plot.ts'
+import { drawContention, drawPlot } from './plot.ts'
 import { queue } from './queue.ts'
 import { asJson, type Findings, markdownPageOf, pageOf, type Report, type ReportProgress } from './report.ts'
 import { ROUND_TRIP_MS, scaleOut } from './scale-out.ts'
@@ -125,9 +125,9 @@ function workloadLine(options: Options): string {
       : `${keys} documents of ${rows} rows, ${valueBytes} bytes as JSON`
   switch (mode) {
     case 'applications': {
-      const scale = (['nodes', 'warehouses', 'items', 'customers', 'tickets'] as const).map(
-        (name) => `${name}: ${options[name]}`,
-      )
+      const scale = (
+        ['nodes', 'warehouses', 'items', 'customers', 'tickets', 'roundTrip', 'transferCallers'] as const
+      ).map((name) => `${name}: ${options[name]}`)
       return `Application transactions by ${Math.max(...callers)} callers (${scale.join(', ')}); ${options.rounds} rounds of ${times}`
     }
     case 'live':
@@ -161,9 +161,10 @@ async function write(report: Report, name: string): Promise<void> {
   writeFileSync(`${name}.json`, `${asJson(report)}\n`)
   writeFileSync(`${name}.md`, asMarkdown(markdownPageOf(null, report)))
   // Some benchmarks, such as the soak test, have nothing to plot.
-  if (report.figures.length === 0) return
+  const { figures, contention } = report
+  if (figures.length === 0 && contention === undefined) return
   const plot = `${name}.svg`
-  writeFileSync(plot, await drawPlot(report.figures))
+  writeFileSync(plot, await (contention === undefined ? drawPlot(figures) : drawContention(contention)))
   writeFileSync(`${name}.md`, asMarkdown(markdownPageOf(plot, report)))
 }
 

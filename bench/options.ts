@@ -162,7 +162,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
-        '`npm run bench -- applications` runs a workload derived from TPC-C, and pages of records, compared with PostgreSQL;\n' +
+        '`npm run bench -- applications` runs transfers, a workload derived from TPC-C, and pages of records, compared with PostgreSQL;\n' +
         '`npm run bench -- scale-out` compares one and eight applications on CockroachDB;\n' +
         '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
     )

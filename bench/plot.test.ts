@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Workload } from '../test/harness/callers/workloads.ts'
 import { figuresOf } from './figures.ts'
-import { drawPlot } from './plot.ts'
+import { drawContention, drawPlot } from './plot.ts'
 import type { Figures } from './report.ts'
 
 function figures(contestant: string, workload: Workload, callers: number): Figures {
@@ -33,5 +33,13 @@ test('the plot has a chart for each workload and a line for each system, labelle
   // There are four p50 lines: two systems times two workloads. Only these lines label their points with the number of
   // callers.
   expect(texts.filter((text) => text === '17')).toHaveLength(4)
+  expect(svg).not.toMatch(/NaN/)
+})
+
+test('the chart of contention labels each share and each system', async () => {
+  const lines = ['decree', 'pg-batches', 'checkout'].map((name, n) => ({ name, rates: [9_000, 500 * (n + 1)] }))
+  const svg = await drawContention({ hotPercents: [0, 100], lines })
+  for (const text of ['0%', '100%', 'Decree', 'PostgreSQL, batches', 'checkout'])
+    expect(svg).toContain(`>${text}</text>`)
   expect(svg).not.toMatch(/NaN/)
 })

@@ -1,4 +1,4 @@
-import type { Figures } from './report.ts'
+import type { Contention, Figures } from './report.ts'
 
 const WIDTH = 820
 const HEIGHT = 360
@@ -8,46 +8,85 @@ const MARGIN = { left: 70, right: 190, top: 40, bottom: 50 }
  * Plots latency against throughput as SVG, with one chart per workload, one line per system, and one point per caller
  * count. The p50 lines are solid and the p99 lines are dotted.
  */
-export async function drawPlot(figures: readonly Figures[]): Promise<string> {
-  const echarts = await import('echarts')
+export function drawPlot(figures: readonly Figures[]): Promise<string> {
   const workloads = [...new Set(figures.map(({ workload }) => workload))]
   const contestants = [...new Set(figures.map(({ contestant }) => contestant))]
-  const height = HEIGHT * workloads.length
+  return render(HEIGHT * workloads.length, {
+    title: workloads.map((text, n) => ({
+      text,
+      left: MARGIN.left,
+      top: n * HEIGHT + 8,
+      textStyle: { fontSize: 14 },
+    })),
+    legend: { orient: 'vertical', right: 10, top: MARGIN.top },
+    grid: workloads.map((_, n) => ({
+      left: MARGIN.left,
+      width: WIDTH - MARGIN.left - MARGIN.right,
+      top: n * HEIGHT + MARGIN.top,
+      height: HEIGHT - MARGIN.top - MARGIN.bottom,
+    })),
+    xAxis: workloads.map((_, gridIndex) => ({
+      type: 'log',
+      gridIndex,
+      name: 'transactions/s',
+      nameLocation: 'middle',
+      nameGap: 28,
+    })),
+    yAxis: workloads.map((_, gridIndex) => ({ type: 'log', gridIndex, name: 'ms: p50, dotted p99' })),
+    series: workloads.flatMap((workload, n) =>
+      contestants.flatMap((contestant, which) =>
+        (['p50Ms', 'p99Ms'] as const).flatMap((latency) => {
+          const of = figures.filter((row) => row.workload === workload && row.contestant === contestant)
+          return of.length === 0 ? [] : [lineOf(of, latency, { n, contestant, color: COLORS[which % COLORS.length] })]
+        }),
+      ),
+    ),
+  })
+}
+
+/** The label and colour of each way to use a database. Batches have dashed lines. */
+const APPLICATIONS: Readonly<Record<string, readonly [label: string, color: string]>> = {
+  decree: ['Decree', '#d55e00'],
+  'decree-batches': ['Decree, batches', '#d55e00'],
+  'pg-statements': ['PostgreSQL, statements', '#56b4e9'],
+  'pg-functions': ['PostgreSQL, functions', '#009e73'],
+  pgbench: ['PostgreSQL, functions, pgbench', '#0072b2'],
+  'pg-batches': ['PostgreSQL, batches', '#0072b2'],
+}
+
+/** Plots the rate of transfers against their contention as SVG, with one line per system. */
+export function drawContention({ hotPercents, lines }: Contention): Promise<string> {
+  return render(HEIGHT, {
+    grid: { ...MARGIN, right: 230 },
+    xAxis: {
+      type: 'category',
+      data: hotPercents.map((percent) => `${percent}%`),
+      boundaryGap: false,
+      name: 'share of the transfers that pay one account',
+      nameLocation: 'middle',
+      nameGap: 28,
+    },
+    yAxis: { type: 'log', name: 'transfers per second', minorSplitLine: { show: true } },
+    series: lines.map(({ name, rates }) => {
+      const [label, color] = APPLICATIONS[name] ?? [name, '#000000']
+      return {
+        type: 'line',
+        name: label,
+        color,
+        lineStyle: { type: name.endsWith('batches') ? 'dashed' : 'solid' },
+        endLabel: { show: true, formatter: '{a}', color, fontSize: 13 },
+        labelLayout: { moveOverlap: 'shiftY' },
+        data: rates.map(rounded),
+      }
+    }),
+  })
+}
+
+async function render(height: number, option: object): Promise<string> {
+  const echarts = await import('echarts')
   const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, width: WIDTH, height })
   try {
-    chart.setOption({
-      animation: false,
-      backgroundColor: 'white',
-      title: workloads.map((text, n) => ({
-        text,
-        left: MARGIN.left,
-        top: n * HEIGHT + 8,
-        textStyle: { fontSize: 14 },
-      })),
-      legend: { orient: 'vertical', right: 10, top: MARGIN.top },
-      grid: workloads.map((_, n) => ({
-        left: MARGIN.left,
-        width: WIDTH - MARGIN.left - MARGIN.right,
-        top: n * HEIGHT + MARGIN.top,
-        height: HEIGHT - MARGIN.top - MARGIN.bottom,
-      })),
-      xAxis: workloads.map((_, gridIndex) => ({
-        type: 'log',
-        gridIndex,
-        name: 'transactions/s',
-        nameLocation: 'middle',
-        nameGap: 28,
-      })),
-      yAxis: workloads.map((_, gridIndex) => ({ type: 'log', gridIndex, name: 'ms: p50, dotted p99' })),
-      series: workloads.flatMap((workload, n) =>
-        contestants.flatMap((contestant, which) =>
-          (['p50Ms', 'p99Ms'] as const).flatMap((latency) => {
-            const of = figures.filter((row) => row.workload === workload && row.contestant === contestant)
-            return of.length === 0 ? [] : [lineOf(of, latency, { n, contestant, color: COLORS[which % COLORS.length] })]
-          }),
-        ),
-      ),
-    })
+    chart.setOption({ animation: false, backgroundColor: 'white', ...option })
     return chart.renderToSVGString()
   } finally {
     chart.dispose()

@@ -42,11 +42,18 @@ export interface Ratio {
   readonly serversUs: Spread | null
 }
 
+/** Each system's transfers per second, for each percentage of transfers that pay one account. */
+export interface Contention {
+  readonly hotPercents: readonly number[]
+  readonly lines: readonly { readonly name: string; readonly rates: readonly number[] }[]
+}
+
 /** The results of a benchmark. */
 export interface Findings {
   /** The measurements, summarized across rounds, in a form that can be compared between benchmark runs. */
   readonly figures?: readonly Figures[]
   readonly ratios?: readonly Ratio[]
+  readonly contention?: Contention
   readonly tables: readonly Table[]
   /** Notes needed to interpret the numbers. */
   readonly notes: readonly string[]
@@ -55,7 +62,9 @@ export interface Findings {
 }
 
 /** Benchmark results, together with the machine, workload and command that produced them. */
-export interface Report extends Required<Findings> {
+export interface Report extends Findings {
+  readonly figures: readonly Figures[]
+  readonly ratios: readonly Ratio[]
   readonly machine: string
   readonly workload: string
   readonly command: string
@@ -74,7 +83,7 @@ export function markdownPageOf(plot: string | null, report: Report): Page {
   const { machine, workload, command, tables, notes, failures } = report
   return {
     facts: [`Machine: ${machine}`, `Workload: ${workload}`, `Command: \`${command}\``],
-    parts: [...tables, ...(plot === null ? [] : [`![Latency against throughput](${basename(plot)})`])],
+    parts: [...tables, ...(plot === null ? [] : [`![A chart of the results](${basename(plot)})`])],
     notes: [...notes, ...failures.map((failure) => `**${failure}**`)],
   }
 }

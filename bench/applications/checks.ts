@@ -1,15 +1,31 @@
 import assert from 'node:assert/strict'
-import type { Scale } from './data.ts'
-import type { District } from './driver.ts'
+import { ACCOUNTS, OPENING_BALANCE, type Scale } from './data.ts'
+import type { District, Ledger } from './driver.ts'
 
-/** The number of orders, and the sum of the payments, that a database has acknowledged to one client. */
+/** The numbers of orders and transfers, and the sum of the payments, that a database has acknowledged to one client. */
 export interface Acknowledged {
   orders: number
   paid: number
+  transfers: number
 }
 
 export function total<T>(items: readonly T[], numberOf: (item: T) => number): number {
   return items.reduce((sum, item) => sum + numberOf(item), 0)
+}
+
+function check(what: string, actual: number, expected: number): void {
+  assert.equal(actual, expected, `${what}: found ${actual}, expected ${expected}`)
+}
+
+/** Throws unless no money was created or lost, and each acknowledged transfer has one entry. */
+export function checkLedger(ledger: Ledger, acknowledged: readonly Pick<Acknowledged, 'transfers'>[]): void {
+  check('balances', ledger.balances, ACCOUNTS * OPENING_BALANCE)
+  check('hot account', ledger.hotBalance, OPENING_BALANCE + ledger.paidToHot)
+  check(
+    'entries',
+    ledger.entries,
+    total(acknowledged, ({ transfers }) => transfers),
+  )
 }
 
 /** Throws unless TPC-C's conditions 1 to 4 hold, and exactly the acknowledged orders and payments are stored. */
@@ -18,8 +34,6 @@ export function checkConsistency(
   acknowledged: readonly Acknowledged[],
   { warehouses, customers }: Scale,
 ): void {
-  const check = (what: string, actual: number, expected: number) =>
-    assert.equal(actual, expected, `${what}: found ${actual}, expected ${expected}`)
   check('districts', districts.length, 10 * warehouses)
   for (const { w, warehouseYtd, nextOrder, newestOrder, pending, listedLines, storedLines } of districts) {
     const paid = total(districts, (each) => (each.w === w ? each.ytd : 0))

@@ -1,19 +1,23 @@
 import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
 import { Pacer } from '../../test/harness/callers/pacer.ts'
-import { ownCpuTimeUs } from '../../test/harness/cpu-time.ts'
+import { cpuTimeUs, ownCpuTimeUs } from '../../test/harness/cpu-time.ts'
 import { percentile } from '../../test/harness/statistics.ts'
+import { Batcher } from './batcher.ts'
 import type { Acknowledged } from './checks.ts'
 import { serveCommands } from './client.ts'
 import { inputs, type Mix, type Scale } from './data.ts'
 import { openDecree } from './decree-driver.ts'
 import type { Call } from './driver.ts'
+import { runPgbench } from './pgbench.ts'
 import { openPostgres } from './postgres-driver.ts'
 
 // Entry point of an application's process.
 
-export type Target =
+export type Target = { readonly usesBatches: boolean } & (
   | { readonly servers: readonly string[]; readonly directory: string }
-  | { readonly url: string; readonly usesFunctions: boolean }
+  /** `pgbench` is the path of that program, if it replaces this process's callers. */
+  | { readonly url: string; readonly usesFunctions: boolean; readonly pgbench: string | null }
+)
 
 export interface Task {
   readonly mix: Mix
@@ -26,21 +30,40 @@ export interface Task {
 }
 
 export type Commands = typeof commands
-export type Run = Awaited<ReturnType<typeof run>>
+
+export interface Run {
+  readonly count: number
+  readonly perSecond: number
+  readonly clientUs: number
+  /** Unknown for pgbench. */
+  readonly p50Ms?: number
+  readonly p99Ms?: number
+}
 
 const target: Target = JSON.parse(process.argv[2] ?? '')
 const driver =
   'url' in target ? openPostgres(target.url, target.usesFunctions) : await openDecree(target.servers, target.directory)
-const acknowledged: Acknowledged = { orders: 0, paid: 0 }
+const acknowledged: Acknowledged = { orders: 0, paid: 0, transfers: 0 }
+const batcher = new Batcher((transfers) => driver.call({ name: 'transferAll', args: { transfers } }))
+/** The number of connections or, with batches, of lists in flight. */
+let concurrency = 1
 
 async function call(input: Call): Promise<unknown> {
-  const result = await driver.call(input)
+  const result = await (target.usesBatches && input.name === 'transfer' ? batcher.add(input.args) : driver.call(input))
+  if (input.name === 'transfer') acknowledged.transfers += 1
   if (input.name === 'payment') acknowledged.paid += input.args.amount
   if (input.name === 'newOrder' && result !== null) acknowledged.orders += 1
   return result
 }
 
-async function run({ mix, scale, seed, callers, seconds, rate }: Task) {
+async function run({ mix, scale, seed, callers, seconds, rate }: Task): Promise<Run> {
+  if ('url' in target && target.pgbench !== null && typeof mix === 'object') {
+    const startUs = cpuTimeUs(process.pid) ?? Number.NaN
+    const result = runPgbench(target.pgbench, target.url, concurrency, seconds, mix.hotPercent)
+    acknowledged.transfers += result.count
+    return { ...result, clientUs: (cpuTimeUs(process.pid) ?? Number.NaN) - startUs }
+  }
+  batcher.limits = { lists: concurrency, transfers: Math.ceil(callers / concurrency) }
   const next = inputs(mix, scale, seed)
   const latenciesMs: number[] = []
   const [startMs, startUs] = [performance.now(), ownCpuTimeUs()]
@@ -65,7 +88,11 @@ const commands = {
   run,
   acknowledged: () => acknowledged,
   districts: () => driver.districts(),
-  resize: (connections: number) => driver.resize?.(connections),
+  ledger: () => driver.ledger(),
+  async resize(size: number) {
+    concurrency = size
+    if (!('url' in target && target.pgbench !== null)) await driver.resize?.(size)
+  },
 }
 
 serveCommands(commands)

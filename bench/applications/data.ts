@@ -7,6 +7,9 @@ const EPOCH = 1_700_000_000_000
 const SYLLABLES = ['BAR', 'OUGHT', 'ABLE', 'PRI', 'PRES', 'ESE', 'ANTI', 'CALLY', 'ATION', 'EING']
 const STATUSES = ['open', 'waiting', 'closed']
 const [PEOPLE, PROJECTS] = [2_000, 10]
+/** The number of accounts. The last one is the hot account, which only receives money. */
+export const ACCOUNTS = 10_000
+export const OPENING_BALANCE = 1_000_000
 const lastName = (n: number) => [...String(n).padStart(3, '0')].map((digit) => SYLLABLES[Number(digit)]).join('')
 
 export interface Scale {
@@ -48,6 +51,10 @@ function fields() {
   })
   const data = () => (int(1, 10) === 1 ? `${text(9, 21)}ORIGINAL${text(9, 21)}` : text(26, 50))
   return { random, int, nuRand, text, address, data }
+}
+
+export function* ledgerRows(): Generator<Row> {
+  for (let id = 1; id <= ACCOUNTS; id++) yield ['account', [id], { id, balance: OPENING_BALANCE }]
 }
 
 export function* deskRows({ tickets }: Scale): Generator<Row> {
@@ -209,12 +216,16 @@ function* orderRows(
       ]
 }
 
-export type Mix = 'tpcc' | 'page' | 'write'
+/** In a mix of transfers, `hotPercent` of them pay the hot account. Their ids count upwards from `firstId`. */
+export type Mix = 'tpcc' | 'page' | 'write' | 'read' | { readonly hotPercent: number; readonly firstId: number }
 
 /** Returns a function that generates the next transaction. */
 export function inputs(mix: Mix, scale: Scale, seed: number): () => Call {
+  if (typeof mix === 'object') return transferInputs(mix, seed)
   const { random, int } = numbers(seed)
   switch (mix) {
+    case 'read':
+      return () => ({ name: 'balance', args: { id: int(1, ACCOUNTS) } })
     case 'tpcc':
       return tpccInputs(scale, seed)
     case 'page':
@@ -224,6 +235,17 @@ export function inputs(mix: Mix, scale: Scale, seed: number): () => Call {
       })
     case 'write':
       return () => ({ name: 'setTeam', args: { id: int(1, PEOPLE), team: lastName(int(0, 999)) } })
+  }
+}
+
+function transferInputs({ hotPercent, firstId }: Extract<Mix, object>, seed: number): () => Call {
+  const { int } = numbers(seed)
+  let id = firstId
+  return () => {
+    const source = int(1, ACCOUNTS - 1)
+    const other = 1 + ((source + int(0, ACCOUNTS - 3)) % (ACCOUNTS - 1))
+    const target = int(1, 100) <= hotPercent ? ACCOUNTS : other
+    return { name: 'transfer', args: { id: id++, source, target, cents: int(1, 9) } }
   }
 }
 

@@ -29,7 +29,7 @@ export interface Database {
   load(rows: Iterable<Row>): Promise<void>
 }
 
-const MODULES = ['tpcc', 'desk']
+const MODULES = ['tpcc', 'desk', 'ledger']
 const PATIENT = { timeoutMs: 60_000 }
 const readSource = (name: string) => readFileSync(sourcePath(name), 'utf8')
 
@@ -62,7 +62,12 @@ export async function startDecree(
     cluster,
     pausable,
     pids: cluster.pids(),
-    targets: new Map([[name, { servers, directory: cluster.directory }]]),
+    targets: new Map(
+      [name, `${name}-batches`].map((each) => [
+        each,
+        { servers, directory: cluster.directory, usesBatches: each !== name },
+      ]),
+    ),
     async load(rows) {
       function* entries() {
         for (const [table, parts, record] of rows) yield [key(table, ...parts), record] as const
@@ -89,6 +94,7 @@ export async function startPostgres(
   { nodes, warehouses, systems, postgresBin }: Options,
 ): Promise<Database> {
   const settings = `shared_buffers = ${512 + 128 * warehouses}MB
+    max_connections = 400
     max_wal_size = 8GB
     wal_keep_size = 2GB
     checkpoint_timeout = 15min
@@ -109,11 +115,17 @@ export async function startPostgres(
     await waitFor('the PostgreSQL standbys', () => Number(primary.query(count)) === nodes - 1)
   }
   primary.query(readSource('schema.sql'))
-  const names = systems.filter((name) => name !== 'decree')
+  const names = systems.filter((name) => name.startsWith('pg'))
+  const targetOf = (name: string): Target => ({
+    url: primary.url(),
+    usesFunctions: name !== 'pg-statements',
+    usesBatches: name === 'pg-batches',
+    pgbench: name === 'pgbench' ? join(primary.bin, 'pgbench') : null,
+  })
   return {
     name: `PostgreSQL ${primary.query('SHOW server_version').split(' ')[0]}`,
     pids: servers.map(({ pid }) => runningPid(pid)),
-    targets: new Map(names.map((name) => [name, { url: primary.url(), usesFunctions: name === 'pg-functions' }])),
+    targets: new Map(names.map((name) => [name, targetOf(name)])),
     async load(rows) {
       for (const script of copyScripts(rows)) primary.query(script)
       primary.query(readSource('functions.sql'))

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Library from '../../client/index.ts'
-import type { District, Driver, Name } from './driver.ts'
+import { ACCOUNTS } from './data.ts'
+import type { District, Driver, Ledger, Name, Transfer } from './driver.ts'
 
 /** `directory` contains the generated clients, and the checkout under test as the package `decree`. */
 export async function openDecree(
@@ -12,8 +13,13 @@ export async function openDecree(
   const library: typeof Library = await load('node_modules/decree/dist/package/index.js')
   const { tpccClient, TpccAbort } = await load('tpcc.mjs')
   const { deskClient } = await load('desk.mjs')
+  const { ledgerClient } = await load('ledger.mjs')
   const db = await library.connect({ servers, timeoutMs: 60_000, callTimeoutMs: 60_000 })
-  const programs: Record<Name, (args: object) => Promise<unknown>> = { ...tpccClient(db), ...deskClient(db) }
+  const programs: Record<Name, (args: object) => Promise<unknown>> = {
+    ...tpccClient(db),
+    ...deskClient(db),
+    ...ledgerClient(db, { stored: true }),
+  }
   return {
     db,
     key: library.key,
@@ -23,7 +29,21 @@ export async function openDecree(
         throw error
       }),
     districts: () => readDistricts(library, db),
+    ledger: () => readLedger(db),
   }
+}
+
+async function readLedger(db: Library.Database): Promise<Ledger> {
+  const ledger = { balances: 0, entries: 0, hotBalance: 0, paidToHot: 0 }
+  for await (const { value } of db.scan<{ id: number; balance: number }>('account/')) {
+    ledger.balances += value.balance
+    if (value.id === ACCOUNTS) ledger.hotBalance = value.balance
+  }
+  for await (const { value } of db.scan<Omit<Transfer, 'id'>>('entry/')) {
+    ledger.entries += 1
+    if (value.target === ACCOUNTS) ledger.paidToHot += value.cents
+  }
+  return ledger
 }
 
 async function readDistricts({ key, keyPrefix }: typeof Library, db: Library.Database): Promise<readonly District[]> {

@@ -4,6 +4,8 @@ import { projectRoot } from '../../test/support/commands.ts'
 /** A customer is identified by number or by last name. */
 type Customer = { c: number | null; last: string | null }
 
+export type Transfer = { id: number; source: number; target: number; cents: number }
+
 /** The arguments of each transaction. As in TPC-C, `w` is a warehouse, `d` a district and `c` a customer. */
 export interface Arguments {
   newOrder: { w: number; d: number; c: number; wanted: { item: number; supplier: number; quantity: number }[] }
@@ -13,6 +15,9 @@ export interface Arguments {
   stockLevel: { w: number; d: number; threshold: number }
   list: { project: number; status: string; before: number }
   setTeam: { id: number; team: string }
+  transfer: Transfer
+  transferAll: { transfers: Transfer[] }
+  balance: { id: number }
 }
 
 export type Name = keyof Arguments
@@ -33,16 +38,26 @@ export interface District {
   readonly storedLines: number
 }
 
+/** The totals of a ledger. `hot` is the account that contended transfers pay. */
+export interface Ledger {
+  readonly balances: number
+  readonly entries: number
+  readonly hotBalance: number
+  /** The sum of the entries that pay the hot account. */
+  readonly paidToHot: number
+}
+
 /** An application's connection to a database. */
 export interface Driver {
   /** Runs a transaction, and returns its result. Returns null for an order with an invalid item. */
   call(call: Call): Promise<unknown>
   districts(): Promise<readonly District[]>
+  ledger(): Promise<Ledger>
   /** Sets the size of the connection pool, if the driver has one. */
   resize?(connections: number): Promise<void>
 }
 
-/** Returns the path of a module or SQL file. The build does not copy these files to `dist`. */
+/** Returns the path of a module, an SQL file or a C file. The build does not copy these files to `dist`. */
 export function sourcePath(name: string): string {
   return join(projectRoot(), 'bench/applications', name)
 }

@@ -1,16 +1,19 @@
 import { resolve } from 'node:path'
 import { Option } from 'commander'
-import { listOf, oneOf, wholeNumber } from '../../test/harness/option-values.ts'
+import { listOf, number, oneOf, wholeNumber } from '../../test/harness/option-values.ts'
 import type { Scale } from './data.ts'
 
-const SYSTEMS = ['decree', 'pg-statements', 'pg-functions'] as const
-const PHASES = ['tpcc', 'page', 'mixed'] as const
+const SYSTEMS = ['decree', 'decree-batches', 'pg-statements', 'pg-functions', 'pgbench', 'pg-batches'] as const
+const PHASES = ['transfer', 'read', 'tpcc', 'page', 'mixed'] as const
 
 /** The options that only the application benchmark has. */
 export interface ApplicationOptions extends Scale {
   readonly nodes: number
   readonly systems: readonly (typeof SYSTEMS)[number][]
   readonly phases: readonly (typeof PHASES)[number][]
+  readonly roundTrip: number
+  readonly hot: readonly number[]
+  readonly transferCallers: number
   readonly background?: number
   readonly rate?: number
   readonly checkout?: string
@@ -21,6 +24,9 @@ export const APPLICATION_DEFAULTS = {
   nodes: 3,
   systems: SYSTEMS,
   phases: PHASES,
+  roundTrip: 0,
+  hot: [0, 3, 10, 30, 100],
+  transferCallers: 256,
   warehouses: 1,
   items: 100_000,
   customers: 3_000,
@@ -28,7 +34,8 @@ export const APPLICATION_DEFAULTS = {
 } satisfies ApplicationOptions
 
 function option(flags: string, description: string, parse: (text: string) => unknown): Option {
-  const preset = Object.entries(APPLICATION_DEFAULTS).find(([name]) => flags.startsWith(`--${name} `))
+  const attribute = new Option(flags).attributeName()
+  const preset = Object.entries(APPLICATION_DEFAULTS).find(([name]) => name === attribute)
   const help = `for applications: ${description}${preset === undefined ? '' : ` (default: ${preset[1]})`}`
   return new Option(flags, help).argParser((text) => parse(text))
 }
@@ -45,6 +52,9 @@ export const APPLICATION_OPTIONS: readonly Option[] = [
   ),
   option('--rate <number>', 'start this many transactions per second', wholeNumber(1, 100_000)),
   option('--phases <list>', 'the workloads to run', listOf(oneOf(PHASES))),
+  option('--round-trip <ms>', 'delay between all processes; run as root under `unshare --net`', number(0, 200)),
+  option('--hot <list>', 'percentages of the transfers that pay one account', listOf(wholeNumber(0, 100))),
+  option('--transfer-callers <number>', 'concurrent callers of transfers', wholeNumber(1, 256)),
   option('--warehouses <number>', 'warehouses in TPC-C', wholeNumber(1, 100)),
   option('--items <number>', 'items in TPC-C', wholeNumber(100, 1_000_000)),
   option('--customers <number>', 'customers per district in TPC-C', wholeNumber(10, 100_000)),

@@ -1,4 +1,5 @@
 import pg from 'pg'
+import { ACCOUNTS } from './data.ts'
 import type { Call, District, Driver, Name } from './driver.ts'
 import { FUNCTIONS, STATEMENTS } from './postgres-transactions.ts'
 
@@ -8,6 +9,9 @@ const DISTRICTS = `SELECT t.w, t.ytd, h.ytd AS "warehouseYtd", next_order AS "ne
     (SELECT count(*) FROM line WHERE w = t.w AND d = t.id) AS "storedLines"
   FROM district t JOIN warehouse h ON h.id = t.w,
     LATERAL (SELECT max(id) AS "newestOrder", sum(line_count) AS "listedLines" FROM orders WHERE w = t.w AND d = t.id) o`
+const LEDGER = `SELECT * FROM
+  (SELECT sum(balance)::bigint AS balances, max(balance) FILTER (WHERE id = $1) AS "hotBalance" FROM account) a,
+  (SELECT count(*) AS entries, coalesce(sum(cents) FILTER (WHERE target = $1), 0) AS "paidToHot" FROM entry) e`
 
 export function openPostgres(url: string, usesFunctions: boolean): Driver {
   pg.types.setTypeParser(pg.types.builtins.INT8, Number)
@@ -32,6 +36,7 @@ export function openPostgres(url: string, usesFunctions: boolean): Driver {
       return run(db, call).finally(() => db.release())
     },
     districts: async () => (await pool.query<District>(DISTRICTS)).rows,
+    ledger: async () => (await pool.query(LEDGER, [ACCOUNTS])).rows[0],
     async resize(connections) {
       await pool.end()
       pool = createPool(connections)

@@ -29,7 +29,21 @@ async function setTeam(db: PoolClient, { id, team }: Arguments['setTeam']) {
   return (await query(db, 'UPDATE person SET team = $2 WHERE id = $1 RETURNING id', [id, team])).length > 0
 }
 
-/** Each TPC-C transaction is one call of a function in functions.sql. */
+const balance: Transactions['balance'] = (db, { id }) => result(db, 'SELECT balance r FROM account WHERE id = $1', [id])
+
+/** A best case: the statement checks only each account's final balance, and one overdraft fails all of its transfers. */
+const transferAll: Transactions['transferAll'] = (db, { transfers }) =>
+  query(
+    db,
+    `WITH added AS (INSERT INTO entry SELECT * FROM unnest($1::bigint[], $2::int[], $3::int[], $4::int[]))
+    UPDATE account SET balance = balance + change FROM (
+      SELECT id, sum(sign * cents) change FROM unnest($2, $3, $4) t (source, target, cents),
+        LATERAL (VALUES (source, -1), (target, 1)) side (id, sign) GROUP BY id ORDER BY id
+    ) changes WHERE account.id = changes.id`,
+    (['id', 'source', 'target', 'cents'] as const).map((field) => column(transfers, field)),
+  )
+
+/** Each transfer and each TPC-C transaction is one call of a function in functions.sql. */
 export const FUNCTIONS: Transactions = {
   newOrder: (db, { w, d, c, wanted }) =>
     result(db, 'SELECT new_order($1, $2, $3, $4, $5, $6) r', [
@@ -45,6 +59,10 @@ export const FUNCTIONS: Transactions = {
   orderStatus: (db, { w, d, c, last }) => result(db, 'SELECT order_status($1, $2, $3, $4) r', [w, d, c, last]),
   delivery: (db, { w, carrier }) => result(db, 'SELECT delivery($1, $2) r', [w, carrier]),
   stockLevel: (db, { w, d, threshold }) => result(db, 'SELECT stock_level($1, $2, $3) r', [w, d, threshold]),
+  transfer: (db, { id, source, target, cents }) =>
+    result(db, 'SELECT transfer($1, $2, $3, $4) r', [id, source, target, cents]),
+  transferAll,
+  balance,
   list,
   setTeam,
 }
@@ -225,6 +243,18 @@ export const STATEMENTS: Transactions = {
       [w, d, threshold, next],
     )
   },
+  // See the function `transfer` in functions.sql.
+  transfer: transaction(async (db, { id, source, target, cents }) => {
+    const add = (account: number, amount: number) =>
+      result(db, 'UPDATE account SET balance = balance + $2 WHERE id = $1 RETURNING balance r', [account, amount])
+    await query(db, 'INSERT INTO entry VALUES ($1, $2, $3, $4)', [id, source, target, cents])
+    if (target < source) await add(target, cents)
+    const remaining = await add(source, -cents)
+    if (target > source) await add(target, cents)
+    return remaining
+  }),
+  transferAll,
+  balance,
   list,
   setTeam,
 }

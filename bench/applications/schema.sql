@@ -12,3 +12,6 @@ CREATE TABLE item (id int, image int, name text, price int, data text);
 CREATE TABLE stock (w int, item int, quantity int, dists text[], ytd int, orders int, remotes int, data text) WITH (fillfactor = 85);
 CREATE TABLE ticket (id int, project int, status text, title text, summary text, priority int, assignee int, reporter int, comments int, billable bool, created bigint, updated bigint);
 CREATE TABLE person (id int, name text, email text, team text, active bool);
+CREATE TABLE account (id int, balance bigint CHECK (balance >= 0)) WITH (fillfactor = 70);
+CREATE TABLE entry (id bigint, source int, target int, cents int);
+CREATE SEQUENCE pgbench_ids INCREMENT -1 CACHE 100;

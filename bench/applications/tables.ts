@@ -4,8 +4,9 @@ import { type Column, tableOf } from '../report.ts'
 import { mebibytes } from '../resource-usage.ts'
 import { total } from './checks.ts'
 import type { Run } from './client-process.ts'
+import type { Observed } from './network.ts'
 
-export interface Round extends Run {
+export interface Round extends Run, Observed {
   readonly serversUs: number | null
   /** Each node's memory usage at the end of the round. Empty for PostgreSQL. */
   readonly memoryBytes: readonly (number | null)[]
@@ -16,7 +17,8 @@ export interface Round extends Run {
 /** The rounds of one system in one phase. */
 export interface Series {
   readonly name: string
-  readonly connections: number
+  /** The number of connections or, with batches, of lists in flight. */
+  readonly concurrency: number
   readonly rounds: Round[]
 }
 
@@ -34,15 +36,17 @@ function perTransaction(head: string, measure: (round: Round) => number | null):
   return [head, ({ rounds }) => format(ratio(sum(rounds.map(measure)), count(rounds)))]
 }
 
-function rangeOfRates({ rounds }: Series): string {
-  const spread = spreadOf(rounds.map(({ perSecond }) => perSecond))
+export const ratesOf = ({ rounds }: Series) => spreadOf(rounds.map(({ perSecond }) => perSecond))
+
+function rangeOfRates(series: Series): string {
+  const spread = ratesOf(series)
   return `${format(spread?.least)} to ${format(spread?.most)}`
 }
 
 const memoryOf = ({ rounds }: Series) => spreadOf(rounds.flatMap(({ memoryBytes }) => memoryBytes))
 
 const RATES: readonly Column<Series>[] = [
-  ['connections', ({ connections }) => connections],
+  ['concurrency', ({ concurrency }) => concurrency],
   median('transactions/s', 0, ({ perSecond }) => perSecond),
   ['min to max', rangeOfRates],
   median('p50 ms', 1, ({ p50Ms }) => p50Ms),
@@ -51,6 +55,8 @@ const RATES: readonly Column<Series>[] = [
 const COSTS: readonly Column<Series>[] = [
   perTransaction('client µs', ({ clientUs }) => clientUs),
   perTransaction('servers µs', ({ serversUs }) => serversUs),
+  perTransaction('delay µs', ({ networkUs }) => networkUs),
+  median('round trip ms', 2, ({ roundTripMs }) => roundTripMs),
   ['MiB per node', (series) => mebibytes(memoryOf(series)?.median ?? null)],
   ['max MiB', (series) => mebibytes(memoryOf(series)?.most ?? null)],
 ]

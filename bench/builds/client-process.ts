@@ -4,7 +4,7 @@ import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
 import { Pacer } from '../../test/harness/callers/pacer.ts'
 import { Random } from '../../test/support/random.ts'
 import { serveCommands } from '../applications/client.ts'
-import { deskRows, inputs, type Mix, type Row, type Scale, tpccRows } from '../applications/data.ts'
+import { deskRows, inputs, ledgerRows, type Mix, type Row, type Scale, tpccRows } from '../applications/data.ts'
 import { openDecree } from '../applications/decree-driver.ts'
 import { WORKLOADS, type Workload, type WorkloadName } from './workloads.ts'
 
@@ -32,6 +32,7 @@ function callsOf(mix: Mix, seed: number): () => Promise<unknown> {
 }
 
 const CALLS: Record<WorkloadName, () => Promise<unknown>> = {
+  transfers: callsOf({ hotPercent: 10, firstId: 0 }, 6),
   page: callsOf('page', 1),
   'write-beside-pages': callsOf('write', 2),
   tpcc: callsOf('tpcc', 3),
@@ -47,7 +48,7 @@ function* plainRows(): Generator<readonly [string, Row[1], string]> {
   for (let n = 0; n < scale.items; n++) yield ['user', [n], VALUE]
 }
 
-const unloaded = { tpcc: tpccRows(scale), desk: deskRows(scale), keys: plainRows() }
+const unloaded = { ledger: ledgerRows(), tpcc: tpccRows(scale), desk: deskRows(scale), keys: plainRows() }
 
 /** Loads the next rows. The result's count is 0 if none were left. */
 async function load(data: Workload['data']): Promise<Step> {

@@ -3,7 +3,7 @@ export type Period = readonly [name: string, unit: 'count' | 'ms', from: number,
 
 export interface Workload {
   /** The data that must be loaded first. */
-  readonly data: 'tpcc' | 'desk' | 'keys'
+  readonly data: 'ledger' | 'tpcc' | 'desk' | 'keys'
   readonly callers: number
   /** The builds wait for each other after this many transactions. */
   readonly step: number
@@ -23,6 +23,7 @@ function onKeys(callers: number, step: number): Workload {
 
 /** The workloads in the order in which they run. `client-process.ts` has their calls. */
 export const WORKLOADS = {
+  transfers: { data: 'ledger', callers: 256, step: 10_000, periods: [['warm', 'count', 100_000, 500_000]] },
   page: { data: 'desk', callers: 32, step: 1_000, periods: APPLICATION_PERIODS },
   'write-beside-pages': { data: 'desk', callers: 1, step: 50, periods: [['warm', 'count', 50, 500]] },
   tpcc: { data: 'tpcc', callers: 32, step: 1_000, periods: APPLICATION_PERIODS },

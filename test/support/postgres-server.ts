@@ -14,7 +14,8 @@ export const USER = 'postgres'
 /** A dedicated PostgreSQL server for tests, on a loopback address. It can be killed and restarted with its data. */
 export class PostgresServer implements AsyncDisposable {
   readonly port: number
-  readonly #bin: string
+  /** The directory of PostgreSQL's programs. */
+  readonly bin: string
   readonly #directory: string
   readonly #ids: { readonly uid: number; readonly gid: number } | Record<string, never>
   #process: ChildProcess | null = null
@@ -27,14 +28,14 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   private constructor(port: number, settings: string, primary: PostgresServer | undefined, bin: string) {
-    this.#bin = bin
+    this.bin = bin
     this.port = port
     this.#directory = mkdtempSync(join(tmpdir(), 'decree-postgres-'))
     // PostgreSQL refuses to run as root.
     this.#ids = process.getuid?.() === 0 ? idsOf(USER) : {}
     if ('uid' in this.#ids) chownSync(this.#directory, this.#ids.uid ?? 0, this.#ids.gid ?? 0)
     const run = (program: string, options: readonly string[]) =>
-      execFileSync(join(this.#bin, program), ['--pgdata', this.data, '--username', USER, '--no-sync', ...options], {
+      execFileSync(join(this.bin, program), ['--pgdata', this.data, '--username', USER, '--no-sync', ...options], {
         ...this.#ids,
         cwd: this.#directory,
         stdio: 'pipe',
@@ -69,7 +70,7 @@ export class PostgresServer implements AsyncDisposable {
   /** Runs statements with `psql`, and returns its output. */
   query(sql: string, database = 'postgres'): string {
     const options = ['--no-psqlrc', '--tuples-only', '--no-align', '--set', 'ON_ERROR_STOP=1']
-    return execFileSync(join(this.#bin, 'psql'), [this.url(database), ...options], {
+    return execFileSync(join(this.bin, 'psql'), [this.url(database), ...options], {
       encoding: 'utf8',
       stdio: 'pipe',
       input: sql,
@@ -78,7 +79,7 @@ export class PostgresServer implements AsyncDisposable {
 
   /** Returns an SQL dump that `query` can load into another server. */
   dump(): string {
-    return execFileSync(join(this.#bin, 'pg_dump'), [this.url()], { encoding: 'utf8', stdio: 'pipe' })
+    return execFileSync(join(this.bin, 'pg_dump'), [this.url()], { encoding: 'utf8', stdio: 'pipe' })
   }
 
   /** Enables TLS with the given certificate and key files. */
@@ -107,7 +108,7 @@ export class PostgresServer implements AsyncDisposable {
 
   #spawn(): ChildProcess {
     const options = { ...this.#ids, cwd: this.#directory, stdio: 'ignore' } as const
-    return spawn(join(this.#bin, 'postgres'), ['-D', this.data], options)
+    return spawn(join(this.bin, 'postgres'), ['-D', this.data], options)
   }
 
   /** Kills the server to simulate a crash. Its child processes exit on their own. */
