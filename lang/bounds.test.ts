@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { compile, LanguageError, limits, ProgramCache, parseShape, type Value, valueBytes } from './index.ts'
 import { leastCpuMs } from './testing/cpu-time.ts'
 import { errorOf } from './testing/errors.ts'
+import { measure } from './testing/measure.ts'
 import { Memory } from './testing/memory.ts'
 
 /** A program that would run for a very long time or exhaust memory, and the limit that must stop it. */
@@ -329,11 +330,7 @@ describe('the limits', () => {
       store.run('for k, v in $players { put k v; }', { players: players.slice(from, to) })
     put(0, 2_000)
     put(2_000, 4_000)
-    let cost = 0
-    const onCost = (units: number) => {
-      cost = units
-    }
-    store.run(text, {}, { onCost })
+    const { cost } = measure(compile(text), store, new Map())
     // The program must stay at least 10% below the cost limit.
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })

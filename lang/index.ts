@@ -17,6 +17,8 @@ export type {
   Guard,
   ProgramView,
   RunOptions,
+  RunOutcome,
+  RunReport,
   RunResult,
   RunUsage,
   ScanRange,

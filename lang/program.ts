@@ -11,7 +11,7 @@ import { scanProgram } from './parse/scan.ts'
 import { Frame } from './runtime/frame.ts'
 import { checkKnownKeys, fixedKeys } from './runtime/guard.ts'
 import { checkNames, checkParameters } from './runtime/parameters.ts'
-import type { ProgramView, RunOptions, RunResult } from './runtime/run.ts'
+import type { ProgramView, RunOptions, RunOutcome, RunReport, RunResult } from './runtime/run.ts'
 import { valueBytes } from './size.ts'
 import { comparePositions, type Line } from './source.ts'
 import type { Value } from './value.ts'
@@ -51,6 +51,8 @@ export interface Program {
    * the program fails or its parameters are invalid, in which case nothing is written.
    */
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options?: RunOptions): RunResult
+  /** Like `run`, but returns any error instead of throwing it, and also reports the cost and the output of `log`. */
+  tryRun(view: ProgramView, parameters: ReadonlyMap<string, Value>, options?: RunOptions): RunOutcome
   /** If a valid text differs from the program's only in spacing and comments, returns its program without parsing it. */
   withText?(text: string): Program | undefined
 }
@@ -132,20 +134,31 @@ export class BoundProgram implements Program {
   }
 
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: RunOptions = {}): RunResult {
-    return this.#withErrorContext(() => {
-      const { facts } = this.#compiled
+    const outcome = this.tryRun(view, parameters, options)
+    if (outcome.result === null) throw outcome.error
+    return outcome.result
+  }
+
+  tryRun(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: RunOptions = {}): RunOutcome {
+    const { facts } = this.#compiled
+    let frame: Frame | undefined
+    try {
       this.#checkNames(parameters)
       const checked = checkParameters(parameters, facts)
       if (options.guard !== undefined) checkKnownKeys(options.guard, facts, this.#literals, checked)
-      const frame = new Frame(facts, this.#literals, checked, view, options, false)
+      frame = new Frame(facts, this.#literals, checked, view, options, false)
       try {
-        return this.#execute(frame, options)
+        return { result: this.#execute(frame, options), report: this.#report(frame) }
       } catch (error) {
         const isBeyondLimit = error instanceof TokenError && error.code === 'limit_exceeded'
         if (!isBeyondLimit || !frame.isCostElastic) throw error
-        return this.#execute(new Frame(facts, this.#literals, checked, view, options, true), options)
+        frame = new Frame(facts, this.#literals, checked, view, options, true)
+        return { result: this.#execute(frame, options), report: this.#report(frame) }
       }
-    })
+    } catch (thrown) {
+      const error = thrown instanceof TokenError ? this.#toLanguageError(thrown) : thrown
+      return { result: null, error, report: frame && this.#report(frame) }
+    }
   }
 
   #checkNames(parameters: ReadonlyMap<string, Value>): void {
@@ -187,22 +200,24 @@ export class BoundProgram implements Program {
   }
 
   #execute(frame: Frame, options: RunOptions): RunResult {
-    try {
-      this.#perform(frame)
-      if (frame.hasAborted) options.onAbort?.(tokenPosition(this.text, frame.at))
-      const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
-      const gaps = frame.hasAborted ? undefined : frame.transaction.gaps
-      if (frame.notes.found === undefined && gaps === undefined) return result
-      const notes = [
-        ...[...(frame.notes.found ?? [])].flatMap(([at, sentence]) => this.#runNote(at, sentence)),
-        ...(gaps ?? [])
-          .flatMap((gap) => this.#runNote(gap.at, describeGap(gap)))
-          .map((note) => ({ ...note, isIndexGap: true })),
-      ]
-      return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
-    } finally {
-      options.onCost?.(frame.cost, frame)
-      options.onLogs?.(frame.logs?.map(({ at, text }) => ({ ...this.#lineOf(at), text })))
+    this.#perform(frame)
+    const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
+    const gaps = frame.hasAborted ? undefined : frame.transaction.gaps
+    if (frame.notes.found === undefined && gaps === undefined) return result
+    const notes = [
+      ...[...(frame.notes.found ?? [])].flatMap(([at, sentence]) => this.#runNote(at, sentence)),
+      ...(gaps ?? [])
+        .flatMap((gap) => this.#runNote(gap.at, describeGap(gap)))
+        .map((note) => ({ ...note, isIndexGap: true })),
+    ]
+    return { ...result, ...(notes.length > 0 && { notes }), ...(gaps && { gaps }) }
+  }
+
+  #report(frame: Frame): RunReport {
+    return {
+      usage: frame,
+      logs: frame.logs?.map(({ at, text }) => ({ ...this.#lineOf(at), text })),
+      findAbort: frame.hasAborted ? () => tokenPosition(this.text, frame.at) : undefined,
     }
   }
 

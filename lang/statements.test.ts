@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { compile } from './index.ts'
 import { errorOf } from './testing/errors.ts'
+import { measure } from './testing/measure.ts'
 import { Memory } from './testing/memory.ts'
 import type { Value } from './value.ts'
 
@@ -47,10 +49,8 @@ describe('an assignment', () => {
 
   test('costs as much as copying the map when it sets a member', () => {
     const costOf = (text: string, size: number) => {
-      let cost = 0
       const map = new Map(Array.from({ length: size }, (_, index) => [String(10_000 + index), 1n]))
-      new Memory().run(text, { m: map }, { onCost: (units) => (cost = units) })
-      return cost
+      return measure(compile(text), new Memory(), new Map([['m', map]])).cost
     }
     const [part, copy] = ['m = $m; m.a = 1;', 'm = $m; m = set(m, "a", 1);'].map((text) => {
       return costOf(text, 1_600) - costOf(text, 0)

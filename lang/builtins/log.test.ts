@@ -1,13 +1,9 @@
 import { expect, test } from 'vitest'
-import { compile, compileModule, type LogLine, limits } from '../index.ts'
+import { compile, compileModule, limits } from '../index.ts'
+import { measure } from '../testing/measure.ts'
 
 function run(text: string) {
-  const seen = { logs: [] as readonly LogLine[], cost: 0 }
-  compile(text).run({ revision: 0, get: () => undefined, scan: () => [] }, new Map(), {
-    onLogs: (logs) => Object.assign(seen, { logs }),
-    onCost: (cost) => Object.assign(seen, { cost }),
-  })
-  return seen
+  return measure(compile(text), { revision: 0, get: () => undefined, scan: () => [] }, new Map())
 }
 
 test('log prints the values as they were at each statement, with its line', () => {
@@ -19,11 +15,11 @@ test('log prints the values as they were at each statement, with its line', () =
 })
 
 test('excess output is dropped, even for a value that would not fit into memory as text', () => {
-  const { logs } = run('x = [1]; for i in range(25) { x = [x, x]; } for i in range(500) { log(x); }')
+  const { logs = [] } = run('x = [1]; for i in range(25) { x = [x, x]; } for i in range(500) { log(x); }')
   expect(logs).toHaveLength(limits.logLinesMax + 1)
   expect(logs[0]?.text).toHaveLength(limits.logLengthMax)
   expect(logs.at(-1)?.text).toContain('omitted')
-  expect(run(`log("${'😀'.repeat(900)}");`).logs[0]?.text.isWellFormed()).toBe(true)
+  expect(run(`log("${'😀'.repeat(900)}");`).logs?.[0]?.text.isWellFormed()).toBe(true)
 })
 
 test('the cost grows with the printed text only', () => {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import { compile, compileModule, limits } from '../index.ts'
 import { call, faultOf } from '../testing/builtins.ts'
+import { measure } from '../testing/measure.ts'
 import { explain } from '../tools/explain.ts'
 
 const ZONES = Intl.supportedValuesOf('timeZone')
@@ -68,9 +69,8 @@ test('rejects results outside the years 0 to 9999', () => {
 })
 
 function run(text: string) {
-  let cost = 0
   const view = { revision: 0, get: () => undefined, scan: () => [] }
-  const { value } = compile(text).run(view, new Map(), { onCost: (total) => (cost = total) })
+  const { value, cost } = measure(compile(text), view, new Map())
   return { value, cost }
 }
 

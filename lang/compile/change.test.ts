@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import { compile, LanguageError } from '../index.ts'
+import { measure } from '../testing/measure.ts'
 import { Memory } from '../testing/memory.ts'
 
 const variable = fc.constantFrom('a', 'b', 'm', 'n')
@@ -71,13 +72,8 @@ test('in-place updates never modify parameters or stored values', () => {
 
 test('appending in a loop has linear cost', () => {
   const costOf = (count: number): number => {
-    let cost = 0
     const text = 'x = []; m = {}; for n in range($count) { x = append(x, n); m = set(m, "a", len(x)); } return x;'
-    const onCost = (units: number) => {
-      cost = units
-    }
-    compile(text).run(new Memory(), new Map([['count', BigInt(count)]]), { costMax: 1_000_000, onCost })
-    return cost
+    return measure(compile(text), new Memory(), new Map([['count', BigInt(count)]]), { costMax: 1_000_000 }).cost
   }
   expect(costOf(8_000)).toBeLessThan(2.1 * costOf(4_000))
 })

@@ -120,26 +120,26 @@ export interface Guard {
 
 export interface RunOptions {
   /** The store's indexes, which the program's writes maintain. The view must return the real values of indexed keys. Default: none. */
-  readonly indexes?: Catalog
+  readonly indexes?: Catalog | undefined
   /** Whether a record that the view's indexes contain has expired. Default: the record is looked up in the view. */
-  readonly isExpired?: (key: string) => boolean
+  readonly isExpired?: ((key: string) => boolean) | undefined
   /** Called before the program reads an index without its records, with their prefix. Throws if the program must wait. */
-  readonly awaitDeletions?: (prefix: string) => void
+  readonly awaitDeletions?: ((prefix: string) => void) | undefined
   /** Called when the program deletes a key that it has created itself, so that neither write is recorded. */
-  readonly onDiscarded?: (key: string) => void
+  readonly onDiscarded?: ((key: string) => void) | undefined
   /** Restricts which keys the program may access. Default: no restrictions. */
-  readonly guard?: Guard
+  readonly guard?: Guard | undefined
   /** The limit on the program's execution cost. Default: `limits.costMax`. */
-  readonly costMax?: number
+  readonly costMax?: number | undefined
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
-  readonly scanEntriesMax?: number
+  readonly scanEntriesMax?: number | undefined
   /**
    * Limits the program's writes so that they fit into one decree. Set this option if you raise `costMax`, because a
    * higher cost limit allows more writes.
    * - `keysMax` is the maximum number of keys written.
    * - `entryBytes` is the encoding overhead per write. It counts towards `limits.patchBytesMax`.
    */
-  readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
+  readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number } | undefined
   /**
    * The maximum number of keys that one transaction can delete indirectly, by deleting their owners.
    *
@@ -147,28 +147,36 @@ export interface RunOptions {
    * another limit, we rerun the program and delete only some of them. The caller must delete the remaining keys (see
    * `RunResult.deferred`).
    */
-  readonly ownedMax?: number
+  readonly ownedMax?: number | undefined
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
-  readonly nowMs?: number
+  readonly nowMs?: number | undefined
   /** Called whenever the program reads the time. */
-  readonly onNow?: () => void
+  readonly onNow?: (() => void) | undefined
   /** The result of `caller()`. Default: null. */
   readonly caller?: string | undefined
   /** Generates the result of each `uuid()` call. If this option is absent, calling `uuid()` is an error. */
-  readonly uuid?: () => string
+  readonly uuid?: (() => string) | undefined
   /** Whether to leave `RunResult.reads` empty, so that reads do not count towards the result size. Default: false. */
-  readonly omitsReads?: boolean
+  readonly omitsReads?: boolean | undefined
   /**
    * Lets the caller do periodic work, such as sending keepalives, while a long program runs. Called every few thousand
    * cost units.
    */
-  readonly onProgress?: () => void
-  /** Called with the output of `log` after each execution, however it finished. The last call is the one that counts. */
-  readonly onLogs?: (logs: readonly LogLine[] | undefined) => void
-  /** Called with the position of the `abort` that stopped the program. Finding the position scans the source. */
-  readonly onAbort?: (position: Position) => void
-  /** Called with the total cost after each execution, even if the execution aborted or failed. */
-  readonly onCost?: (cost: number, usage: RunUsage) => void
+  readonly onProgress?: (() => void) | undefined
+}
+
+/** What `Program.tryRun` returns. The report is missing if the program was rejected before its first statement. */
+export type RunOutcome =
+  | { readonly result: RunResult; readonly report: RunReport | undefined }
+  | { readonly result: null; readonly error: unknown; readonly report: RunReport | undefined }
+
+/** What an execution did besides computing its result, whether it committed, aborted or failed. */
+export interface RunReport {
+  readonly usage: RunUsage
+  /** The output of `log`, if there was any. */
+  readonly logs: readonly LogLine[] | undefined
+  /** If an `abort` stopped the program, returns its position. Finding the position scans the source. */
+  readonly findAbort: (() => Position) | undefined
 }
 
 /** How much of its limits an execution has used. */

@@ -244,10 +244,7 @@ export class Engine {
   }
 
   /** The executor's status. */
-  get executor(): Pick<
-    Executor,
-    'revision' | 'programs' | 'loads' | 'heavyPrograms' | 'indexGaps' | 'failures' | 'unsentResponses' | 'warm'
-  > {
+  get executor(): Pick<Executor, 'revision' | 'programs' | 'monitor' | 'unsentResponses' | 'warm'> {
     return this.#executor
   }
 

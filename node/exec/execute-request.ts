@@ -1,52 +1,30 @@
-import type { Guard, LogLine, Program, RunOptions, Value, Written } from '../../lang/index.ts'
-import { isCounter } from '../../lang/indexes/catalog.ts'
-import type { Position } from '../../lang/source.ts'
-import type { Usage } from '../../proto/gen/decree/v1/store.ts'
+import type { Guard } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
-import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
-import { DamagedRowError, withAttributes } from '../store/index.ts'
-import { LOST_CATALOG, needsLostCatalog } from './admin/manage-indexes.ts'
+import { DamagedRowError } from '../store/index.ts'
 import { checkNotRestoring } from './admin/restore.ts'
 import { authorizeCaller } from './admission/access.ts'
-import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './admission/features.ts'
+import { checkEntryFeatures } from './admission/features.ts'
 import { overloadedFailure } from './admission/rejections.ts'
+import { increasesStoredSize, STORAGE_FULL_RETRY_MS } from './admission/storage-full.ts'
+import { type Attempt, DONE, FULL, respondUnrecorded } from './attempt.ts'
 import { readRows } from './execute-range-read.ts'
-import { BatchFull, MoreOverdue, withoutOverdue } from './expiry/overdue-keys.ts'
-import { awaitingDeletions, blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './expiry/owner-deletion.ts'
+import { BatchFull, MoreOverdue } from './expiry/overdue-keys.ts'
+import { markedForDeletion, OwnerBeingDeleted } from './expiry/owner-deletion.ts'
 import type { ExecutionContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
 import { withAudit } from './monitoring/audit.ts'
-import { limitWarning, nearLimit } from './monitoring/heavy-programs.ts'
 import { withFailureCount } from './monitoring/program-failures.ts'
 import type { ExecutorOptions } from './options.ts'
-import { type Layers, resultBytes, sessionBytes } from './pending/layers.ts'
+import { type Layers, sessionBytes } from './pending/layers.ts'
 import { Interrupted } from './pending/metadata-cache.ts'
-import { ENTRY_FIELDS_BYTES, entryBytes } from './pending/patch-size.ts'
+import { entryBytes } from './pending/patch-size.ts'
 import { dryRunGuard, dryRunResult } from './programs/dry-run.ts'
-import { runRecorded } from './programs/record-read-set.ts'
-import {
-  argumentFailure,
-  type Execution,
-  failureOf,
-  responseBytes,
-  run,
-  runWithoutWrites,
-  unrecordedLoss,
-} from './programs/run-program.ts'
+import { type Call, runCall } from './programs/run-call.ts'
+import { type Execution, responseBytes, runWithoutWrites, unrecordedLoss } from './programs/run-program.ts'
 import { NotParsed } from './programs/stored-programs.ts'
-import {
-  type Claim,
-  type Failure,
-  failed,
-  headroomOf,
-  ID_REUSED,
-  type NamedCall,
-  type ProgramCall,
-  type Request,
-  type Respond,
-  type Result,
-} from './requests.ts'
+import { record, recordedResultBytes } from './record-transaction.ts'
+import { type Claim, type Failure, failed, ID_REUSED, type Request, type Respond, type Result } from './requests.ts'
 import { isRead, type Work } from './scheduling/work-queue.ts'
 import {
   NEVER_EXECUTED,
@@ -54,28 +32,10 @@ import {
   outcomeUnrecorded,
   tryRespondWithoutRunning,
 } from './sessions/read-only-callers.ts'
-import { decodeResult, type EncodedResult, encodeResult, withoutUsage } from './sessions/result-encoding.ts'
+import { decodeResult } from './sessions/result-encoding.ts'
 import { tryRespondFromRecord } from './sessions/retries.ts'
 import { scopedSession, sessionOfClaim } from './sessions/scoped-session.ts'
-import { lookUp, recordedTotals, recordResult } from './sessions/session-records.ts'
-
-/** Why a request must wait in the `Backlog`. */
-export type Postponement =
-  /** The request does not fit into the current batch. */
-  | { readonly type: 'full' }
-  /** The request needs more time than is left in this turn of the event loop. */
-  | { readonly type: 'later' }
-  /** The request needs a key whose owner is being deleted, a row that awaits repair, or more deletions of overdue keys. */
-  | { readonly type: 'blocked'; readonly by: 'owner' | 'damage' | 'overdue' }
-
-/** The result of `execute`. Unless it is `done`, the request has had no effect, and the caller must retry it. */
-export type Attempt =
-  | { readonly type: 'done' }
-  /** A stored program must be parsed first. */
-  | { readonly type: 'parse'; readonly program: NotParsed }
-  | Postponement
-
-const DONE = { type: 'done' } as const
+import { lookUp } from './sessions/session-records.ts'
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
@@ -83,12 +43,12 @@ const DONE = { type: 'done' } as const
  */
 export function execute(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): Attempt {
   try {
-    return dispatch(leaderState, work, nowMs, context) ? DONE : { type: 'full' }
+    return dispatch(leaderState, work, nowMs, context)
   } catch (error) {
     // These exceptions unwind a running program.
     if (error instanceof NotParsed) return { type: 'parse', program: error }
     if (error instanceof OwnerBeingDeleted) return { type: 'blocked', by: 'owner' }
-    if (error instanceof BatchFull) return { type: 'full' }
+    if (error instanceof BatchFull) return FULL
     if (error instanceof MoreOverdue) return { type: 'blocked', by: 'overdue' }
     if (error instanceof Interrupted) return { type: 'later' }
     if (!(error instanceof DamagedRowError)) throw error
@@ -98,17 +58,17 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
   }
 }
 
-/** Executes a request according to its kind. Returns false if the request does not fit into the current batch. */
-function dispatch(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): boolean {
+/** Checks the request's deadline and caller, and then executes the request according to its kind. */
+function dispatch(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): Attempt {
   const { request } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
     context.respond(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
-    return true
+    return DONE
   }
   const guard = guardOf(leaderState, request, context)
   if (guard !== undefined && 'code' in guard)
-    return respondIfRejected(tokenFailure(leaderState, request, guard), leaderState, work.respond)
+    return respondUnrecorded(leaderState, work.respond, tokenFailure(leaderState, request, guard))
   const respond = guard === undefined || kind.type === 'call' ? work.respond : withReadable(work.respond, guard)
   const mayRecord = guard?.mayRecord !== false
   switch (kind.type) {
@@ -123,7 +83,7 @@ function dispatch(leaderState: LeaderState, work: Work, nowMs: number, context: 
     case 'program': {
       const canWrite = !isRead(work)
       if (canWrite && mayRecord) return write(leaderState, work, kind, guard, respond, context)
-      if (canWrite && tryRespondWithoutRunning(leaderState, request, respond, context)) return true
+      if (canWrite && tryRespondWithoutRunning(leaderState, request, respond, context)) return DONE
       return read(leaderState, work, kind, guard, respond, context)
     }
     default:
@@ -165,17 +125,17 @@ function guardOf(
 }
 
 /** Opens a session. Its id is the revision of the transaction that opens it. */
-function open(leaderState: LeaderState, { caller }: Request, respond: Respond, { options }: ExecutionContext): boolean {
+function open(leaderState: LeaderState, { caller }: Request, respond: Respond, { options }: ExecutionContext): Attempt {
   const { building } = leaderState.layers
   const revision = building.revision + 1
   const id = scopedSession(sessionName('client', revision), caller)
-  if (building.count > 0 && building.bytes + sessionBytes(id) > options.batchBytesMax) return false
+  if (building.count > 0 && building.bytes + sessionBytes(id) > options.batchBytesMax) return FULL
   building.session(id)
   building.opened += 1
   building.revision = revision
   building.count += 1
   building.responses.push({ respond, response: { type: 'opened', session: revision } })
-  return true
+  return DONE
 }
 
 /**
@@ -188,31 +148,33 @@ function outcome(
   number: number,
   respond: Respond,
   context: ExecutionContext,
-): boolean {
-  if (tryRespondFromRecord(leaderState, request.session, number, respond, context)) return true
+): Attempt {
+  if (tryRespondFromRecord(leaderState, request.session, number, respond, context)) return DONE
   return record(leaderState, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
 }
 
+/** Runs a program that may write, unless it has run before, and records its writes and its result. */
 function write(
   leaderState: LeaderState,
   work: Work,
-  call: ProgramCall | NamedCall,
+  call: Call,
   guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
-): boolean {
+): Attempt {
   const { request, program } = work
   const { session, number } = request
-  if (tryRespondFromRecord(leaderState, session, number, respond, context)) return true
-  if (respondIfRejected(checkNotRestoring(leaderState), leaderState, respond)) return true
+  if (tryRespondFromRecord(leaderState, session, number, respond, context)) return DONE
+  const restoring = checkNotRestoring(leaderState)
+  if (restoring !== null) return respondUnrecorded(leaderState, respond, restoring)
   const { claim } = request
   const claimed = claim && claimStatus(leaderState, request, claim)
-  if (claimed === 'reused') return respondIfRejected(ID_REUSED, leaderState, respond)
-  const ran = runWork(leaderState, work, call, guard, context)
-  const counted = withFailureCount(respond, work, ran, context)
+  if (claimed === 'reused') return respondUnrecorded(leaderState, respond, ID_REUSED)
+  const ran = runCall(leaderState, work, call, guard, context)
+  const counted = withFailureCount(respond, work, ran, context.monitor)
   if (call.type === 'call' || program?.usesExpiry) {
     const rejection = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
-    if (respondIfRejected(rejection, leaderState, counted)) return true
+    if (rejection !== null) return respondUnrecorded(leaderState, counted, rejection)
   }
   const keyGuard = call.type === 'program' ? guard : undefined
   if (
@@ -221,16 +183,10 @@ function write(
   ) {
     return rejectStorageFull(leaderState, request, context.shortage, counted, context)
   }
-  if (claim && claimed === 'new' && !recordClaim(leaderState, request, claim, context)) return false
+  if (claim && claimed === 'new' && recordClaim(leaderState, request, claim, context).type === 'full') return FULL
   const audited = withAudit(counted, leaderState, work, ran, context)
-  return record(
-    leaderState,
-    request,
-    number,
-    withDeletionMarks(ran, leaderState.layers, context.options),
-    audited,
-    context,
-  )
+  const marked = withDeletionMarks(ran, leaderState.layers, context.options)
+  return record(leaderState, request, number, marked, audited, context)
 }
 
 /** Compares a request's fingerprint with that of the first request with the same id. */
@@ -241,8 +197,8 @@ function claimStatus({ layers }: LeaderState, { caller }: Request, claim: Claim)
   return first.type === 'committed' && first.value === claim.fingerprint ? 'held' : 'reused'
 }
 
-/** Records the fingerprint of the first request with an id. Returns false if the batch is full. */
-function recordClaim(leaderState: LeaderState, request: Request, claim: Claim, context: ExecutionContext): boolean {
+/** Records the fingerprint of the first request with an id. */
+function recordClaim(leaderState: LeaderState, request: Request, claim: Claim, context: ExecutionContext): Attempt {
   const { revision } = leaderState.layers
   const result: Result = { type: 'committed', revision, reads: new Map(), value: claim.fingerprint, complete: true }
   const session = sessionOfClaim(claim, request.caller)
@@ -269,6 +225,7 @@ function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: Ex
   return { result: ran.result, writes, bytes }
 }
 
+/** Runs a read or a dry run. Nothing is recorded, so a retry runs again. */
 function read(
   leaderState: LeaderState,
   work: Work,
@@ -276,8 +233,9 @@ function read(
   guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
-): boolean {
-  if (respondIfRejected(checkNotRestoring(leaderState), leaderState, respond)) return true
+): Attempt {
+  const restoring = checkNotRestoring(leaderState)
+  if (restoring !== null) return respondUnrecorded(leaderState, respond, restoring)
   const { layers, established } = leaderState
   const { backing } = work.request
   layers.beginRead()
@@ -286,7 +244,7 @@ function read(
       ? runWithoutWrites(readRows(layers, call.query, guard, context))
       : runReadOnly(leaderState, work, call, guard, context)
   const { result } = ran
-  const counted = withFailureCount(respond, work, ran, context)
+  const counted = withFailureCount(respond, work, ran, context.monitor)
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
@@ -297,19 +255,19 @@ function read(
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
   if (isCertain) context.respondToRead(counted, response)
   else leaderState.reads.add(counted, response, awaited, responseBytes(response))
-  return true
+  return DONE
 }
 
 function runReadOnly(
   leaderState: LeaderState,
   work: Work,
-  call: ProgramCall | NamedCall,
+  call: Call,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
 ): Execution {
-  if (!call.isDryRun) return runWork(leaderState, work, call, guard, context)
+  if (!call.isDryRun) return runCall(leaderState, work, call, guard, context)
   const { layers } = leaderState
-  const ran = runWork(leaderState, work, call, guard && dryRunGuard(guard), context)
+  const ran = runCall(leaderState, work, call, guard && dryRunGuard(guard), context)
   const rejection = checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow)
   return runWithoutWrites(rejection ?? dryRunResult(ran, layers, guard))
 }
@@ -320,15 +278,6 @@ function runReadOnly(
  */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
-}
-
-/**
- * If `rejection` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
- * so a retry of the request can still run.
- */
-function respondIfRejected(rejection: Failure | null, leaderState: LeaderState, respond: Respond): boolean {
-  if (rejection !== null) leaderState.reads.add(respond, rejection, leaderState.layers.newestUnchosen)
-  return rejection !== null
 }
 
 /**
@@ -346,279 +295,9 @@ function rejectStorageFull(
   why: string,
   respond: Respond,
   context: ExecutionContext,
-): boolean {
-  if (isOfKind('client', request.session)) {
-    return record(
-      leaderState,
-      request,
-      request.number,
-      runWithoutWrites(failed('limit_exceeded', why)),
-      respond,
-      context,
-    )
-  }
-  leaderState.reads.add(respond, overloadedFailure(why, STORAGE_FULL_RETRY_MS), leaderState.layers.newestUnchosen)
-  return true
-}
-
-function runWork(
-  leaderState: LeaderState,
-  work: Work,
-  call: ProgramCall | NamedCall,
-  guard: TokenGuard | undefined,
-  context: ExecutionContext,
-): Execution {
-  const { request, program } = work
-  if (call.type === 'call') return runStored(leaderState, work, call, guard, context)
-  if (program === null) throw new Error('a program was not compiled before its execution')
-  return runCall(leaderState, request, call, program, guard, context)
-}
-
-/**
- * Runs the current version of a stored program, with access to all keys. We check the caller's permission first, so
- * that unauthorized callers cannot discover which programs exist.
- *
- * Failures such as `unknown_program` are recorded like any other result. Otherwise a duplicate of the failed call could
- * succeed after the program is deployed.
- */
-function runStored(
-  leaderState: LeaderState,
-  work: Work,
-  call: NamedCall,
-  guard: TokenGuard | undefined,
-  context: ExecutionContext,
-): Execution {
-  const { name } = call
-  const redact = (result: Result) =>
-    context.stored.redactor.redact(result, name, context.timeMs(leaderState.layers.building.timeMs), context)
-  if (guard?.mayCall(name) === false)
-    return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
-  const program = context.stored.current(leaderState, call, work.program)
-  if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
-  if ('code' in program)
-    return { ...runWithoutWrites(guard === undefined ? program : redact(program)), redactedPosition: program.position }
-  if (call.mode === 'readonly' && program.canWrite) {
-    return runWithoutWrites(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
-  }
-  const ran = runCall(leaderState, work.request, call, program, undefined, context)
-  if (guard === undefined) return ran
-  work.request.onUnredacted?.(ran.result)
-  const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
-  // The usage reveals how much data the program has read.
-  const visible = 'usage' in ran.result && !guard.mayScan('') ? withoutUsage(ran.result) : ran.result
-  const result =
-    invalid === null ? redact(visible) : withSubject(failed(invalid.code, invalid.message), invalid.subject)
-  if (ran.result.type === 'failed') return { ...ran, result, redactedPosition: ran.result.position }
-  return result === ran.result ? ran : { ...ran, result }
-}
-
-/** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
-function runCall(
-  { layers, tokens }: LeaderState,
-  { caller, recordsReads, onAbort }: Request,
-  call: ProgramCall | NamedCall,
-  program: Program,
-  guard: Guard | undefined,
-  context: ExecutionContext,
-): Execution {
-  const { options, timeMs, uuid } = context
-  const { costMax } = options
-  const { warnsOfLimits = call.type === 'call', isDryRun } = call
-  let usage: Usage | undefined
-  let abortedAt: Position | undefined
-  let logs: readonly LogLine[] | undefined
-  const nowMs = timeMs(layers.building.timeMs)
-  const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
-    nowMs,
-    uuid,
-    indexes: layers.indexes,
-    caller: caller && tokens?.of(caller)?.name,
-    omitsReads: call.type === 'call' || call.omitsReads === true,
-    onLogs: (lines) => {
-      logs = lines
-    },
-    onCost: (cost, used) => {
-      const near = warnsOfLimits ? nearLimit(used) : undefined
-      context.ran(program, cost, isDryRun ? undefined : near)
-      if (isDryRun || near) usage = { cost: isDryRun && cost, warning: near && limitWarning(near, program), abortedAt }
-    },
-  }
-  if (isDryRun || onAbort !== undefined) {
-    given.onAbort = (position) => {
-      if (isDryRun) abortedAt = position
-      onAbort?.(position)
-    }
-  }
-  if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
-  if (costMax !== undefined) given.costMax = costMax
-  if (caller?.limits !== undefined) {
-    given.costMax = caller.limits.costMax
-    given.scanEntriesMax = caller.limits.scanEntriesMax
-    // Pass the real overhead per write, because the interpreter's default estimate is too low. Otherwise a
-    // request with many writes could pass the size check but be too large for a decree.
-    given.writeLimit = { keysMax: caller.limits.writesMax, entryBytes: ENTRY_FIELDS_BYTES }
-  }
-  if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
-    given.ownedMax = options.programOwnedMax
-  if (context.onDiscarded !== undefined) given.onDiscarded = context.onDiscarded
-  if (guard !== undefined) {
-    given.guard = guard
-    layers.metadata.resetBudget(options.metadataBytesMax)
-  }
-  const ran = withoutOverdue(layers, nowMs, context, (overdue) => {
-    usage = undefined
-    abortedAt = undefined
-    if (layers.markedOwners.size > 0) given.awaitDeletions = awaitingDeletions(layers.markedOwners, layers)
-    // An SQL store notices that a record has expired only by fetching it.
-    if (context.mayExpire !== undefined) given.isExpired = (key) => overdue?.includes(key) === true
-    const view = blockingOnOwners(layers.markedOwners, guard === undefined ? layers : layers.guardedBy(guard))
-    const current = overdue?.skippedIn(view) ?? view
-    const attempt = recordsReads
-      ? runRecorded(program, current, call, given)
-      : run(program, current, call.parameters, given)
-    return logs === undefined ? attempt : { ...attempt, result: { ...attempt.result, logs } }
-  })
-  if (needsLostCatalog(layers, ran.writes)) return runWithoutWrites(LOST_CATALOG)
-  if (ran.gaps !== undefined && !isDryRun) for (const gap of ran.gaps) context.foundGap(gap)
-  return usage === undefined || ran.result.type === 'failed' ? ran : { ...ran, result: { ...ran.result, usage } }
-}
-
-/** Adds a transaction's writes and result to the batch being built. Returns false if they do not fit. */
-function record(
-  leaderState: LeaderState,
-  request: Request,
-  number: number,
-  ran: Execution,
-  respond: Respond,
-  context: ExecutionContext,
-): boolean {
-  const { options } = context
-  const { building } = leaderState.layers
-  const heldBytes = responseBytes(ran.result)
-  if (building.count > 0 && building.responsesBytes + heldBytes > options.responsesBytesMax) return false
-  const held = recordedTotals(leaderState.layers, request.session)
-  // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt: clients
-  // acknowledge results in order, so rejecting it would leave the session full forever.
-  if (number > request.acked && held.count >= unackedResultsMax(request, options)) {
-    leaderState.reads.add(respond, SESSION_FULL, leaderState.layers.newestUnchosen)
-    return true
-  }
-  const room = Math.max(GUARANTEED_RESULT_BYTES, options.sessionBytesMax - held.bytes)
-  const bytesMax = Math.min(options.resultBytesMax, room)
-  let ending = encodeOrFail(ran, bytesMax)
-  const sessionOverhead = building.sessions.has(request.session) ? 0 : sessionBytes(request.session)
-  let bytes = ending.bytes + sessionOverhead + resultBytes(ending.kept)
-  if (building.bytes + bytes > options.batchBytesMax) {
-    if (building.count > 0) return false
-    // The transaction is too large even for an empty batch, so it can never be proposed.
-    ending = encodeOrFail(runWithoutWrites(tooLarge(options.batchBytesMax)), bytesMax)
-    bytes = sessionOverhead + resultBytes(ending.kept)
-  }
-  const { result, writes, whole, kept } = ending
-  // Nothing below throws, so the batch never contains a partial transaction.
-  if (writes.size > 0) building.revision += 1
-  const { revision } = building
-  const storesCreation = writes.size > 0 && mayTrackCreation(leaderState.layers.view, context.memberBelow)
-  for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
-    leaderState.layers.put(
-      key,
-      withAttributes({ revision, version, value }, expiresMs, storesCreation ? created : 0, owner),
-    )
-    if (building.entries.size % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
-  }
-  building.bytes += bytes - sessionOverhead
-  recordResult(building, request.session, number, request.acked, kept)
-  building.count += 1
-  if (!isOfKind('client', request.session)) building.opened += 1
-  building.responses.push({ respond, response: result, encoded: whole })
-  building.responsesBytes += heldBytes + (whole === kept ? 0 : whole.byteLength)
-  return true
-}
-
-/**
- * Returns the maximum number of unacknowledged results that a session may hold.
- *
- * Clients acknowledge results in order, so one lost response can cause a session to fill up. The client recovers by
- * sending an `outcome` request. Those requests get twice the limit, so that they still work in a full session.
- */
-function unackedResultsMax(request: Request, { sessionResultsMax }: ExecutorOptions): number {
-  return sessionResultsMax * (request.kind.type === 'outcome' ? 2 : headroomOf(request))
-}
-
-/**
- * Encodes a transaction's result. If encoding throws, discards the writes and returns a failure instead of crashing the
- * node.
- */
-function encodeOrFail(ran: Execution, bytesMax: number): Execution & EncodedResult {
-  const { result, writes, bytes } = ran
-  try {
-    const { whole, kept } = encodeResult(result, bytesMax)
-    return { result, writes, bytes, whole, kept }
-  } catch (error) {
-    const failure = runWithoutWrites(failureOf(error))
-    const { whole, kept } = encodeResult(failure.result, bytesMax)
-    return { result: failure.result, writes: failure.writes, bytes: 0, whole, kept }
-  }
-}
-
-/** The size of the result that would be recorded. */
-function recordedResultBytes(ran: Execution, { options }: ExecutionContext): number {
-  return encodeOrFail(ran, options.resultBytesMax).kept.byteLength
-}
-
-/**
- * Returns the failure for a transaction that does not fit into a decree. The message omits the transaction's size,
- * which may depend on data that the caller is not allowed to read.
- */
-function tooLarge(bytesMax: number): Execution['result'] {
-  return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
-}
-
-/**
- * The number of keys to add to a batch between `keepAlive` calls. A huge transaction takes a while to add, and the node
- * must not appear dead in the meantime.
- */
-const KEEP_ALIVE_KEYS = 4_096
-
-/** Retry delay when storage is full. It equals the interval at which free space is measured. */
-const STORAGE_FULL_RETRY_MS = 1_000
-
-/** A result of up to this size is recorded in full, even if its session has reached its size limit. */
-const GUARANTEED_RESULT_BYTES = 256
-
-const SESSION_FULL = failed(
-  'overloaded',
-  'too many results of this session are held; its client must acknowledge those that it has received',
-)
-
-/**
- * The storage-full check ignores this many bytes of each result. Even a delete records a small result, and deletes must
- * still work when storage is full.
- */
-const EXEMPT_RESULT_BYTES = 256
-
-/**
- * Whether a transaction's writes and recorded result need more space than the transaction frees. Ignores tombstones, and
- * counters, which must not prevent a deletion.
- *
- * If the caller may not read a value, we pretend that overwriting it frees nothing. Otherwise the caller could learn
- * the value's size by testing which overwrites succeed when storage is full.
- */
-function increasesStoredSize(
-  writes: ReadonlyMap<string, Written>,
-  resultBytes: number,
-  layers: Layers,
-  guard?: Guard,
-): boolean {
-  let more = Math.max(0, resultBytes - EXEMPT_RESULT_BYTES)
-  for (const [key, { value }] of writes) {
-    if (isCounter(key)) continue
-    const before = guard?.mayRead(key) === false ? null : (layers.replacedEntry(key)?.value ?? null)
-    more += storedBytes(key, value) - storedBytes(key, before)
-  }
-  return more > 0
-}
-
-function storedBytes(key: string, value: Value): number {
-  return value === null ? 0 : entryBytes(key, value)
+): Attempt {
+  if (!isOfKind('client', request.session))
+    return respondUnrecorded(leaderState, respond, overloadedFailure(why, STORAGE_FULL_RETRY_MS))
+  const rejected = runWithoutWrites(failed('limit_exceeded', why))
+  return record(leaderState, request, request.number, rejected, respond, context)
 }

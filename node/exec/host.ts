@@ -1,12 +1,11 @@
-import type { ParseJob, Program } from '../../lang/index.ts'
-import type { IndexGap } from '../../lang/indexes/gaps.ts'
+import type { ParseJob } from '../../lang/index.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './admission/access.ts'
-import type { NearLimit } from './monitoring/heavy-programs.ts'
-import type { LogFailure, ProgramFailures } from './monitoring/program-failures.ts'
+import type { LogFailure } from './monitoring/program-failures.ts'
+import type { ProgramMonitor } from './monitoring/program-monitor.ts'
 import type { ExecutorOptions } from './options.ts'
 import type { RedactedFailure, RedactionContext } from './programs/redaction.ts'
 import type { StoredPrograms } from './programs/stored-programs.ts'
@@ -90,7 +89,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   /** See `RunOptions.onDiscarded`. */
   readonly onDiscarded?: (key: string) => void
   readonly stored: StoredPrograms
-  readonly failures: Pick<ProgramFailures, 'add'>
+  readonly monitor: ProgramMonitor
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
@@ -115,10 +114,6 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   readonly memberBelow: MemberBelow
   /** Called periodically during long work, so that the node can show that it is alive. See `ExecutorHost.keepAlive`. */
   readonly keepAlive?: () => void
-  /** Records the cost of a program run. `near` is set if the run must be reported as near a limit. */
-  ran(program: Program, cost: number, near: NearLimit | undefined): void
-  /** Records that an index did not apply to a write. */
-  foundGap(gap: IndexGap): void
 }
 
 /** What the leader needs to change tokens, change modules or restore a backup. */

@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import { expect, it } from 'vitest'
 import { ProgramCache } from '../../lang/index.ts'
 import { compile } from '../../lang/program.ts'
-import { Compiler, StoredPrograms } from '../exec/shared.ts'
+import { Compiler, ProgramMonitor, StoredPrograms } from '../exec/shared.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { Horizons } from './horizons.ts'
@@ -37,10 +37,8 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
 
   const calls = {
     stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0),
-    failures: { add: succeed },
+    monitor: new ProgramMonitor(undefined, () => 0),
     logRedacted: succeed,
-    ran: succeed,
-    foundGap: succeed,
   }
   const { responses } = await transact({ ...connection, ordering }, works, tasks, {
     ...calls,

@@ -73,7 +73,7 @@ export interface Task {
 
 export interface BatchOptions
   extends Plan,
-    Pick<ExecutionContext, 'stored' | 'failures' | 'logRedacted' | 'ran' | 'foundGap'>,
+    Pick<ExecutionContext, 'stored' | 'monitor' | 'logRedacted'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly nowMs: number
   /** The indexes that the previous batch found. They serve only to predict reads. */
@@ -336,7 +336,7 @@ class Batch {
     return {
       options: { ...EXECUTOR_OPTIONS, audit: this.#options.audit },
       stored: this.#options.stored,
-      failures: this.#options.failures,
+      monitor: this.#options.monitor,
       logRedacted: this.#options.logRedacted,
       respond: deliver,
       respondToRead: deliver,
@@ -348,8 +348,6 @@ class Batch {
       isStorageSlow: () => false,
       isBackedBy: () => false,
       isLocalAdmin: () => false,
-      ran: this.#options.ran,
-      foundGap: this.#options.foundGap,
     }
   }
 

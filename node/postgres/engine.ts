@@ -32,16 +32,14 @@ import {
   type AuditedWrite,
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
-  HeavyPrograms,
   type HeldResponse,
   isRead,
   type LogFailure,
   overloadedFailure,
   PARSER_EXITED,
   Preparation,
-  ProgramFailures,
+  ProgramMonitor,
   QueueCapacity,
-  RecentIndexGaps,
   type RedactedFailure,
   type Request,
   type Respond,
@@ -104,9 +102,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #reads: Lane
   readonly #sweeper: Sweeper
   readonly #calls = new CallTimes()
-  readonly #heavyPrograms = new HeavyPrograms()
-  readonly #indexGaps = new RecentIndexGaps()
-  readonly #failures: ProgramFailures
+  readonly #monitor: ProgramMonitor
   readonly #zoneRules = new ZoneRules(process.versions.tz, (warning) => this.#options.warn?.(warning))
   readonly #timer: NodeJS.Timeout
   /** The access tokens as last read from the database. */
@@ -142,21 +138,19 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#parser = new Parser(onError)
     this.#warm = new WarmPrograms(new Compiler(new ProgramCache(0)), storedCacheBytes)
     const compiler = new Compiler(new ProgramCache(programCacheBytes), this.#warm)
-    this.#failures = new ProgramFailures(options.logFailures, () => this.nowMs())
+    this.#monitor = new ProgramMonitor(options.logFailures, () => this.nowMs())
     this.#preparation = new Preparation(compiler, this.#capacity, {
-      failures: this.#failures,
+      failures: this.#monitor.failures,
       warm: this.#warm,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
     })
     const host: LaneHost = {
-      failures: this.#failures,
+      monitor: this.#monitor,
       connector,
       stored: new StoredPrograms(compiler, storedCacheBytes),
       audit: options.audit,
-      foundGap: (gap) => this.#indexGaps.add(gap, this.nowMs()),
-      ran: (program, _cost, near) => near && this.#heavyPrograms.add(program, near, this.nowMs()),
       logRedacted: (failure) => options.logRedacted?.(failure),
       capacity: this.#capacity,
       respond: (response) => this.#respond(response),
@@ -204,17 +198,11 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   /** Omits the costs per program, because one call can run several times while its keys are fetched. */
   load(): LoadStatus {
-    return {
-      ...this.#calls.summary,
-      programs: [],
-      heavy: this.#heavyPrograms.list(this.nowMs()),
-      indexGaps: this.#indexGaps.list(this.nowMs()),
-      failures: this.#failures.list(),
-    }
+    return { ...this.#calls.summary, ...this.#monitor.status(this.nowMs()), programs: [] }
   }
 
   get failureTotals(): ReadonlyMap<string, number> {
-    return this.#failures.totals
+    return this.#monitor.failures.totals
   }
 
   async transfer(): Promise<HandOffResponse> {
@@ -374,7 +362,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#zoneRules.check(Date.now())
     this.#sweeper.tick()
     this.#preparation.warmUp()
-    this.#failures.flush()
+    this.#monitor.failures.flush()
     this.watches.tick(this.nowMs(), TICK_MS)
   }
 

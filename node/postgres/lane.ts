@@ -17,8 +17,7 @@ import { describeDatabaseError, failureKindOf, PostgresRejection } from './failu
 import { lazyConnection } from './lazy-connection.ts'
 import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionCounterBehind } from './ordering.ts'
 
-export interface LaneHost
-  extends Pick<BatchOptions, 'stored' | 'failures' | 'logRedacted' | 'ran' | 'foundGap' | 'audit'> {
+export interface LaneHost extends Pick<BatchOptions, 'stored' | 'monitor' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
   readonly capacity: QueueCapacity
   respond(response: HeldResponse): void
@@ -114,10 +113,8 @@ export function openLane(
         connection = await lazy.get()
         const done = await transact(connection, works, tasks, {
           stored: host.stored,
-          failures: host.failures,
+          monitor: host.monitor,
           logRedacted: host.logRedacted,
-          ran: host.ran,
-          foundGap: host.foundGap,
           audit: host.audit,
           indexes,
           ...plan,

@@ -236,18 +236,11 @@ export class Node implements ApiHandler {
   }
 
   load(): LoadStatus {
-    const { loads, heavyPrograms, indexGaps, failures } = this.engine.executor
-    return {
-      ...this.#calls.summary,
-      programs: [...loads],
-      heavy: heavyPrograms.list(this.nowMs()),
-      indexGaps: indexGaps.list(this.nowMs()),
-      failures: failures.list(),
-    }
+    return { ...this.#calls.summary, ...this.engine.executor.monitor.status(this.nowMs()) }
   }
 
   get failureTotals(): ReadonlyMap<string, number> {
-    return this.engine.executor.failures.totals
+    return this.engine.executor.monitor.failures.totals
   }
 
   recentEvents(): Pick<RecentEvents, 'events'> {

@@ -26,11 +26,11 @@ function run(
   const entries = new Map([...state.entries].map(([key, entry]) => [key, { ...entry, value: represent(entry.value) }]))
   const given = new Map([...parameters].map(([name, value]) => [name, represent(value)]))
   let cost = 0
-  const onCost = (units: number): void => {
-    cost = units
-  }
   try {
-    const result = program().run(viewOf({ ...state, entries }), given, { ...options, uuid: sequentialUuids(), onCost })
+    const outcome = program().tryRun(viewOf({ ...state, entries }), given, { ...options, uuid: sequentialUuids() })
+    cost = outcome.report?.usage.cost ?? 0
+    if (outcome.result === null) throw outcome.error
+    const { result } = outcome
     return { outcome: result, cost }
   } catch (error) {
     if (!(error instanceof LanguageError || error instanceof TokenError)) throw error

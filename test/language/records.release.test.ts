@@ -122,12 +122,9 @@ function dataOf([given = null, ...rows]: readonly Value[]) {
 
 function run(program: Program, values: readonly Value[]): { result?: RunResult; error?: LanguageError; cost: number } {
   const { state, parameters } = dataOf(values)
-  let cost = 0
-  try {
-    return { result: program.run(viewOf(state), parameters, { onCost: (units) => (cost = units) }), cost }
-  } catch (error) {
-    return { error: error as LanguageError, cost }
-  }
+  const outcome = program.tryRun(viewOf(state), parameters)
+  const cost = outcome.report?.usage.cost ?? 0
+  return outcome.result === null ? { error: outcome.error as LanguageError, cost } : { result: outcome.result, cost }
 }
 
 const outputsOf = ({ value, writes }: RunResult) => [

@@ -27,7 +27,7 @@ export class FailureCounts {
         throw new Failure('modules', `${session} ${what}`)
       })
     return (engine, response) => {
-      const { failures } = engine.executor
+      const { failures } = engine.executor.monitor
       const total = failures.totals.get(PROGRAM) ?? 0
       const added = total - (this.#totals.get(engine) ?? 0)
       this.#totals.set(engine, total)

@@ -503,7 +503,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'the oldest request refused in a full session',
-    'node/exec/execute-request.ts',
+    'node/exec/record-transaction.ts',
     'if (number > request.acked && held.count',
     'if (held.count',
   ),
@@ -511,7 +511,7 @@ export const MUTANTS: readonly Mutant[] = [
     'results of failed programs not recorded',
     'node/exec/execute-request.ts',
     '  const audited = withAudit(',
-    "  if (ran.result.type === 'failed') {\n    context.respond(respond, ran.result)\n    return true\n  }\n  const audited = withAudit(",
+    "  if (ran.result.type === 'failed') {\n    context.respond(respond, ran.result)\n    return DONE\n  }\n  const audited = withAudit(",
   ),
   mutant(
     'a write rejected for lack of space is still applied',
@@ -551,9 +551,9 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a request that does not fit in the batch is dropped',
-    'node/exec/execute-request.ts',
-    '    if (building.count > 0) return false\n    //',
-    '    if (building.count > 0) return true\n    //',
+    'node/exec/record-transaction.ts',
+    '    if (building.count > 0) return FULL\n    //',
+    '    if (building.count > 0) return DONE\n    //',
   ),
   mutant(
     'a leader trusts its own clock',
@@ -692,9 +692,9 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'programs run during a restore',
-    'node/exec/execute-request.ts',
-    '  return rejection !== null\n',
-    '  return false\n',
+    'node/exec/admin/restore.ts',
+    'if (restore === null || !isRestoreInProgress(restore)) return null',
+    'if (restore === null || restore.entries >= 0) return null',
   ),
   mutant(
     'a session is never scheduled a second time',
@@ -1145,7 +1145,7 @@ export const MUTANTS: readonly Mutant[] = [
     '--shared.holders > 0',
     'shared.holders-- > 0',
   ),
-  mutant('module grants are not checked', 'node/exec/execute-request.ts', 'guard?.mayCall(name) === false', 'false'),
+  mutant('module grants are not checked', 'node/exec/programs/run-call.ts', 'guard?.mayCall(name) === false', 'false'),
   mutant('module grants do not count as writing', 'node/access/token.ts', 'canWrite || call.length > 0', 'canWrite'),
   mutant(
     'a module call skips its record',
@@ -1167,7 +1167,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'module errors are not redacted',
-    'node/exec/execute-request.ts',
+    'node/exec/programs/run-call.ts',
     '  if (guard === undefined) return ran\n',
     '  return ran\n',
   ),
@@ -1175,7 +1175,7 @@ export const MUTANTS: readonly Mutant[] = [
     'failure counts include retries',
     'node/exec/execute-request.ts',
     'const { session, number } = request',
-    'const { session, number } = request\n  if (tryRespondFromRecord(leaderState, session, number, withFailureCount(respond, work, {}, context), context)) return true',
+    'const { session, number } = request\n  if (tryRespondFromRecord(leaderState, session, number, withFailureCount(respond, work, {}, context.monitor), context)) return DONE',
   ),
   mutant(
     'failure counts include trial reads',
@@ -1186,12 +1186,12 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'failure counts omit redacted lines',
     'node/exec/monitoring/program-failures.ts',
-    'position = ran?.redactedPosition',
+    'position = redactedPosition',
     'position',
   ),
   mutant(
     'a read-only call runs a module that writes',
-    'node/exec/execute-request.ts',
+    'node/exec/programs/run-call.ts',
     "call.mode === 'readonly' && program.canWrite",
     'false',
   ),
@@ -1201,7 +1201,7 @@ export const MUTANTS: readonly Mutant[] = [
       change('lang/program.ts', 'value, writes: NO_WRITES }', 'value, writes }'),
       change(
         'node/exec/programs/run-program.ts',
-        "return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran))",
+        "return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran), report)",
         "return { result: { type: 'aborted', value, reads }, writes: ran.writes, bytes: 0 }",
       ),
     ],

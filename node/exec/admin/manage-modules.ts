@@ -19,6 +19,7 @@ import { sessionName } from '../../codec/session-name.ts'
 import { checkAdminAccess } from '../admission/access.ts'
 import { checkFeature } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
+import { STORAGE_FULL_RETRY_MS } from '../admission/storage-full.ts'
 import type { ChangeContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
 import { type Layers, resultBytes, sessionBytes } from '../pending/layers.ts'
@@ -56,7 +57,7 @@ export function manageModules(
   const bytes = writes.reduce((sum, write) => sum + entryBytes(...write), 0)
   if (writes.length === 0) return reads.add(respond, committed(layers, value), layers.newestUnchosen)
   if (needsSpace && context.shortage !== null)
-    return reads.add(respond, overloadedFailure(context.shortage, SHORTAGE_RETRY_MS), layers.newestUnchosen)
+    return reads.add(respond, overloadedFailure(context.shortage, STORAGE_FULL_RETRY_MS), layers.newestUnchosen)
   const response = committed({ revision: building.revision + 1 }, value)
   const record = encodeFullResult(response)
   const recordBytes = session === undefined ? 0 : sessionBytes(session) + resultBytes(record)
@@ -230,9 +231,6 @@ function checkHash(name: string, current: StoredModule | null, expected: string 
   const state = current === null ? 'is not deployed' : `has the hash ${current.hash}`
   return failed('invalid_argument', `the module ${name} ${state}, which is not what the request expected.`)
 }
-
-/** Retry delay when storage is full. It equals the interval at which free space is measured. */
-const SHORTAGE_RETRY_MS = 1_000
 
 const BATCH_FULL = overloadedFailure('the change does not fit into the next decree', 0)
 

@@ -288,7 +288,7 @@ describe('a call by name', () => {
     await send(request)
     for (const prefix of ['', 'dry run ', 'readonly ']) await run(`${prefix}call bank.parse`, {}, ADMIN)
     await run('call bank.absent')
-    const { failures } = leader.executor
+    const { failures } = leader.executor.monitor
     expect(failures.list()).toMatchObject([
       { program: 'bank.parse', line: 4, count: 2 },
       { program: 'bank.absent', code: 'unknown_program', count: 1 },
@@ -305,7 +305,7 @@ describe('a call by name', () => {
       const text = `module m; export program ${name}() { return int(get "secret"); }`
       await send({ ...requestOf('', {}, ADMIN), kind: kindOfText(text, new Map(), false, warnsOfLimits) })
     }
-    expect(leader.executor.failures.list()).toMatchObject([{ program: 'm.user', line: 1, count: 2 }])
+    expect(leader.executor.monitor.failures.list()).toMatchObject([{ program: 'm.user', line: 1, count: 2 }])
   })
 
   it('reports the position of an abort in a helper, but only to a dry run', async () => {
@@ -344,7 +344,7 @@ describe('a call by name', () => {
 
   it('appears under its name in the load statistics', async () => {
     await run('call bank.total')
-    expect(leader.executor.loads.at(-1)).toMatchObject({ text: 'bank.total', runs: 1 })
+    expect(leader.executor.monitor.status(0).programs.at(-1)).toMatchObject({ text: 'bank.total', runs: 1 })
   })
 })
 

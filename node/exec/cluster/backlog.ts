@@ -1,4 +1,4 @@
-import type { Postponement } from '../execute-request.ts'
+import type { Postponement } from '../attempt.ts'
 import type { ExecutorOptions } from '../options.ts'
 import { requestBytes } from '../programs/run-program.ts'
 import { QueueCapacity } from '../scheduling/queue-capacity.ts'

@@ -6,15 +6,13 @@ import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index
 import { type AdminRequest, administer } from '../admin/administer.ts'
 import { LOST_TOKENS, latestTokens } from '../admission/access.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from '../admission/rejections.ts'
-import { execute, type Postponement } from '../execute-request.ts'
+import type { Postponement } from '../attempt.ts'
+import { execute } from '../execute-request.ts'
 import { ruleOutOverdue } from '../expiry/overdue-keys.ts'
 import { SessionExpiry } from '../expiry/session-expiry.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from '../host.ts'
 import { LeaderState } from '../leader-state.ts'
-import { HeavyPrograms } from '../monitoring/heavy-programs.ts'
-import { RecentIndexGaps } from '../monitoring/index-gaps.ts'
-import { ProgramFailures } from '../monitoring/program-failures.ts'
-import { type ProgramLoad, ProgramLoads } from '../monitoring/program-loads.ts'
+import { ProgramMonitor } from '../monitoring/program-monitor.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from '../options.ts'
 import type { HeldResponse } from '../pending/layers.ts'
 import { Preparation } from '../preparation.ts'
@@ -92,10 +90,7 @@ export class Executor {
   #isWatched = false
   readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
-  readonly #loads = new ProgramLoads()
-  readonly heavyPrograms = new HeavyPrograms()
-  readonly indexGaps = new RecentIndexGaps()
-  readonly failures: ProgramFailures
+  readonly monitor: ProgramMonitor
   readonly warm: WarmPrograms
 
   /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
@@ -111,16 +106,16 @@ export class Executor {
     const { programCacheBytes, storedCacheBytes } = this.#options
     this.warm = new WarmPrograms(new Compiler(programs ?? new ProgramCache(0)), storedCacheBytes, host.workClock)
     const compiler = new Compiler(programs ?? new ProgramCache(programCacheBytes), this.warm)
-    this.failures = new ProgramFailures(host.logFailures, () => this.#nowMs)
+    this.monitor = new ProgramMonitor(host.logFailures, () => this.#nowMs)
     this.#preparation = new Preparation(compiler, this.#backlog.capacity, {
-      failures: this.failures,
+      failures: this.monitor.failures,
       warm: this.warm,
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
     })
     this.#context = {
-      failures: this.failures,
+      monitor: this.monitor,
       options: this.#options,
       stored: new StoredPrograms(compiler, storedCacheBytes),
       logRedacted: (failure) => host.logRedacted?.(failure),
@@ -139,22 +134,12 @@ export class Executor {
       isStorageSlow: () => host.isStorageSlow?.() === true,
       shortage: null,
       keepAlive: () => host.keepAlive?.(),
-      foundGap: (gap) => this.indexGaps.add(gap, this.#nowMs),
-      ran: (program, cost, near) => {
-        this.#loads.add(program, cost)
-        if (near !== undefined) this.heavyPrograms.add(program, near, this.#nowMs)
-      },
     }
   }
 
   /** Statistics of the program cache. */
   get programs(): CacheStats {
     return this.#preparation.programs
-  }
-
-  /** The costs of recently run programs. */
-  get loads(): readonly ProgramLoad[] {
-    return this.#loads.all
   }
 
   /**
@@ -468,7 +453,7 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#backlog.capacity.isUnused) this.#expireWaiting()
     this.#retryAfterDamage()
-    this.failures.flush()
+    this.monitor.failures.flush()
     const leaderState = this.#leaderState
     if (leaderState === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
     this.#budget.resume()

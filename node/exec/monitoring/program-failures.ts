@@ -28,10 +28,12 @@ export function withFailureCount(
   const isByName = kind.type === 'call'
   // A migration exceeds limits on purpose, to find the size of its batches.
   if (!isByName && program.endsWith(`.${MIGRATION_PROGRAM}`)) return respond
+  // The wrapper lives until the batch is chosen, and must not keep the whole execution in memory.
+  const [hasRun, redactedPosition] = [ran !== null, ran?.redactedPosition]
   return (response, encoded) => {
     if (response.type === 'failed' && !ORDINARY_CODES.has(response.code) && !isWrongGuess(kind, response)) {
-      const { code, position = ran?.redactedPosition } = response
-      const isDeployed = isByName && ran !== null && code !== 'unknown_program' && code !== 'not_allowed'
+      const { code, position = redactedPosition } = response
+      const isDeployed = isByName && hasRun && code !== 'unknown_program' && code !== 'not_allowed'
       failures.add({ program, code, file: position?.file, line: position?.line }, isDeployed)
     }
     respond(response, encoded)

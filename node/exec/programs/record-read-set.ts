@@ -30,7 +30,7 @@ export function runRecorded(
   const ran = run(program, recorder, call.parameters, { ...options, onNow: () => recorder.markVolatile() })
   if (ran.result.type === 'failed') return ran
   const readSet = recorder.encode()
-  if (readSet.length > LIMITS.readSetBytesMax) return runWithoutWrites(TOO_MANY_READS)
+  if (readSet.length > LIMITS.readSetBytesMax) return runWithoutWrites(TOO_MANY_READS, ran.report)
   return { ...ran, result: { ...ran.result, readSet } }
 }
 

@@ -3,6 +3,7 @@ import {
   type Program,
   type ProgramView,
   type RunOptions,
+  type RunReport,
   type RunResult,
   type Value,
   valueBytes,
@@ -27,13 +28,14 @@ export interface Execution {
   /** Deleted keys that owned more keys than one transaction can delete. Later transactions finish the cleanup. */
   readonly deferred?: ReadonlySet<string> | undefined
   readonly gaps?: RunResult['gaps']
+  readonly report?: RunReport | undefined
   /** Where the program failed, if that was removed from `result`. */
   readonly redactedPosition?: Position | undefined
 }
 
 /** Wraps a result as an execution that wrote nothing. */
-export function runWithoutWrites(result: Result): Execution {
-  return { result, writes: NO_WRITES, bytes: 0 }
+export function runWithoutWrites(result: Result, report?: RunReport): Execution {
+  return { result, writes: NO_WRITES, bytes: 0, report }
 }
 
 /**
@@ -48,23 +50,25 @@ export function run(
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
 ): Execution {
+  const outcome = program.tryRun(view, parameters, options)
+  const { result: ran, report } = outcome
   try {
-    const ran = program.run(view, parameters, options)
+    if (ran === null) throw outcome.error
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
-    if (ran.status === 'aborted') return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran))
+    if (ran.status === 'aborted') return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran), report)
     const writes = mapValues(ran.writes, encodeWritten)
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
     const revision = writes.size > 0 ? view.revision + 1 : view.revision
     const result = withRunNotes({ type: 'committed', revision, reads, value, complete: true }, ran)
-    return { result, writes, bytes, deferred: ran.deferred, gaps: ran.gaps }
+    return { result, writes, bytes, deferred: ran.deferred, gaps: ran.gaps, report }
   } catch (error) {
     if (error instanceof DamagedRowError && error.isLost)
-      return runWithoutWrites(lostRowFailure(error, options.guard === undefined))
+      return runWithoutWrites(lostRowFailure(error, options.guard === undefined), report)
     // Any other store failure is not a program result, because the program could succeed on another node.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
-    return runWithoutWrites(failureOf(error))
+    return runWithoutWrites(failureOf(error), report)
   }
 }
 

@@ -1,4 +1,5 @@
 import { isOfKind, sessionId } from '../../codec/session-name.ts'
+import { type Attempt, DONE, respondUnrecorded } from '../attempt.ts'
 import type { ExecutionContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
 import { failed, type Request, type Respond } from '../requests.ts'
@@ -22,11 +23,11 @@ import { tryRespondFromRecord } from './retries.ts'
 export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
-export function openUnrecorded({ reads, layers }: LeaderState, respond: Respond): boolean {
+export function openUnrecorded(leaderState: LeaderState, respond: Respond): Attempt {
   // Assign each caller a different session number, because the leader schedules requests round-robin by session. An
   // occasional duplicate number affects fairness but not correctness.
-  reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.newestUnchosen)
-  return true
+  const session = FIRST_UNRECORDED + leaderState.reads.arrived
+  return respondUnrecorded(leaderState, respond, { type: 'opened', session })
 }
 
 /**
@@ -49,7 +50,7 @@ export function tryRespondWithoutRunning(
   // that failure and let the program run. In a client session, we report the session as expired instead, because a
   // rejected request must never succeed on retry.
   if (!isOfKind('client', session)) return false
-  leaderState.reads.add(respond, WRITE_ACCESS_LOST, leaderState.layers.newestUnchosen)
+  respondUnrecorded(leaderState, respond, WRITE_ACCESS_LOST)
   return true
 }
 
@@ -60,11 +61,10 @@ export function outcomeUnrecorded(
   number: number,
   respond: Respond,
   context: ExecutionContext,
-): boolean {
-  const hasNoRecord = isUnrecorded(session)
-  if (!hasNoRecord && tryRespondFromRecord(leaderState, session, number, respond, context)) return true
-  leaderState.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : WRITE_ACCESS_LOST, leaderState.layers.newestUnchosen)
-  return true
+): Attempt {
+  if (isUnrecorded(session)) return respondUnrecorded(leaderState, respond, NEVER_EXECUTED)
+  if (tryRespondFromRecord(leaderState, session, number, respond, context)) return DONE
+  return respondUnrecorded(leaderState, respond, WRITE_ACCESS_LOST)
 }
 
 function isUnrecorded(session: string): boolean {

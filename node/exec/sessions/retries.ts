@@ -1,4 +1,5 @@
 import { reasonOf } from '../../shared/reason.ts'
+import { respondUnrecorded } from '../attempt.ts'
 import type { ExecutionContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
 import type { Layer } from '../pending/layers.ts'
@@ -28,10 +29,10 @@ export function tryRespondFromRecord(
     // The next two cases reject the request based on session state that could be stale or uncommitted. The rejection
     // therefore waits in the read queue until our leadership is confirmed and the state is committed.
     case 'settled':
-      leaderState.reads.add(respond, SETTLED, leaderState.layers.newestUnchosen)
+      respondUnrecorded(leaderState, respond, SETTLED)
       return true
     case 'expired':
-      leaderState.reads.add(respond, EXPIRED, leaderState.layers.newestUnchosen)
+      respondUnrecorded(leaderState, respond, EXPIRED)
       return true
     default:
       return known satisfies never

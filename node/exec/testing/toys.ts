@@ -68,6 +68,13 @@ export function compileToy(text: string): Program {
       if (given.size > names.size) throw new LanguageError('unknown_parameter', 'one is too many')
     },
     run: (view, parameters, options = {}) => runToy(statements, view, parameters, options),
+    tryRun(...args) {
+      try {
+        return { result: this.run(...args), report: undefined }
+      } catch (error) {
+        return { result: null, error, report: undefined }
+      }
+    },
   }
 }
 

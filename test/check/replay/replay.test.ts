@@ -322,6 +322,9 @@ const ABORTING: Programs = {
       checkNames: (given) => program.checkNames(given),
       checkArguments: (given) => program.checkArguments(given),
       run: (view, given) => ({ ...program.run(view, given), status: 'aborted', writes: new Map() }),
+      tryRun(view, given) {
+        return { result: this.run(view, given), report: undefined }
+      },
     }
   },
 }
