@@ -31,10 +31,10 @@ const MAY_IMPORT = {
   'node/access': ['proto', ...VALUES],
   'node/store': [...NODE_BASICS, 'node/access', 'node/core/{assert,invariants}.ts'],
   'node/history': [...NODE_BASICS, 'lang/runtime/guard.ts', 'node/store/index.ts'],
-  'node/watch': ['proto', 'node/shared', 'node/{history,store}/index.ts'],
+  'node/watch': ['proto', 'node/shared', 'node/core/assert.ts', 'node/{history,store}/index.ts'],
   'node/distance': [...NODE_BASICS, 'node/{exec,peer}/index.ts'],
   // Only the executor, the parser and the engine on PostgreSQL run programs. Only the engine runs the core.
-  'node/exec': [...NODE_BASICS, 'lang', 'node/access', 'node/{history,store}/index.ts'],
+  'node/exec': [...NODE_BASICS, 'lang', 'node/access', 'node/core/assert.ts', 'node/{history,store}/index.ts'],
   'node/released': [...NODE_BASICS, 'lang/module/names.ts', 'node/exec/requests.ts'],
   'node/parser': ['lang', 'node/shared'],
   'node/postgres': [

@@ -1,6 +1,7 @@
 import type { Guard } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
+import { assert } from '../core/assert.ts'
 import { DamagedRowError } from '../store/index.ts'
 import { checkNotRestoring } from './admin/restore.ts'
 import { authorizeCaller } from './admission/access.ts'
@@ -216,7 +217,7 @@ function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: Ex
   let { bytes } = ran
   for (const owner of ran.deferred) {
     const entry = layers.get(owner)
-    if (entry === undefined) throw new Error(`the deferred owner ${JSON.stringify(owner)} does not exist`)
+    assert(entry !== undefined, 'a deferred owner exists', { owner })
     writes.set(owner, markedForDeletion(entry))
     bytes += entryBytes(owner, entry.value)
     // Stop early: the transaction no longer fits into a decree, so it will be rejected anyway.

@@ -1,4 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
+import { assert } from '../core/assert.ts'
 import { withAttributes } from '../store/index.ts'
 import { mayTrackCreation } from './admission/features.ts'
 import { type Attempt, DONE, FULL, respondUnrecorded } from './attempt.ts'
@@ -41,9 +42,11 @@ export function record(
     bytes = sessionOverhead + resultBytes(ending.kept)
   }
   const { result, writes, whole, kept } = ending
+  const revision = writes.size > 0 ? building.revision + 1 : building.revision
+  const reported = result.type === 'committed' ? result.revision : null
+  assert(writes.size === 0 || reported === revision, 'writes commit at the reported revision', { reported, revision })
   // Nothing below throws, so the batch never contains a partial transaction.
-  if (writes.size > 0) building.revision += 1
-  const { revision } = building
+  building.revision = revision
   const storesCreation = writes.size > 0 && mayTrackCreation(leaderState.layers.view, context.memberBelow)
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
     leaderState.layers.put(

@@ -1,3 +1,4 @@
+import { assert } from '../core/assert.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchOptions } from './options.ts'
@@ -37,6 +38,12 @@ export class RecentChanges {
 
   /** Appends the decree for the next slot. Call `evict` afterwards. */
   add(decree: DecreeChanges): void {
+    const [{ slot, before }, latest] = [decree, { slot: this.slot, revision: this.revision }]
+    assert(slot === latest.slot + 1 && before === latest.revision, 'watches see each slot once', {
+      slot,
+      before,
+      latest,
+    })
     this.#decrees.push(decree)
     this.slot += 1
     this.revision = decree.revision
@@ -49,7 +56,7 @@ export class RecentChanges {
   /** Returns the decree in `slot`. The slot must be greater than `this.from` and at most `this.slot`. */
   at(slot: number): DecreeChanges {
     const decree = this.#decrees[this.#decrees.length - 1 - (this.slot - slot)]
-    if (decree === undefined) throw new Error(`slot ${slot} is not in memory`)
+    assert(decree !== undefined, 'a watch reads only retained slots', { slot, latest: this.slot })
     return decree
   }
 

@@ -2,6 +2,7 @@ import { type CacheStats, type ParseOutcome, ProgramCache } from '../../../lang/
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import { TimeBudget } from '../../../proto/util/time-budget.ts'
 import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../../codec/modules.ts'
+import { assert } from '../../core/assert.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
 import { type AdminRequest, administer } from '../admin/administer.ts'
 import { LOST_TOKENS, latestTokens } from '../admission/access.ts'
@@ -379,9 +380,9 @@ export class Executor {
     const leaderState = this.#leaderState
     if (leaderState === null) return
     const { flight } = leaderState.layers
-    if (flight === null || (flight.slot ?? slot) !== slot) {
-      throw new Error(`slot ${slot} was proposed while the batch in flight has slot ${flight?.slot ?? 'none'}`)
-    }
+    const values = { slot, inFlight: flight?.slot, chosen: leaderState.chosenSlot }
+    assert(flight !== null && (flight.slot ?? slot) === slot, 'the proposal is the sealed batch', values)
+    assert(slot > leaderState.chosenSlot, 'a proposal follows the chosen slots', values)
     flight.slot = slot
   }
 
@@ -393,7 +394,7 @@ export class Executor {
     const leaderState = this.#leaderState
     if (leaderState === null || slot <= leaderState.chosenSlot) return
     const { flight } = leaderState.layers
-    if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
+    assert(flight?.slot === slot, 'the chosen slot is the one in flight', { slot, inFlight: flight?.slot })
     // If the term is not established yet, our only proposal is the decree inherited from an earlier leader. Now that it
     // is chosen, we can start responding to clients.
     if (!leaderState.established) return this.established()

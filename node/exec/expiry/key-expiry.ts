@@ -1,5 +1,6 @@
 import { orLost, type Value, valueBytes } from '../../../lang/index.ts'
 import type { TimeBudget } from '../../../proto/util/time-budget.ts'
+import { assert } from '../../core/assert.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
 import { IndexWrites } from '../indexes/index-writes.ts'
 import type { ExecutorOptions } from '../options.ts'
@@ -196,7 +197,7 @@ function deleteWithOwned(
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers
   const entry = layers.get(owner)
-  if (entry === undefined) throw new Error(`the expiring owner ${JSON.stringify(owner)} does not exist`)
+  assert(entry !== undefined, 'an expiring owner exists', { owner })
   const bytes = entryBytes(owner, entry.value)
   if (building.bytes + bytes > batchBytesMax) return false
   layers.put(owner, { ...markedForDeletion(entry), revision })

@@ -1,6 +1,7 @@
 import { compareKeys, type Guard, LOST, orLost, type ProgramView, type ScanRange } from '../../../lang/index.ts'
 import { CATALOG_KEY, Catalog, isIndexEntry } from '../../../lang/indexes/catalog.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../../lang/keys.ts'
+import { assert } from '../../core/assert.ts'
 import { Gaps, scanLive } from '../../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { FIRST_USER_KEY, isInternalKey, SortedKeys } from '../../shared/sorted-keys.ts'
@@ -52,6 +53,8 @@ export class Layer implements Patch {
   readsBefore = 0
   revision: number
   timeMs: number
+  /** The revision and the time of the state that the batch builds on. */
+  readonly base: { readonly revision: number; readonly timeMs: number }
   readonly sessions: Map<string, LayerSession>
   /**
    * Whether any client has a watch open. Watches must see every write, so we save overwritten entries in `replaced`.
@@ -85,6 +88,7 @@ export class Layer implements Patch {
   constructor(revision: number, timeMs: number) {
     this.revision = revision
     this.timeMs = timeMs
+    this.base = { revision, timeMs }
     this.sessions = new Map()
   }
 
@@ -189,7 +193,7 @@ export class Layers implements ProgramView {
   readonly view: ReadView
   readonly metadata: MetadataCache
   readonly #markedOwners = new Set<string>()
-  #chosen: Layer[] = []
+  readonly #chosen: Layer[] = []
   #flight: Layer | null
   #building: Layer
   #applied = 0
@@ -428,9 +432,10 @@ export class Layers implements ProgramView {
 
   /** Seals the layer being built, makes it the in-flight layer, and starts a new layer on top of it. */
   seal(): Layer {
-    if (this.#flight !== null) throw new Error(`sealed a batch while slot ${this.#flight.slot} is in flight`)
-    this.#fromTop = null
+    assert(this.#flight === null, 'only one batch is in flight', { slot: this.#flight?.slot })
     const sealed = this.#building
+    assertSealable(sealed)
+    this.#fromTop = null
     this.#flight = sealed
     this.#building = new Layer(sealed.revision, sealed.timeMs)
     this.#building.isWatched = this.#isWatched
@@ -441,11 +446,14 @@ export class Layers implements ProgramView {
   choose(): Layer | null {
     const layer = this.#flight
     if (layer === null) return null
-    if (layer.slot === null) throw new Error('a batch was chosen before it had a slot')
+    const { slot, revision } = layer
+    assert(slot !== null, 'a batch is proposed before it is chosen', { revision })
+    const next = this.#building.base.revision
+    assert(revision === next, 'the next batch builds on the chosen one', { slot, revision, next })
     this.#fromTop = null
     layer.chosen = true
     this.#flight = null
-    if (layer.slot > this.#applied) this.#chosen.push(layer)
+    if (slot > this.#applied) this.#chosen.push(layer)
     return layer
   }
 
@@ -454,6 +462,19 @@ export class Layers implements ProgramView {
     if (applied <= this.#applied) return
     this.#applied = applied
     this.#fromTop = null
-    if (this.#chosen.length > 0) this.#chosen = this.#chosen.filter(({ slot }) => slot !== null && slot > applied)
+    while (this.#chosen[0] !== undefined && (this.#chosen[0].slot ?? 0) <= applied) {
+      const [{ slot, revision }, stored] = [this.#chosen[0], this.view.revision]
+      assert(revision <= stored, 'the store contains a batch before its layer is dropped', { slot, revision, stored })
+      this.#chosen.shift()
+    }
   }
+}
+
+function assertSealable({ base, revision, timeMs, count, entries, responses }: Layer): void {
+  const values = { base, revision, timeMs, count, entries: entries.size, responses: responses.length }
+  assert(revision >= base.revision && timeMs >= base.timeMs, 'revisions and times never decrease', values)
+  // Watches would skip the writes.
+  assert(entries.size === 0 || revision > base.revision, 'a batch with writes has a new revision', values)
+  // Reads would not wait for the batch. See `newestUnchosen`.
+  assert(count > 0 || entries.size + responses.length === 0, 'a batch counts its transactions', values)
 }
