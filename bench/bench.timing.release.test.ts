@@ -157,16 +157,6 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(status).toBe(isBad ? 1 : 0)
   })
 
-  test('loads a large store, restarts it and reads it back', async () => {
-    const args = [...SHORT, '--keys', '3000', '--load-minutes', '1', '--callers', '4', '--data-dir', data]
-    const { status, out } = await start(args).ended
-    expect(status).toBe(0)
-    expect(out).toMatch(/^keys +3000$/m)
-    expect(out).toMatch(/^restart of all nodes until a leader is elected, s +\d+\.\d\d$/m)
-    expect(out).toMatch(/^decree +rmw +4 /m)
-    expect(readdirSync(data)).toEqual([])
-  })
-
   test('runs jobs through a queue', async () => {
     const { status, out } = await start(['--queue', '500', '--callers', '8', '--data-dir', data]).ended
     expect(out).toMatch(/^ *500 +\d+ +\d+\.\d\d /m)
@@ -237,7 +227,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--compare', 'redis', '--keys', '100'], /^With --compare, --keys must be at least twice the callers: 512\.$/],
     [['--soak', '10'], /use a time such as 90s or 10m/],
     [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak cannot be used together\.$/],
-    [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes cannot be used together\.$/],
+    [['--soak', '9s', '--queue', '10'], /^--soak and --queue cannot be used together\.$/],
     [['--watchers', '5'], /^--watchers can only be used with watch\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
     [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
@@ -248,7 +238,6 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['watch', '--overload'], /^watch and --overload cannot be used together\.$/],
     [['--overload', '--soak', '9s'], /^--soak and --overload cannot be used together\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
-    [['transfer', '--load-minutes', '1'], /^--load-minutes cannot be used with transfer\.$/],
     [['--against', '/absent.json'], /'--against <file>' argument '.*' is invalid\. it cannot be used: ENOENT/],
   ])('rejects %j with a one-line error', async (args, message) => {
     const { status, out, err } = await start(args).ended
@@ -269,7 +258,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       '--overload',
       '--against',
       '--queue',
-      '--load-minutes',
+      '-- outages',
       '--output',
     ]) {
       expect(out).toContain(option)

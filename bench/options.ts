@@ -44,7 +44,7 @@ const PEERS = [
 export type Peer = (typeof PEERS)[number]
 
 /** Command-line flags that each select a special benchmark instead of the default one. */
-const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'loadMinutes'] as const
+const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots'] as const
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
@@ -82,7 +82,6 @@ interface CommandLineOptions extends Partial<ApplicationOptions> {
   readonly oneShots?: number
   readonly watchers?: number
   readonly watchConnections?: number
-  readonly loadMinutes?: number
   /** The baseline to compare against: the CPU time per transaction from an earlier run. */
   readonly against?: readonly Cost[]
   /** The parent directory of the servers' data. */
@@ -155,7 +154,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .description(
       'Measures a fresh cluster of three server processes on this machine. Each caller runs programs sequentially\n' +
         'through the client library, with durable writes. Every response is verified, and so is every key at the end.\n' +
-        '`npm run bench -- lang` measures the language alone;\n' +
+        '`npm run bench -- lang`, `editor` and `dev` measure the language, the language server and the command dev;\n' +
         '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
         '`npm run bench -- live` measures the cost of as many live queries as --keys, and with --checkout, of having none;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +
@@ -164,7 +163,14 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
         '`npm run bench -- applications` runs transfers, a workload derived from TPC-C, and pages of records, compared with PostgreSQL;\n' +
         '`npm run bench -- scale-out` compares one and eight applications on CockroachDB;\n' +
-        '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
+        '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.\n' +
+        'These benchmarks have their own options:\n' +
+        '`npm run bench -- builds CHECKOUT…` compares the CPU time of built checkouts;\n' +
+        '`npm run bench -- kubernetes` runs kube-apiserver on Decree and on etcd;\n' +
+        '`npm run bench -- large-store` measures joins, backups, restores and a ledger with millions of keys;\n' +
+        '`npm run bench -- maintenance` measures the cost of a continuous backup and of the audit log;\n' +
+        '`npm run bench -- outages` measures how long calls wait while nodes fail or restart;\n' +
+        '`npm run bench -- regions` simulates the latencies between three regions.',
     )
     .argument(
       '[workloads...]',
@@ -196,11 +202,6 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .option(
       '--overload',
       'run 20 times as many callers as at the peak; fails if throughput drops, a call has an unknown outcome or a lock is lost',
-    )
-    .option(
-      '--load-minutes <minutes>',
-      'load as many of --keys as possible in this time, then restart the nodes and measure',
-      number(0.01, 600),
     )
     .option(
       '--queue <jobs>',
@@ -308,8 +309,6 @@ function findOptionConflict(
   }
   if (!hasRounds && against !== undefined) return `--against and ${formatMode(mode)} cannot be used together.`
   if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${formatMode(mode)} takes one workload.`
-  const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
-  if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes cannot be used with ${special}.`
   const least = 2 * Math.max(...callers)
   if (mode !== 'idle' && compare.length > 0 && keys < least)
     return `With --compare, --keys must be at least twice the callers: ${least}.`

@@ -11,7 +11,7 @@ it('a small ledger is backed up, repaired and restored under load', { timeout: L
   const place = mkdtempSync(join(tmpdir(), 'decree-drill-'))
   onTestFinished(() => rmSync(place, { recursive: true }))
   const options = '--keys 150000 --rate 200 --quiet-seconds 2 --absence-seconds 20 --client-mebibytes 320'.split(' ')
-  const script = join(projectRoot(), 'dist/bench/large-store/main.js')
+  const script = join(projectRoot(), 'dist/bench/large-store/run.js')
   const { status, stdout, stderr } = await run(script, ['drill', join(place, 'ledger'), ...options], {
     msMax: LIMIT_MS,
   })

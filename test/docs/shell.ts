@@ -25,8 +25,8 @@ const RUN_ELSEWHERE = [
   /^npx vitest run\b/,
   /^npm run spec\b/,
   /^npm run (chaos|damage)\b/,
-  // Skipped because the exit status of a rolling restart benchmark depends on timing.
-  /^npm run perseus -- --rolling\b/,
+  // These benchmarks take minutes, or their exit status depends on timing. Each has a test in bench/.
+  /^npm run bench -- (outages|regions|large-store|builds)\b/,
   // Skipped because the exit status of `doctor` depends on the health of the test machine.
   /^npm run client .*\bdoctor\b/,
   // `top` runs until it is interrupted. client/cli/top/top.merge.test.ts covers it.
@@ -41,7 +41,7 @@ const RUN_ELSEWHERE = [
   // Skipped because these commands need certificates. test/cluster/tls.timing.release.test.ts covers TLS.
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
-  ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
+  ...(IS_SHORT ? [/^npm run bench\b/] : []),
   // Skip the simulator and the explorer in the short version of this test. The release check runs both separately, and
   // test/sim/sim.release.test.ts covers trace output.
   ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),

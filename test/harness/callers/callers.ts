@@ -53,12 +53,9 @@ export class Callers {
     this.#workers = Array.from({ length: processes }, () => new Worker(died))
   }
 
-  /**
-   * Writes the initial value of each key whose index is below `to`, stopping after `msMax` ms. Returns the number of
-   * consecutive keys written, counting from key 0.
-   */
-  async fill(to: number = this.#keys.count, msMax = Number.POSITIVE_INFINITY): Promise<number> {
-    return Math.min(...(await Promise.all(this.#workers.map((worker) => worker.call('fill', to, msMax)))))
+  /** Writes the initial value of each key. */
+  async fill(): Promise<void> {
+    await Promise.all(this.#workers.map((worker) => worker.call('fill', this.#keys.count)))
   }
 
   async start(task: Task): Promise<void> {
@@ -90,7 +87,8 @@ export class Callers {
   }
 
   /** Reads back the keys whose index is below `to`. Throws an Error if an acknowledged write is missing. */
-  async verify(to: number = this.#keys.count): Promise<void> {
+  async verify(): Promise<void> {
+    const to = this.#keys.count
     const bounds = this.#workers.map((_, n) => Math.floor((to * n) / this.#workers.length))
     const numbers = await Promise.all(
       this.#workers.map((worker, n) => worker.call('readBack', bounds[n] ?? 0, bounds[n + 1] ?? to)),

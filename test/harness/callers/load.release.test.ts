@@ -76,7 +76,7 @@ class MemoryDriver implements Driver {
 /** Runs callers until they have made `calls` calls. Checks the ledger and returns it. */
 async function run(memory: MemoryDriver, task: Partial<Task>, calls = 500): Promise<Ledger> {
   const load = new Load(memory, KEYS, { index: 0, of: 1 })
-  await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
+  await load.fill(KEYS.count)
   load.start({ workload: 'rmw', callers: 8, ...task })
   while (memory.calls < calls) await new Promise(setImmediate)
   const { operations, unknownWrites } = await load.stop()
@@ -157,7 +157,7 @@ describe('callers', () => {
   test('do not exceed the requested rate', async () => {
     const memory = new MemoryDriver()
     const load = new Load(memory, KEYS, { index: 0, of: 1 })
-    await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
+    await load.fill(KEYS.count)
     const startedMs = performance.now()
     load.start({ workload: 'put', callers: 4, rate: 200 })
     while (memory.calls < 40) await new Promise(setImmediate)
@@ -166,14 +166,12 @@ describe('callers', () => {
     await load.stop()
   })
 
-  test('split the initial load between processes without gaps, and stop loading at the deadline', async () => {
+  test('split the initial load between processes without gaps', async () => {
     const [first, second] = [new MemoryDriver(), new MemoryDriver()]
     const shares = [first, second].map((memory, index) => new Load(memory, KEYS, { index, of: 2 }))
-    const ends = await Promise.all(shares.map((load) => load.fill(KEYS.count, Number.POSITIVE_INFINITY)))
-    expect(ends).toEqual([KEYS.count, KEYS.count])
+    await Promise.all(shares.map((load) => load.fill(KEYS.count)))
     expect([...first.values.keys(), ...second.values.keys()].sort((a, b) => a - b)).toEqual(
       Array.from({ length: KEYS.count }, (_, n) => n),
     )
-    expect(await new Load(new MemoryDriver(), KEYS, { index: 1, of: 2 }).fill(KEYS.count, 0)).toBe(100)
   })
 })

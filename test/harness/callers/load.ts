@@ -111,24 +111,17 @@ export class Load {
     this.#processIndex = place
   }
 
-  /**
-   * Writes initial values to the keys assigned to this process. Stops at key index `to` (exclusive), or when `msMax`
-   * has elapsed. Returns the index at which it stopped.
-   */
-  async fill(to: number, msMax: number): Promise<number> {
-    const deadlineMs = performance.now() + msMax
+  /** Writes initial values to the keys below index `to` that are assigned to this process. */
+  async fill(to: number): Promise<void> {
     const { index, of } = this.#processIndex
     let next = index * KEYS_PER_BATCH
     await closedLoop(BATCH_CONCURRENCY, async () => {
-      // Check the deadline before advancing `next`. Otherwise the return value would count a batch that was never
-      // written.
-      if (next >= to || performance.now() >= deadlineMs) return false
+      if (next >= to) return false
       const first = next
       next += of * KEYS_PER_BATCH
       await this.#driver.fill(first, Math.min(first + KEYS_PER_BATCH, to))
       return true
     })
-    return Math.min(next, to)
   }
 
   /** Acquires a lock for this process. */

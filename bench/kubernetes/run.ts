@@ -45,7 +45,7 @@ async function main({ run, output, logs }: Job): Promise<number> {
   }
   try {
     const { problems, ...outcome } = await unlessStopped(stop, run(start, stop))
-    const command = `Command: \`npm run kubernetes -- ${args.join(' ')}\``
+    const command = `Command: \`npm run bench -- kubernetes ${args.join(' ')}\``
     const facts = [command, `Machine: ${machineLine()}`, `Kubernetes: ${version}`, ...outcome.facts]
     const page = { ...outcome, facts, notes: [...outcome.notes, ...problems.map((problem) => `**${problem}**`)] }
     process.stdout.write(`${asText(page)}\n`)
@@ -70,7 +70,7 @@ function reportProgress(line: string): void {
 /** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseJob(): Promise<Job> {
   let job: Job | undefined
-  const program = new Command('npm run kubernetes --').description(
+  const program = new Command('npm run bench -- kubernetes').description(
     'Runs kube-apiserver on loopback addresses. The executables come from the directory KUBERNETES_BIN or from PATH. Otherwise micromamba installs them.',
   )
   program

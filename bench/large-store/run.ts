@@ -23,7 +23,7 @@ interface Options extends TrialOptions {
 }
 
 const [names, count, seconds] = [Object.keys(PHASES), wholeNumber(1, 1e8), number(0, 3_600)]
-const command = new Command('npm run large-store --')
+const command = new Command('npm run bench -- large-store')
   .option('--systems <list>', 'decree, etcd, or the path of another built checkout', listOf(String), ['decree', 'etcd'])
   .option('--phases <list>', 'what to measure', listOf(oneOf(names)), names)
   .option('--keys <number>', 'keys in the store', count, 1_000_000)

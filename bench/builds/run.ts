@@ -21,7 +21,7 @@ import { type Period, WORKLOADS, type WorkloadName } from './workloads.ts'
 const TURN_MS = 317
 const NAMES = Object.keys(WORKLOADS) as WorkloadName[]
 
-const command = new Command('node scripts/launch.mjs bench/builds/main')
+const command = new Command('npm run bench -- builds')
   .argument('<builds...>', 'CHECKOUT, or CHECKOUT,NODE to run its servers with another Node.js')
   .option('--workloads <list>', 'the workloads to run', listOf(oneOf(NAMES)), NAMES)
   .option('--nodes <number>', 'servers of each build', wholeNumber(1, 7), 3)

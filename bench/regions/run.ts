@@ -81,7 +81,7 @@ async function experiment(network: Network, nodes: Nodes): Promise<void> {
     process.stderr.write(`leader ${place}: ${options.warmUp} s of warm-up, ${options.seconds} s measured ...\n`)
     runs.push(await run(network, nodes, distances.ownMs, placement))
   }
-  const page = pageOf(['npm run wan --', ...args].join(' '), distances, runs)
+  const page = pageOf(['npm run bench -- regions', ...args].join(' '), distances, runs)
   process.stdout.write(`${asText(page)}\n`)
   if (options.output !== undefined) writeFileSync(`${options.output}.md`, asMarkdown(page))
 }
@@ -141,7 +141,7 @@ async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
 
 /** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
-  const command = new Command('npm run wan --')
+  const command = new Command('npm run bench -- regions')
     .description(
       'Simulates the three regions of the CASPaxos paper, with a server and a caller in each, and measures how long an increment\n' +
         'takes in each region. An increment is one program, and each caller uses a separate key.',

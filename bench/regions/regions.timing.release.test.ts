@@ -4,15 +4,15 @@ import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 
-const WAN = fileURLToPath(new URL('../../dist/bench/regions/main.js', import.meta.url))
+const REGIONS = fileURLToPath(new URL('../../dist/bench/regions/run.js', import.meta.url))
 
 async function wan(args: readonly string[]) {
-  const child = spawn(process.execPath, [WAN, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(process.execPath, [REGIONS, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const [[status], out, err] = await Promise.all([once(child, 'exit'), readAll(child.stdout), readAll(child.stderr)])
   return { status, out, err }
 }
 
-describe('npm run wan', { timeout: 120_000 }, () => {
+describe('npm run bench -- regions', { timeout: 120_000 }, () => {
   test('places the leader in the requested region, and measures higher latency from more distant regions', async () => {
     // Run the callers one at a time. Otherwise their writes would queue behind each other, with unpredictable delays.
     const options = ['--direct', '--alone', '--warm-up', '1', '--seconds', '3']

@@ -1,6 +1,6 @@
 // Measures continuous backups and the audit log.
 //
-// Usage: npm run maintenance -- [backup] [audit]
+// Usage: npm run bench -- maintenance [backup] [audit]
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'

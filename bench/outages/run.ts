@@ -77,11 +77,11 @@ async function main(): Promise<number> {
   const trials = tries * faults.length * roles.length * 2 * calls.length * (compare === undefined ? 1 : 2)
   return runInNetwork(options, NODES, args, START_MS_MAX + trials * TRIAL_MS_MAX, () => {
     const stop = stopSignal({ endsWithInput: options.inside !== undefined })
-    return options.rolling === undefined ? perseus(stop) : rolling(stop, options.rolling)
+    return options.rolling === undefined ? injectFaults(stop) : rolling(stop, options.rolling)
   })
 }
 
-async function perseus(stop: AbortSignal): Promise<number> {
+async function injectFaults(stop: AbortSignal): Promise<number> {
   const passes: Pass[] = []
   const notes: string[] = []
   const wantsDisks = options.faults.includes('disk') && process.getuid?.() === 0
@@ -150,7 +150,7 @@ function reportHeader(network: string): readonly string[] {
   // Omit `--inside` from the reported command. The user did not type it: this script adds the option when it reruns
   // itself inside network namespaces.
   const at = args.indexOf('--inside')
-  const command = ['npm run perseus --', ...(at < 0 ? args : args.toSpliced(at, 2))].join(' ')
+  const command = ['npm run bench -- outages', ...(at < 0 ? args : args.toSpliced(at, 2))].join(' ')
   return [`Machine: ${machineLine()}`, `Network: ${network}`, `Command: \`${command}\``]
 }
 
@@ -223,7 +223,7 @@ function reportProgress(line: string): void {
 
 /** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
-  const command = new Command('npm run perseus --')
+  const command = new Command('npm run bench -- outages')
     .description(
       'Injects every kind of fault into each of three server processes in turn, and repairs it, while callers\n' +
         'increment counters in closed loops: one pinned to each node, and one that uses all nodes. Reports how long they waited.',

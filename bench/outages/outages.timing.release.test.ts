@@ -7,21 +7,21 @@ import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 
-const PERSEUS = fileURLToPath(new URL('../../dist/bench/outages/main.js', import.meta.url))
+const OUTAGES = fileURLToPath(new URL('../../dist/bench/outages/run.js', import.meta.url))
 
 let directory = ''
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'decree-perseus-test-'))
+  directory = mkdtempSync(join(tmpdir(), 'decree-outages-test-'))
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-async function perseus(args: readonly string[]) {
-  const child = spawn(process.execPath, [PERSEUS, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+async function outages(args: readonly string[]) {
+  const child = spawn(process.execPath, [OUTAGES, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const [[status], out, err] = await Promise.all([once(child, 'exit'), readAll(child.stdout), readAll(child.stderr)])
   return { status, out, err }
 }
 
-describe('npm run perseus', { timeout: 300_000 }, () => {
+describe('npm run bench -- outages', { timeout: 300_000 }, () => {
   test('injects and repairs leader faults, and reports how long callers waited', async () => {
     const output = join(directory, 'report')
     const wanted = [
@@ -36,7 +36,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
       '--calls',
       'one',
     ]
-    const { status, out } = await perseus([...wanted, '--output', output])
+    const { status, out } = await outages([...wanted, '--output', output])
     expect(status).toBe(0)
     expect(out).toMatch(/^kill -9 +the leader +1( +\d+){6}$/m)
     expect(out).toMatch(/^isolated from its peers +the leader +lost +1( +\d+){4} +500 +\d of 1/m)
@@ -47,7 +47,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
   })
 
   test('grows and shrinks a cluster and replaces its original nodes without a failed call', async () => {
-    const { out } = await perseus(['--members'])
+    const { out } = await outages(['--members'])
     expect(out).toContain('The checkers found no violation.')
     expect(out).toMatch(/^node \d, the leader, is removed /m)
     expect(out).toMatch(/^Failed calls: 0 of \d{4}/m)
@@ -60,7 +60,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
     [['--faults', 'flood'], /choose from nothing, kill, isolation, cut, stop, disk\./],
     [['--compare', 'redis'], /Allowed choices are etcd\./],
   ])('rejects %j with a one-line error', async (args, message) => {
-    const { status, out, err } = await perseus(args)
+    const { status, out, err } = await outages(args)
     expect({ status, out }).toEqual({ status: 2, out: '' })
     expect(err.trim()).toMatch(message)
     expect(err.trim()).not.toContain('\n')
