@@ -189,6 +189,7 @@ module.exports = {
     // Cycles through `import type` count too, except in test/: the parts of a simulation refer to the world that owns them.
     forbid('no-cycles', { pathNot: '^test/' }, { circular: true }),
     forbid('no-cycles', { path: '^test/' }, { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } }),
+    forbid('no-harness-in-support', { path: '^test/support/' }, { path: '^(test/harness|bench)/' }),
     forbid('no-unresolved-imports', {}, { couldNotResolve: true }),
     forbid('no-test-code-in-product', { path: PRODUCT, pathNot: TESTS }, { path: TESTS }),
     forbid(

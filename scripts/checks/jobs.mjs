@@ -26,7 +26,7 @@ export const MERGE_JOBS = Object.entries({
  */
 const ON_NEWEST_NODE = `npm exec --yes --package="node-linux-${process.arch}@$(sed -n 's/^ARG NODE=//p' Dockerfile)" --call "
   unset npm_config_call npm_config_package npm_config_yes; node --version && npx vitest run --mode long $(
-  echo node/{connections,metrics,parser,peer,runtime,server,store,tls}/ client/ proto/ test/{quick,integration,package}/)"`
+  echo node/{connections,metrics,parser,peer,runtime,server,store,tls}/ client/ proto/ test/{integration,package}/ test/cluster/leader-killed)"`
 
 const TOOL_JOBS = Object.entries({
   'sim: three nodes (1)': 'npm run sim -- --seeds 150 --from $TEST_SEED',

@@ -14,7 +14,8 @@ export function testFiles() {
 /** @param {string} file */
 export function tierOf(file) {
   if (file.endsWith('.release.test.ts')) return 'release'
-  return file.endsWith('.merge.test.ts') || /^(bench|test(?!\/(quick|conformance)\/))\//.test(file) ? 'merge' : 'quick'
+  if (file.endsWith('.quick.test.ts')) return 'quick'
+  return file.endsWith('.merge.test.ts') || /^(bench|test)\//.test(file) ? 'merge' : 'quick'
 }
 
 /** @param {string} file */

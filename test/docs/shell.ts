@@ -146,8 +146,8 @@ async function checkOptions(command: string): Promise<void> {
   const options = given.split(' ').filter((word) => word.startsWith('--'))
   if (options.length === 0) return
   const program = withCompiledScripts(`npm run ${script}`)
-  // The `token` subcommands list their options in separate help texts.
-  const words = /\btoken \w+/.exec(given)?.[0]
+  // The subcommands of `token` and `bench` list their options in separate help texts.
+  const words = (script === 'bench' ? /^\w[\w-]*/ : /\btoken \w+/).exec(given)?.[0]
   const known = (await helpOf(program)) + (words === undefined ? '' : await helpOf(`${program} ${words}`))
   for (const option of options) expect(known, command).toContain(option)
 }

@@ -31,10 +31,10 @@ afterEach(() => {
 
 it.each([
   ['node/a.test.ts', 'quick'],
-  ['test/quick/a.test.ts', 'quick'],
+  ['test/cluster/a.quick.test.ts', 'quick'],
   ['node/a.merge.test.ts', 'merge'],
   ['test/cluster/a.timing.test.ts', 'merge'],
-  ['test/quick/a.release.test.ts', 'release'],
+  ['test/cluster/a.release.test.ts', 'release'],
 ])('%s is in the tier %s', (file, tier) => expect(tierOf(file)).toBe(tier))
 
 it('the release check names every test file once', () => {
@@ -60,8 +60,13 @@ it.each([
 })
 
 it('a changed test selects only its own job', () => {
-  const files = ['test/sim/sim.release.test.ts', 'test/quick/checks.test.ts', 'node/deleted.test.ts', 'CHANGELOG.md']
-  expect(affectedJobs(jobs, files)).toMatchObject([{ name: files[0] }, { name: 'quick: long forms' }])
+  const files = [
+    'test/sim/sim.release.test.ts',
+    'test/tooling/checks.quick.test.ts',
+    'node/deleted.test.ts',
+    'CHANGELOG.md',
+  ]
+  expect(affectedJobs(jobs, files)).toMatchObject([{ name: files[0] }, { name: 'tooling: long forms' }])
 })
 
 it('the changed files include moved and uncommitted ones, but not the later changes of the base', () => {

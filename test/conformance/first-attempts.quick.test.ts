@@ -13,7 +13,7 @@ const RECORDED = readFileSync(FILE, 'utf8')
 const LESSONS = parseLessons(RECORDED, 'first-attempts.txt')
 
 /**
- * After changing the wording of a diagnostic, run `npx vitest run test/conformance/first-attempts.test.ts -u` and
+ * After changing the wording of a diagnostic, run `npx vitest run test/conformance/first-attempts.quick.test.ts -u` and
  * review the diff.
  */
 describe('first attempts based on habits from other languages', () => {

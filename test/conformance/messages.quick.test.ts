@@ -12,7 +12,7 @@ const FILE = new URL('./messages.txt', import.meta.url)
 const RECORDED = readFileSync(FILE, 'utf8')
 const MISTAKES = parseMistakes(RECORDED)
 
-/** After changing a message, run `npx vitest run test/conformance/messages.test.ts -u` and review the diff. */
+/** After changing a message, run `npx vitest run test/conformance/messages.quick.test.ts -u` and review the diff. */
 describe('error messages for incorrect programs', () => {
   it('match the recorded output', async () => {
     await expect(record(RECORDED, formatError)).toMatchFileSnapshot(fileURLToPath(FILE))
