@@ -23,13 +23,12 @@ export type { Member, MemberList } from './admin/member-list.ts'
 export type { ChangeMembersOptions, MembersChange } from './admin/members.ts'
 export type { MigrateOptions, Migration } from './admin/migration/migrate.ts'
 export type { UnreadableWrite } from './admin/migration/readability.ts'
+export type { Deployment, DeployOptions } from './admin/modules/deploy.ts'
 export type { IndexOptions, IndexProgress, IndexVerification, StoredIndex } from './admin/modules/indexes.ts'
 export type {
   AdminModules,
   DeployedModule,
   DeployedProgram,
-  Deployment,
-  DeployOptions,
   ModuleSummary,
   RemoveModuleOptions,
 } from './admin/modules/modules.ts'

@@ -9,6 +9,7 @@ import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { fieldOf, opened, type Value } from '../../../lang/value.ts'
 import { isList } from '../../../lang/values.ts'
 import { countText } from '../words.ts'
+import type { IndexOptions } from './indexes.ts'
 
 /** The records that an index or its sum leaves out for one reason. Each record counts toward its first reason only. */
 export interface Omission {
@@ -143,4 +144,13 @@ export function describeOmission({ index, from, field, reason, omitted, records,
   return escapeInvisible(
     `${subject} leaves out ${share}, because ${abbreviate(field)} ${REASONS[reason]}, as in ${quoted(example)}`,
   )
+}
+
+/** Adds the number of records that `counter` has seen to each report of progress. */
+export function withRecordCounts(options: IndexOptions, counter: OmissionCounter | undefined): IndexOptions {
+  return {
+    ...options,
+    onIndexProgress: (step) =>
+      options.onIndexProgress?.({ ...step, records: counter?.recordsOf(step.name.replace(/.*\./, '')) }),
+  }
 }
