@@ -1,4 +1,5 @@
 import { parseAddresses as parse } from '../proto/transport/address.ts'
+import { reasonOf } from '../proto/util/reason.ts'
 import { DecreeError } from './errors.ts'
 
 // Run-time argument validation for callers that do not use TypeScript. Each check throws `invalid_argument`.
@@ -76,7 +77,7 @@ export function parseAddresses(texts: readonly string[]): readonly string[] {
     const addresses = parse(texts)
     if (addresses.length > 0) return addresses
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error)
+    const message = reasonOf(error)
     throw new DecreeError('invalid_argument', message, { cause: error })
   }
   throw new DecreeError('invalid_argument', 'no server address was specified')

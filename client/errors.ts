@@ -1,9 +1,9 @@
-import { isNativeError } from 'node:util/types'
 import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
 import { type LogLine, type Position, withOptionalFile } from '../lang/source.ts'
 import { escapeInvisible } from '../lang/tools/visible.ts'
 import { brand } from '../proto/util/brand.ts'
+import { reasonOf } from '../proto/util/reason.ts'
 import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
 
 export type { LogLine, Note, Position }
@@ -143,7 +143,7 @@ export class DecreeError extends Error {
   static from(error: unknown): DecreeError {
     if (error instanceof DecreeError) return error
     // Jest gives tests a separate `Error` class, so `instanceof` alone would miss the errors that Node.js creates.
-    const message = error instanceof Error || isNativeError(error) ? error.message : String(error)
+    const message = reasonOf(error)
     return new DecreeError('internal', message, { cause: error, outcome: 'unknown' })
   }
 }

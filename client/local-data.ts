@@ -1,5 +1,6 @@
 import { DirectoryRestore, hasData, salvageBackup } from '../node/runtime/local.ts'
 import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../proto/util/reason.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
 import { SINGLE_NODE_ADDRESS } from './in-process/addresses.ts'
@@ -73,7 +74,7 @@ async function* decodeChunks(directory: string, chunks: AsyncIterable<Uint8Array
   try {
     for await (const chunk of chunks) yield BackupPiece.decode(chunk)
   } catch (cause) {
-    throw new DecreeError('invalid_argument', `${directory} cannot be backed up: ${(cause as Error).message}`, {
+    throw new DecreeError('invalid_argument', `${directory} cannot be backed up: ${reasonOf(cause)}`, {
       cause,
     })
   }

@@ -1,9 +1,9 @@
+import { reasonOf } from '../proto/util/reason.ts'
 import { salvageAdvice } from './backup.ts'
 import { isAuditFile } from './server/audit-log.ts'
 import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
-import { reasonOf } from './shared/reason.ts'
 import {
   type DataFileEvents,
   damageIn,

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { ChannelCredentials } from '@grpc/grpc-js'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { credentialsOf } from '../access.ts'
 import { VARIABLES, variable } from '../environment.ts'
 import { DecreeError } from '../errors.ts'
@@ -42,7 +43,7 @@ function tokenOf({ tokenFile }: SharedOptions): string | undefined {
   try {
     text = readFileSync(tokenFile, 'utf8').trim()
   } catch (error) {
-    throw new UsageError(`--token-file: ${tokenFile} cannot be read: ${(error as Error).message}.`)
+    throw new UsageError(`--token-file: ${tokenFile} cannot be read: ${reasonOf(error)}.`)
   }
   if (text === '') throw new UsageError(`--token-file: ${tokenFile} is empty.`)
   return text

@@ -4,6 +4,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import type { Command, CommandOptions } from 'commander'
 import { parseAddresses } from '../../proto/transport/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { ClusterAccess } from '../admin/fetch-status.ts'
 import { serversInEnvironment, VARIABLES, variable } from '../environment.ts'
 import { parseTimeout, UsageError } from './usage.ts'
@@ -132,6 +133,6 @@ export function addressesIn(texts: readonly string[], from: string): readonly st
   try {
     return parseAddresses(texts)
   } catch (error) {
-    throw new UsageError(`${from}: ${error instanceof Error ? error.message : String(error)}`)
+    throw new UsageError(`${from}: ${reasonOf(error)}`)
   }
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { buffer as readAll } from 'node:stream/consumers'
 import { type DecodedText, decodeText } from '../../proto/util/decode-text.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { UsageError } from './usage.ts'
 
 /**
@@ -13,7 +14,7 @@ export function readText(file: string, encoding?: string): DecodedText {
   try {
     bytes = readFileSync(file)
   } catch (error) {
-    throw new UsageError(`${file} cannot be read: ${error instanceof Error ? error.message : String(error)}`)
+    throw new UsageError(`${file} cannot be read: ${reasonOf(error)}`)
   }
   return withDecodeErrors(file, () => decodeText(bytes, encoding))
 }
@@ -51,7 +52,7 @@ export function withDecodeErrors<T>(name: string, act: () => T): T {
   try {
     return act()
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = reasonOf(error)
     const remedy = 'save it as UTF-8, or specify its encoding, as in --encoding windows-1252'
     throw new UsageError(`${name} ${reason}; ${remedy}.`)
   }

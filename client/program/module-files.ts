@@ -5,6 +5,7 @@ import { limits } from '../../lang/limits.ts'
 import { joinFiles } from '../../lang/module/files.ts'
 import { headerOf } from '../../lang/parse/header.ts'
 import { decodeText } from '../../proto/util/decode-text.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { convertLanguageErrors } from './tools.ts'
@@ -100,6 +101,6 @@ function orUnreadable<T>(path: string, read: () => T): T {
   try {
     return read()
   } catch (cause) {
-    throw new DecreeError('invalid_argument', `${path} cannot be read: ${(cause as Error).message}`, { cause })
+    throw new DecreeError('invalid_argument', `${path} cannot be read: ${reasonOf(cause)}`, { cause })
   }
 }

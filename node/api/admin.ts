@@ -15,6 +15,7 @@ import {
   type TokensResponse,
   type UpdateTokenRequest,
 } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { SUBJECT_TRAILER } from '../../proto/wire/error-codes.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, callerOf, isGrant, type Rights, Tokens } from '../access/index.ts'
@@ -23,7 +24,6 @@ import { decodeNodeId } from '../codec/records.ts'
 import type { Failure } from '../codec/result.ts'
 import type { MemberRequest } from '../engine/members.ts'
 import type { Response, TokenRequest } from '../exec/requests.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { type BackupHandler, backupMethod, sendBackup } from './backup.ts'
 import { limitRequestSize } from './unary.ts'
 

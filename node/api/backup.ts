@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type handleServerStreamingCall, type ServerWritableStream, status } from '@grpc/grpc-js'
 import { AdminService, type BackupRequest } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { asBuffer } from '../codec/records.ts'
 import { RAW_RESPONSES } from '../shared/frames.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { limitRequestSize } from './unary.ts'
 
 export interface BackupHandler {

@@ -4,6 +4,7 @@ import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { IdempotentTag, OutcomeTag, ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
@@ -11,7 +12,6 @@ import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-read
 import { type ErrorCode, type Failure, failed, type Request } from '../exec/requests.ts'
 import { kindOfText } from '../released/program-text.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
 
 /**
  * The error for a request that violates the protocol or exceeds a limit. The request has had no effect. The error

@@ -1,9 +1,9 @@
 import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { encoded, encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { encodeFullResult } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
-import { reasonOf } from '../shared/reason.ts'
 
 /**
  * Encodes a response without its request number.

@@ -1,7 +1,7 @@
 import { type sendUnaryData, status } from '@grpc/grpc-js'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { readerOf } from './frame-reader.ts'
 import { type Intake, requestUnits } from './intake.ts'
 import type { Rejection } from './response-stream.ts'

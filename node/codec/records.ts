@@ -5,6 +5,7 @@ import {
   Config as RecordConfig,
   Decree as RecordDecree,
 } from '../../proto/gen/decree/v1/record.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import {
   type Accepted,
@@ -15,7 +16,6 @@ import {
   type MemberChange,
   NO_BALLOT,
 } from '../core/types.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { ProtocolError } from './protocol-error.ts'
 
 /** The header format of ordinary decrees. */

@@ -6,8 +6,8 @@ import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import type { Http2Connection } from '../../proto/transport/http2/connection.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
 import type { DirectCall } from './direct-call.ts'
 
 /**

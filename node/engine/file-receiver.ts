@@ -1,6 +1,6 @@
+import { reasonOf } from '../../proto/util/reason.ts'
 import { type Core, DEFAULT_OPTIONS, isMemberOf, type NodeId } from '../core/index.ts'
 import type { FileBody } from '../peer/index.ts'
-import { reasonOf } from '../shared/reason.ts'
 import type { ReceivedFile } from '../store/index.ts'
 import type { EngineOptions, FileHost } from './host.ts'
 

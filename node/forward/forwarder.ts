@@ -2,12 +2,12 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
 import { failed, headroomOf, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { submitWithClaim } from '../released/claim.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
 
 /** The maximum number of redirects that we follow for one request. After that, we ask the client to retry. */

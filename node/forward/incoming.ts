@@ -1,11 +1,11 @@
 import { type handleBidiStreamingCall, Metadata, type Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { type ForwardedRequest, ForwardFrame, ForwardService } from '../../proto/gen/decree/v1/peer.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { ApiHandler } from '../api/handler.ts'
 import { ResponseStream } from '../api/response-stream.ts'
 import { failed, headroomOf, type Request, type Response } from '../exec/requests.ts'
 import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { peerMatchesHost } from '../tls/peer-name.ts'
 import { decodeForwarded, encodeForwardedResponse, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 

@@ -1,5 +1,5 @@
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { ErrorCode } from '../codec/result.ts'
-import { reasonOf } from '../shared/reason.ts'
 
 /**
  * Thrown when a database cannot be used as a store. The message explains how to fix the problem, and never contains a

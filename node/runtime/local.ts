@@ -1,7 +1,7 @@
+import { reasonOf } from '../../proto/util/reason.ts'
 import { InProcessServer, type NodeStatus } from '../api/index.ts'
 import { salvageAdvice } from '../backup.ts'
 import { connectPeers, type DividedNetwork, type NetworkPeers } from '../peer/index.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import {
   createMemoryDisk,

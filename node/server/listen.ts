@@ -1,8 +1,8 @@
 import { promises as dns } from 'node:dns'
 import { isIP } from 'node:net'
 import { setTimeout as after } from 'node:timers/promises'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { NodeServer } from '../connections/index.ts'
-import { reasonOf } from '../shared/reason.ts'
 
 /**
  * How long to wait for this node's host name to resolve. The wait is needed because a container's DNS record may appear

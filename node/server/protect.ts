@@ -3,9 +3,9 @@ import { credentialsFor, PLAIN_CREDENTIALS, renewConnections } from '../../proto
 import { TlsError, type TlsFiles } from '../../proto/transport/tls/credentials.ts'
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 import { ThrottledReporter } from '../../proto/transport/tls/reports.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { ListenerTlsOptions } from '../connections/index.ts'
 import type { Settings } from '../settings/index.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { NodeIdentity } from '../tls/identity.ts'
 import type { ServerLog } from './log.ts'
 

@@ -1,7 +1,7 @@
 import { format } from 'node:util'
 import type { Logger } from 'pino'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { parseSettings, type Settings, UsageError } from '../settings/index.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { keepHeapHeadroom } from './heap-headroom.ts'
 import { openLog } from './log.ts'
 import { type ServerEnd, ServerRun } from './server-run.ts'

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { decodeText } from '../../proto/util/decode-text.ts'
-import { reasonOf } from '../shared/reason.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { usage } from './error.ts'
 import { parseSettingsJson } from './json.ts'
 import { toArguments } from './kinds.ts'

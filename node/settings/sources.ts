@@ -1,4 +1,4 @@
-import { reasonOf } from '../shared/reason.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { readDkvVariables } from './dkv.ts'
 import { checkVariables, type Environment, type Source, variableIn } from './environment.ts'
 import { MissingSettingError, usage } from './error.ts'

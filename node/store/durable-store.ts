@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
 import {
   closedError,

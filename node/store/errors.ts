@@ -1,5 +1,5 @@
 import { brand } from '../../proto/util/brand.ts'
-import { reasonOf } from '../shared/reason.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { Row, Table } from './tables.ts'
 
 /**

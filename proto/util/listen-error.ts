@@ -1,3 +1,5 @@
+import { reasonOf } from './reason.ts'
+
 /** Explains why listening on `address` (`host:port`) failed, as a sentence fragment. */
 export function describeListenError(address: string, error: unknown): string {
   const cannot = `cannot listen on ${address}`
@@ -12,6 +14,6 @@ export function describeListenError(address: string, error: unknown): string {
     case 'EAI_AGAIN':
       return `${cannot}: unknown host`
     default:
-      return `${cannot}: ${error instanceof Error ? error.message : String(error)}`
+      return `${cannot}: ${reasonOf(error)}`
   }
 }

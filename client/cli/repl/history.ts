@@ -2,6 +2,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { parsePath } from '../../../proto/util/path.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { UsageError } from '../usage.ts'
 
@@ -18,7 +19,7 @@ export function historyFile(): string {
   try {
     return parsePath(file)
   } catch (error) {
-    throw new UsageError(`${VARIABLES.history}: ${error instanceof Error ? error.message : String(error)}`)
+    throw new UsageError(`${VARIABLES.history}: ${reasonOf(error)}`)
   }
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { DecreeError } from '../../errors.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
@@ -46,7 +47,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
         yield chunk
       }
     } catch (error) {
-      throw new UsageError(`${file} cannot be read: ${error instanceof Error ? error.message : String(error)}.`)
+      throw new UsageError(`${file} cannot be read: ${reasonOf(error)}.`)
     }
   }
 

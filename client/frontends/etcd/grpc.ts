@@ -1,4 +1,5 @@
 import { status } from '@grpc/grpc-js'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import type { Codec } from './call.ts'
 import type { Http2Call } from './connection.ts'
 import { encodeResponse } from './encoding.ts'
@@ -49,7 +50,7 @@ function decode(type: Codec<unknown>, bytes: Buffer): unknown {
   try {
     return type.decode(bytes)
   } catch (error) {
-    throw new EtcdError(status.INTERNAL, `error unmarshalling request: ${(error as Error).message}`, 'grpc: ')
+    throw new EtcdError(status.INTERNAL, `error unmarshalling request: ${reasonOf(error)}`, 'grpc: ')
   }
 }
 

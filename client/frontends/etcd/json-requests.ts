@@ -1,4 +1,5 @@
 import { status } from '@grpc/grpc-js'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import type { Codec } from './call.ts'
 import { EtcdError, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
@@ -48,7 +49,7 @@ function parse(text: string, type: Codec<unknown>): unknown {
     checkField('request', given, request)
     return request
   } catch (error) {
-    throw new EtcdError(status.INVALID_ARGUMENT, `malformed request: ${(error as Error).message}`)
+    throw new EtcdError(status.INVALID_ARGUMENT, `malformed request: ${reasonOf(error)}`)
   }
 }
 

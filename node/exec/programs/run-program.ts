@@ -10,10 +10,10 @@ import {
   type Written,
 } from '../../../lang/index.ts'
 import type { Position } from '../../../lang/source.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { toEncoded } from '../../codec/encoded-value.ts'
 import { withSubject } from '../../codec/result.ts'
 import { queryBytes } from '../../history/index.ts'
-import { reasonOf } from '../../shared/reason.ts'
 import { DamagedRowError, type ReadView, StoreError } from '../../store/index.ts'
 import { Interrupted } from '../pending/metadata-cache.ts'
 import { entryBytes } from '../pending/patch-size.ts'

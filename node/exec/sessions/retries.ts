@@ -1,4 +1,4 @@
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { respondUnrecorded } from '../attempt.ts'
 import type { ExecutionContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { SnapshotLimitError, StoreError } from '../errors.ts'
 import type { Table } from '../tables.ts'
 import { Arena } from './arena.ts'

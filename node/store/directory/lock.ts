@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { StoreError } from '../errors.ts'
 import { isMissing } from './directory.ts'
 

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { OWNER_ONLY_FILE } from '../directory/directory.ts'
 
 /** Contains one character for each of the latest runs that did not close the store, including the current run. */

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'

@@ -1,7 +1,7 @@
 // lmdb's native code copies small values into one buffer per thread. If the same native file is loaded again, through a
 // hard link or after `require.cache` was cleared, it switches to a new buffer, and the first copy returns stale bytes.
 import type { open } from 'lmdb'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { StoreError } from '../errors.ts'
 
 /** Different versions have different native files. A test checks that this version equals the one in package.json. */

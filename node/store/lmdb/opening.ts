@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { open } from 'lmdb'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum.ts'
 import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory/directory.ts'
 import { StoreError, unreadable } from '../errors.ts'

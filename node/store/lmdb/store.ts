@@ -1,8 +1,8 @@
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
-import { reasonOf } from '../../shared/reason.ts'
 import {
   checkFreeSpace,
   DAMAGED_DIRECTORY,

@@ -1,6 +1,6 @@
 import type { Database, RootDatabase, Transaction } from 'lmdb'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { nextTurn } from '../../../proto/util/timers.ts'
-import { reasonOf } from '../../shared/reason.ts'
 import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../checked/checksum.ts'
 import { diskFullHint } from '../directory/directory.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { StoreError } from '../errors.ts'
 import { type Storage, UNMEASURED } from '../storage.ts'
 import { TABLES, type Table } from '../tables.ts'

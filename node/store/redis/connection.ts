@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { createClient } from '@redis/client'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { StoreError } from '../errors.ts'
 
 /** Timeouts for connecting to Redis and for each call, in ms. A connection that times out is abandoned. */

@@ -14,7 +14,7 @@ import {
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
-import { reasonOf } from '../../shared/reason.ts'
+import { reasonOf } from '../../../proto/util/reason.ts'
 import { diskFullHint, isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 import { DiskSync, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'

@@ -1,4 +1,5 @@
 import type { SelectedModule } from '../../../../lang/tools/selected-module.ts'
+import { reasonOf } from '../../../../proto/util/reason.ts'
 import type { InputStream, OutputStream } from '../../shared-options.ts'
 import { parseReplCommand } from '../commands.ts'
 import { complete, functionAt } from '../completion.ts'
@@ -176,7 +177,7 @@ export class Editor implements Reader {
       this.#draft.set(edited && `${edited}\n`)
       this.#hint = edited && 'Enter sends the program; Ctrl-C abandons it'
     } catch (error) {
-      this.#options.output.write(`error: ${error instanceof Error ? error.message : String(error)}\n`)
+      this.#options.output.write(`error: ${reasonOf(error)}\n`)
       this.#draft.set(unfinished && `${unfinished}\n`)
     }
   }
