@@ -1,7 +1,5 @@
 import { CONNECTION_OPTIONS } from '../proto/transport/channel-options.ts'
-
-const KiB = 1024
-const MiB = 1024 * KiB
+import { KiB, MiB } from '../proto/util/size.ts'
 
 /** The client's limits. Sizes are encoded sizes in bytes, and times are in milliseconds. */
 export const LIMITS = {

@@ -1,9 +1,7 @@
-import { sizeText } from '../../proto/util/size.ts'
+import { MiB, sizeText } from '../../proto/util/size.ts'
 import type { NodeId } from '../core/index.ts'
 import { UNMEASURED, type Usage } from '../store/index.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
-
-const MiB = 2 ** 20
 
 /** Thresholds that determine when a node's storage counts as full or nearly full. */
 export const CAPACITY = {

@@ -1,7 +1,5 @@
+import { KiB, MiB } from '../../proto/util/size.ts'
 import { LIMITS } from '../shared/limits.ts'
-
-const KiB = 1024
-const MiB = 1024 * KiB
 
 /** Limits of an executor. Sizes are in bytes, times in milliseconds. */
 export interface ExecutorOptions {

@@ -1,8 +1,6 @@
 import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
-
-const KiB = 1024
-const MiB = 1024 * KiB
+import { KiB, MiB } from '../../proto/util/size.ts'
 
 /**
  * Limits on messages, buffers and pending requests. Sizes are in encoded bytes, and times are in milliseconds. The

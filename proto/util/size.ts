@@ -1,3 +1,6 @@
+export const KiB = 1024
+export const MiB = 1024 * KiB
+
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
 /** Formats a byte count in human-readable form, such as `512 bytes`, `9.3 GiB` or `28 MiB`. */
@@ -16,8 +19,8 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
   MB: 1e6,
   GB: 1e9,
   TB: 1e12,
-  KiB: 2 ** 10,
-  MiB: 2 ** 20,
+  KiB,
+  MiB,
   GiB: 2 ** 30,
   TiB: 2 ** 40,
 }

@@ -3,13 +3,12 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
+import { MiB } from '../../../proto/util/size.ts'
 import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { DecreeError } from '../../errors.ts'
 import { TemporaryFileError } from '../change-sorter.ts'
 import { systemReason } from '../words.ts'
 import { type BackupHead, type BackupTrailer, EntryLines, LineError, parseHead, parseTrailer } from './format.ts'
-
-const MiB = 2 ** 20
 
 /** The maximum line length. A value can be up to 2 MiB, and JSON escaping can make it six times as large. */
 const LINE_BYTES_MAX = 16 * MiB

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import type { FastifySchemaValidationError } from 'fastify'
+import { MiB } from '../../../proto/util/size.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError, type Problem } from './problem.ts'
 
 export const JSON_REQUIRED_MESSAGE = 'the body must be JSON, with the header Content-Type: application/json.'
-const MiB = 1024 * 1024
 
 /** Messages for Fastify errors, by error code. */
 const MESSAGES: Readonly<Record<string, string>> = {

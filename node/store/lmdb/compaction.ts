@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { sizeText } from '../../../proto/util/size.ts'
+import { MiB, sizeText } from '../../../proto/util/size.ts'
 import { diskSpaceAt, OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
 import type { TableBytes } from '../tables.ts'
 
@@ -14,13 +14,12 @@ export const DATA_FILE = 'data.mdb'
  */
 export const COPY_DIRECTORY = 'compacted.tmp'
 
-const MIB = 1024 ** 2
 /** Compaction must reclaim at least this much space. Otherwise the file would grow back within a few commits. */
-const REUSABLE_BYTES_MIN = 4 * MIB
+const REUSABLE_BYTES_MIN = 4 * MiB
 /** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
-const SMALL_FILE_BYTES_MAX = 128 * MIB
+const SMALL_FILE_BYTES_MAX = 128 * MiB
 /** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
-export const FREE_BYTES_MIN = 256 * MIB
+export const FREE_BYTES_MIN = 256 * MiB
 
 /**
  * Throws unless the free space is `factor` times the amount below which a node rejects writes. The data file's free pages count

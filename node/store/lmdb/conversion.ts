@@ -1,4 +1,5 @@
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
+import { MiB } from '../../../proto/util/size.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
 import { type FileTable, sealedRow, verifyChecksum } from '../checked/checksum.ts'
 import { diskSpaceAt } from '../directory/directory.ts'
@@ -56,8 +57,6 @@ function tableOf(from: FileTable, value: Uint8Array): FileTable {
   return from
 }
 
-const MIB = 2 ** 20
-
 /**
  * Throws a StoreError with the code `unusable` if there is not enough disk space to copy the data file. `what` names
  * the operation in the error message.
@@ -66,8 +65,8 @@ const MIB = 2 ** 20
  * With smaller pages, a value of just over half a page needs a whole page.
  */
 export function checkSpaceForCopy(tables: Pick<LmdbTables, 'place' | 'pageBytes' | 'bytes'>, what: string): void {
-  const needed = Math.ceil((tables.bytes().used * (tables.pageBytes === PAGE_BYTES ? 1.2 : 2)) / MIB) + 16
-  const free = Math.floor(diskSpaceAt(tables.place).freeBytes / MIB)
+  const needed = Math.ceil((tables.bytes().used * (tables.pageBytes === PAGE_BYTES ? 1.2 : 2)) / MiB) + 16
+  const free = Math.floor(diskSpaceAt(tables.place).freeBytes / MiB)
   if (free >= needed) return
   throw new StoreError(
     'unusable',
