@@ -1,5 +1,4 @@
 // The encoding of multi-part keys, used by both the client library's `key()` and the language's built-in `key()`.
-import { isWellFormed } from './text.ts'
 
 /** One component of a multi-part key. Integers must fit in 64 bits. */
 export type KeyPart = string | number | bigint
@@ -28,7 +27,7 @@ export function fillParts<T>(parts: readonly (string | object)[], args: readonly
  * for use in an error message.
  */
 export function keyPartProblem(part: unknown): string | undefined {
-  if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'
+  if (typeof part === 'string') return part.isWellFormed() ? undefined : 'a string with a lone surrogate'
   if (typeof part !== 'number' && typeof part !== 'bigint') return part === null ? 'null' : `of the type ${typeof part}`
   if (typeof part === 'number' && !Number.isFinite(part)) return String(part)
   return part >= LOWEST && part < OFFSET ? undefined : `${BigInt(part)}, which does not fit into 64 bits`

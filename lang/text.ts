@@ -1,10 +1,3 @@
-/// <reference lib="es2024.string" />
-
-/** Whether the text is well-formed Unicode, without lone surrogates. */
-export function isWellFormed(text: string): boolean {
-  return text.isWellFormed()
-}
-
 /** Counts the line feeds in `text`. */
 export function countLines(text: string): number {
   let lines = 0

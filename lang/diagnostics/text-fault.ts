@@ -1,6 +1,5 @@
 import { SourceTextError } from '../errors.ts'
 import { positionAt } from '../source.ts'
-import { isWellFormed } from '../text.ts'
 import { abbreviate } from './abbreviate.ts'
 
 /** This module builds the errors for invalid characters and literals. All offsets are in UTF-16 code units. */
@@ -8,7 +7,7 @@ import { abbreviate } from './abbreviate.ts'
 /** The error for a character that cannot begin a token. */
 export function unexpectedCharacter(text: string, at: number): SourceTextError {
   const character = String.fromCodePoint(text.codePointAt(at) ?? 0)
-  if (!isWellFormed(character)) return loneSurrogate('the program', at)
+  if (!character.isWellFormed()) return loneSurrogate('the program', at)
   if (character === '`') return syntaxError('backticks are not quotes; a template is written $"text {value}"', at)
   if (QUOTES.includes(character)) return syntaxError('strings need straight quotes', at)
   const code = `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`

@@ -2,7 +2,6 @@ import type { DeclaredIndex, Expression } from '../ast.ts'
 import { joinKey, type KeyPart } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
-import { isWellFormed } from '../text.ts'
 
 /** What a store needs in order to maintain an index. It has no names, so equal declarations share one index. */
 export interface IndexDefinition {
@@ -41,7 +40,7 @@ export function parseDefinition(text: string): IndexDefinition {
   const { layout, columns, isUnique, count, sum } =
     Buffer.byteLength(text) > limits.indexDefinitionBytesMax ? NOTHING : JSON.parse(text)
   const isTexts = (list: unknown): list is string[] =>
-    Array.isArray(list) && list.length > 0 && list.every((each) => typeof each === 'string' && isWellFormed(each))
+    Array.isArray(list) && list.length > 0 && list.every((each) => typeof each === 'string' && each.isWellFormed())
   const isValid =
     Array.isArray(layout) &&
     layout.length > 0 &&

@@ -1,7 +1,6 @@
 import type { BuiltinCall } from '../builtins/call.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { isWellFormed } from '../text.ts'
 import { compareKeys } from '../values.ts'
 import {
   decodeBase64,
@@ -163,7 +162,7 @@ class JsonReader<Custom> {
     if (!scanner.string()) return scanner.stringFrom(start, false)
     this.#meter?.add((scanner.at - 1 - start) * weights.escaped)
     const text = scanner.stringFrom(start, true)
-    if (this.#options.allowsHalfPairs || isWellFormed(text)) return text
+    if (this.#options.allowsHalfPairs || text.isWellFormed()) return text
     throw this.#options.fault('an escape in this string is half of a surrogate pair, which is not a character', start)
   }
 

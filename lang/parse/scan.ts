@@ -10,7 +10,6 @@ import {
 import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { hasLineEnd, lineEnd } from '../source.ts'
-import { isWellFormed } from '../text.ts'
 import { isModule } from './header.ts'
 import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescapeString, wordEnd } from './literal-text.ts'
 import { Nesting } from './nesting.ts'
@@ -120,7 +119,7 @@ class Scanner {
     this.#tokensMax = limits[bounds.tokens]
     this.#text = text
     this.#listener = listener
-    this.#isWellFormed = isWellFormed(text)
+    this.#isWellFormed = text.isWellFormed()
   }
 
   scan(): Scanned {
@@ -259,7 +258,7 @@ class Scanner {
     }
     const content = text.slice(start + 1, at)
     const value = hasEscape ? unescapeString(content) : content
-    if ((hasEscape || !this.#isWellFormed) && !isWellFormed(value)) throw loneSurrogate('this string', start)
+    if ((hasEscape || !this.#isWellFormed) && !value.isWellFormed()) throw loneSurrogate('this string', start)
     this.#addLiteral(value, MARKS.string, start, at + 1, 'string')
     return at + 1
   }
@@ -274,7 +273,7 @@ class Scanner {
     const contentStart = start + (isFirst ? 2 : 1)
     const end = templateTextEnd(text, contentStart, template)
     const value = unescapeString(text.slice(contentStart, end).replace(/([{}])\1/g, '$1'))
-    if (!isWellFormed(value)) throw loneSurrogate('this string', start)
+    if (!value.isWellFormed()) throw loneSurrogate('this string', start)
     const isLast = text.charCodeAt(end) === template.quote
     const [continuing, closing] = isFirst ? [MARKS.head, MARKS.string] : [MARKS.middle, MARKS.tail]
     this.#addLiteral(value, isLast ? closing : continuing, start, end + 1, 'string')
@@ -296,7 +295,7 @@ class Scanner {
     const end = isLine ? lineEnd(text, start + 2) : text.indexOf('*/', start + 2)
     if (end === -1) throw unclosedComment(start)
     const next = isLine ? end : end + 2
-    if (!this.#isWellFormed && !isWellFormed(text.slice(start, next))) throw loneSurrogate('this comment', start)
+    if (!this.#isWellFormed && !text.slice(start, next).isWellFormed()) throw loneSurrogate('this comment', start)
     this.#listener?.comment?.(start, next)
     return next
   }

@@ -5,7 +5,6 @@ import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem, prefixProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { valueBytes } from '../size.ts'
-import { isWellFormed } from '../text.ts'
 import { Lazy, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
 
@@ -88,7 +87,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
     case 'boolean':
       return value
     case 'string':
-      if (isWellFormed(value)) return value
+      if (value.isWellFormed()) return value
       throw invalid(`${named(name)} contains half of a surrogate pair, which is not a character`)
     case 'bigint':
       if (BigInt.asIntN(64, value) === value) return value

@@ -4,7 +4,6 @@ import { expect, test } from 'vitest'
 import { SourceTextError } from '../../lang/errors.ts'
 import { grammar } from '../../lang/parse/grammar.ts'
 import { scan, type TokenKind } from '../../lang/parse/scan.ts'
-import { isWellFormed } from '../../lang/text.ts'
 import { rounds } from '../support/rounds.ts'
 import { arbitraryFrom, type Choices } from './choices.ts'
 import { randomCases } from './random-tree.ts'
@@ -72,7 +71,7 @@ function hasLoneSurrogate(text: string): boolean {
   const unescaped = text.replace(/\\(?:u([0-9a-fA-F]{4})|.)/gs, (_, code = '20') =>
     String.fromCharCode(Number.parseInt(code, 16)),
   )
-  return !isWellFormed(unescaped)
+  return !unescaped.isWellFormed()
 }
 
 const LITERAL_KINDS = ['word', 'parameter', 'string', 'int', 'float'] as const
