@@ -63,6 +63,7 @@ const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
   // The console's bundle also contains the language, the REPL's help text and the example programs in recipes.md.
   ...listFiles('lang', ['.ts', '.ohm']),
+  ...listFiles('proto/util', ['.ts']),
   'client/cli/repl/help.ts',
   'docs/recipes.md',
   ...tools,

@@ -1,4 +1,5 @@
 import { getSystemErrorMap } from 'node:util'
+import { formatCount } from '../../proto/util/number-text.ts'
 
 const LIST = new Intl.ListFormat('en', { type: 'conjunction' })
 
@@ -26,17 +27,12 @@ export function durationText(ms: number): string {
 
 /** Formats a count with its noun, such as `1,234 slots` or `1 slot`. */
 export function countText(count: number, noun: string, nouns = `${noun}s`): string {
-  return `${count.toLocaleString('en-US')} ${count === 1 ? noun : nouns}`
+  return `${formatCount(count)} ${count === 1 ? noun : nouns}`
 }
 
 /** Formats a number of entries, such as `1,234 entries` or `1 entry`. */
 export function entriesText(count: number): string {
   return countText(count, 'entry', 'entries')
-}
-
-/** Formats a duration in ms with two or three significant digits. */
-export function msText(ms: number): string {
-  return `${ms.toLocaleString('en-US', { maximumSignificantDigits: ms < 10 ? 2 : 3 })} ms`
 }
 
 /** Turns a clause into a sentence. */

@@ -1,5 +1,6 @@
 import type { Behaviour } from '../../lang/tools/explain.ts'
 import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
+import { formatCount } from '../../proto/util/number-text.ts'
 import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
 
 /**
@@ -73,12 +74,12 @@ function keysText({ keys, parameters, computed, declared }: KeySet, end = ''): s
 function costText({ least, most, max, dependsOn }: Explanation['cost']): string {
   const bounds =
     most === null
-      ? `at least ${formatNumber(least)}`
+      ? `at least ${formatCount(least)}`
       : least === most
-        ? formatNumber(least)
-        : `${formatNumber(least)} to ${formatNumber(most)}`
+        ? formatCount(least)
+        : `${formatCount(least)} to ${formatCount(most)}`
   const reasons = dependsOn.map((reason) => REASONS[reason])
-  return [`${bounds} of ${formatNumber(max)}`, ...reasons].join('; ')
+  return [`${bounds} of ${formatCount(max)}`, ...reasons].join('; ')
 }
 
 const REASONS: Readonly<Record<CostReason, string>> = {
@@ -88,9 +89,5 @@ const REASONS: Readonly<Record<CostReason, string>> = {
 }
 
 function measureText({ is, max }: Measure, unit: string): string {
-  return `${formatNumber(is)} of ${formatNumber(max)} ${unit}`
-}
-
-function formatNumber(number: number): string {
-  return number.toLocaleString('en-US')
+  return `${formatCount(is)} of ${formatCount(max)} ${unit}`
 }

@@ -1,7 +1,8 @@
+import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
-import { countText, listText, msText, sentence } from '../words.ts'
+import { countText, listText, sentence } from '../words.ts'
 import { earlierStatus, type Rule, runningMembers } from './view.ts'
 
 /**

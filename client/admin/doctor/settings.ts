@@ -1,7 +1,8 @@
 import type { SettingsStatus } from '../../../proto/gen/decree/v1/store.ts'
+import { msText } from '../../../proto/util/number-text.ts'
 import { areZoneRulesOutdated } from '../../../proto/util/zone-rules.ts'
 import { clientLine, serverLine } from '../command-lines.ts'
-import { listText, msText } from '../words.ts'
+import { listText } from '../words.ts'
 import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.ts'
 
 /**

@@ -1,11 +1,12 @@
 import { formatLine } from '../../../lang/source.ts'
+import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
 import { recentFailures } from '../../admin/failures.ts'
 import { formatAbsentNode } from '../../admin/fetch-status.ts'
 import { assessHealth, highestApplied } from '../../admin/health.ts'
 import { type Interval, type ProgramRate, percentile } from '../../admin/top/interval.ts'
 import { clusterInterval, type NodeSample } from '../../admin/top/poll.ts'
-import { durationText, msText } from '../../admin/words.ts'
+import { durationText } from '../../admin/words.ts'
 import { colourProgram } from '../repl/colours.ts'
 import { type Row, table } from '../table.ts'
 

@@ -1,3 +1,4 @@
+import { formatCount } from '../../../proto/util/number-text.ts'
 import { Rate } from '../../admin/rate.ts'
 
 interface Point {
@@ -32,11 +33,4 @@ export class Pace {
     if (this.#total === null || this.#total === 0) return text
     return this.#bytes.withTimeLeft(`${text}, ${Math.floor((100 * bytes) / this.#total)} %`, this.#total)
   }
-}
-
-/**
- * Formats an integer with thousands separators. Avoids `toLocaleString`, whose first call takes a tenth of a second.
- */
-export function formatCount(number: number): string {
-  return String(number).replace(/\B(?=(\d{3})+$)/g, ',')
 }

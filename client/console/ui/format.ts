@@ -1,3 +1,4 @@
+import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
 
 /** Formats a count, such as `1,235`. Counts below ten have up to one decimal place. Null is shown as `–`. */
@@ -17,7 +18,7 @@ export function durationText(ms: number | null): string {
   if (ms >= 7_200_000) return `${countText(ms / 3_600_000)} h`
   if (ms >= 120_000) return `${countText(ms / 60_000)} min`
   if (ms >= 1_000) return `${(ms / 1_000).toLocaleString('en-US', { maximumFractionDigits: 1 })} s`
-  return `${ms.toLocaleString('en-US', { maximumSignificantDigits: ms < 10 ? 2 : 3 })} ms`
+  return msText(ms)
 }
 
 /** The time of day, such as `14:05:09`. */
