@@ -8,7 +8,7 @@ const IN_PROCESS = 'client/{in-process,local.ts,local-data.ts,server.ts,extend.t
 const POSTGRES = 'client/{postgres,postgres-engine}.ts'
 const LIBRARY = ['client', 'lang', 'lang/tools', 'proto']
 /** The data types of the language and of consensus, without the code that runs programs or the protocol. */
-const VALUES = ['type lang', 'lang/**/{changed-record,keys,limits,size,suggestion,text,value,values}.ts']
+const VALUES = ['type lang', 'lang/**/{changed-record,keys,limits,size,suggestion,text,value,value-operations}.ts']
 const RECORDS = ['type node/core/index.ts', 'node/core/types.ts']
 const NODE_BASICS = ['proto', 'node/shared', 'node/codec', ...VALUES, ...RECORDS]
 

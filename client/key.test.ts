@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { compareKeys } from '../lang/values.ts'
+import { compareKeys } from '../lang/value-operations.ts'
 import { rounds } from '../test/support/rounds.ts'
 import { DecreeError } from './errors.ts'
 import { type KeyPart, key, keyPrefix, parseKey } from './key.ts'

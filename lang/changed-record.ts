@@ -11,7 +11,7 @@ import {
   type TypeName,
   type Value,
 } from './value.ts'
-import { typeName } from './values.ts'
+import { typeName } from './value-operations.ts'
 
 /** An encoded record in which a program has set some fields. The bytes of the other fields are copied when it is written. */
 export class ChangedRecord extends Lazy implements Fields {

@@ -28,4 +28,4 @@ export type {
 export { valueBytes } from './size.ts'
 export type { LogLine, Position } from './source.ts'
 export type { Value } from './value.ts'
-export { compareKeys, equalValues } from './values.ts'
+export { compareKeys, equalValues } from './value-operations.ts'

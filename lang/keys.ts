@@ -1,7 +1,7 @@
 import { TokenError } from './errors.ts'
 import { limits } from './limits.ts'
 import type { Value } from './value.ts'
-import { compareKeys, typeName } from './values.ts'
+import { compareKeys, typeName } from './value-operations.ts'
 
 /**
  * The lowest key that programs can access. All lower keys begin with U+0000 and hold internal data, such as access

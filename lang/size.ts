@@ -1,7 +1,7 @@
 import { ChangedRecord } from './changed-record.ts'
 import { costs, limits } from './limits.ts'
 import { Encoded, Lazy, type Value } from './value.ts'
-import { isEmpty, isList, isMap, type Spend } from './values.ts'
+import { isEmpty, isList, isMap, type Spend } from './value-operations.ts'
 
 /**
  * Returns an upper bound on a value's encoded size in bytes. For lists and maps that are already encoded, the actual

@@ -1,5 +1,5 @@
 import { keyProblem, maxKey, prefixProblem } from '../../lang/keys.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { KeyChange, KeyRange } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import { invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
 import { addCallerStack, withCallerStack } from '../caller-stack.ts'

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { isTooLarge } from '../program/batches.ts'

@@ -1,5 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { type Request, unexpectedResponse } from '../program/requests.ts'

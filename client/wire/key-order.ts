@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { ValuePairTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { Output } from './output.ts'
 

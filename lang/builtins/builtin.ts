@@ -1,5 +1,5 @@
 import type { Value } from '../value.ts'
-import type { Spend } from '../values.ts'
+import type { Spend } from '../value-operations.ts'
 
 /** The execution state and services available to a built-in function. */
 export interface CallContext {

@@ -2,7 +2,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
-import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
+import { equalValues, isList, isMap, spendBytes, typeName } from '../value-operations.ts'
 import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
 import { collisionWeight, entriesWeight, Meter } from './weights.ts'
 

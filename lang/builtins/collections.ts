@@ -1,7 +1,7 @@
 import { ChangedRecord } from '../changed-record.ts'
 import { formatElementCount } from '../diagnostics/abbreviate.ts'
 import { opened, type Value } from '../value.ts'
-import { compareKeys, isList, typeName } from '../values.ts'
+import { compareKeys, isList, typeName } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { inKeyOrder } from './order.ts'
 import { collisionWeight, entriesWeight, weights } from './weights.ts'

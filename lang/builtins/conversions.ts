@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { Value } from '../value.ts'
-import { typeName } from '../values.ts'
+import { typeName } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { formatFloat } from './number-text.ts'
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
+import { isList, isMap } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 

@@ -1,7 +1,7 @@
 import { encodePart, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { typeName } from '../values.ts'
+import { typeName } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 

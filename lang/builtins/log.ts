@@ -1,7 +1,7 @@
 import { writeJson } from '../json/write.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
+import { isList, isMap } from '../value-operations.ts'
 import { define } from './call.ts'
 import { weights } from './weights.ts'
 

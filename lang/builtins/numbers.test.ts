@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import type { Value } from '../index.ts'
 import { anyBytes, anyFloat, anyInt, anyText, call, faultOf } from '../testing/builtins.ts'
-import { compareKeys, equalValues } from '../values.ts'
+import { compareKeys, equalValues } from '../value-operations.ts'
 
 const MAX = 2n ** 63n - 1n
 const MIN = -(2n ** 63n)

@@ -1,6 +1,6 @@
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { opened, type Value } from '../value.ts'
-import { isList } from '../values.ts'
+import { isList } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { readFloat, readNumber, toInt } from './number-text.ts'
 import { comparatorFor } from './order.ts'

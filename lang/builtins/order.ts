@@ -1,6 +1,6 @@
 import { compareStrings } from '../runtime/compare.ts'
 import type { Value } from '../value.ts'
-import { typeName } from '../values.ts'
+import { typeName } from '../value-operations.ts'
 import type { BuiltinCall } from './call.ts'
 import { type Meter, weights } from './weights.ts'
 

@@ -1,5 +1,5 @@
 import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
+import { isList, isMap } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { characterCount, unitFromEnd, unitFromStart } from './characters.ts'
 import { Search } from './search.ts'

@@ -1,6 +1,6 @@
 import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
 import { fieldOf, type Opened, opened, type Value } from '../value.ts'
-import { isList, typeName } from '../values.ts'
+import { isList, typeName } from '../value-operations.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'

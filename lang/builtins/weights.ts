@@ -1,5 +1,5 @@
 import { costs } from '../limits.ts'
-import type { Spend } from '../values.ts'
+import type { Spend } from '../value-operations.ts'
 
 /**
  * The relative costs (weights) of basic operations. Processing one byte has a weight of 1. Each operation was measured

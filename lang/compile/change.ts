@@ -3,7 +3,7 @@ import { costs } from '../limits.ts'
 import { conformPart, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
-import { isList } from '../values.ts'
+import { isList } from '../value-operations.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 import type { InPlaceCall } from './in-place.ts'
 

@@ -5,7 +5,7 @@ import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'
 import { interned } from '../text.ts'
 import { fieldOf, type Opened, opened, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, type Spend, spendBytes, typeName } from '../values.ts'
+import { compareKeys, isList, isMap, type Spend, spendBytes, typeName } from '../value-operations.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 /** Compiles a list literal, `[item, …]`. */

@@ -3,7 +3,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
-import { isList, isMap, typeName } from '../values.ts'
+import { isList, isMap, typeName } from '../value-operations.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 
 /** Compiles `[item for names in each if condition]`. The variables use consecutive slots, starting at `firstSlot`. */

@@ -6,7 +6,7 @@ import { add, divide, multiply, negate, type Operation, remainder, subtract } fr
 import { compareValues } from '../runtime/compare.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
-import { equalValues, typeName } from '../values.ts'
+import { equalValues, typeName } from '../value-operations.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 
 /** The arithmetic operators. */

@@ -11,7 +11,7 @@ import { formatKey } from '../module/signature.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Row } from '../runtime/index-reader.ts'
 import type { Value } from '../value.ts'
-import { spendBytes } from '../values.ts'
+import { spendBytes } from '../value-operations.ts'
 import { checkedAs, remember } from './declared-keys.ts'
 import type { Scope } from './evaluate.ts'
 

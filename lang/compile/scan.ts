@@ -5,7 +5,7 @@ import { GROWTH_ADVICE, PAGING_RECIPE } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
-import { compareKeys, typeName } from '../values.ts'
+import { compareKeys, typeName } from '../value-operations.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 export function compileScan(scan: Scan, compile: Compile): Evaluate {

@@ -1,7 +1,7 @@
 // The types of what `groups` and `columns` yield.
 import type { DeclaredIndex, DeclaredKey, Field, Type } from '../ast.ts'
 import { memoize } from '../lru.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 
 /** The fields are sorted by name, like the entries of a map. */
 export type RecordType = Extract<Type, { kind: 'record' }>

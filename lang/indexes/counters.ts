@@ -2,7 +2,7 @@
 // therefore changes nothing, so builds, repairs and expiry need not know of each other.
 import { LOST } from '../runtime/lost.ts'
 import type { Value } from '../value.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 import type { Index } from './entries.ts'
 
 export interface Totals {

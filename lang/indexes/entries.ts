@@ -3,7 +3,7 @@ import { exceeded, type TokenError } from '../errors.ts'
 import { type KeyPart, parseExactKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { fieldOf, opened, type Value } from '../value.ts'
-import { isList } from '../values.ts'
+import { isList } from '../value-operations.ts'
 import { hasLayout, type IndexDefinition } from './definition.ts'
 
 /** An index in a store. Writes maintain it unless it is being removed, and programs can read it once it is ready. */

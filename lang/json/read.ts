@@ -1,7 +1,7 @@
 import type { BuiltinCall } from '../builtins/call.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 import {
   decodeBase64,
   END,

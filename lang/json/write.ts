@@ -2,7 +2,7 @@ import type { BuiltinCall } from '../builtins/call.ts'
 import { formatFloat } from '../builtins/number-text.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
 import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
+import { isList, isMap } from '../value-operations.ts'
 
 /**
  * Serializes a value as one line of JSON. Ints keep their full precision, floats always have a decimal point or an

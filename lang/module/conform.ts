@@ -8,7 +8,7 @@ import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { interned } from '../text.ts'
 import { Encoded, type Fields, Lazy, opened, type Shape, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, type Spend, typeName } from '../values.ts'
+import { compareKeys, isList, isMap, type Spend, typeName } from '../value-operations.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */

@@ -3,7 +3,7 @@ import { fillParts, joinKey, keyPartProblem } from '../key-parts.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
-import { isList, isMap } from '../values.ts'
+import { isList, isMap } from '../value-operations.ts'
 import { childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 

@@ -4,7 +4,7 @@ import { TokenError } from '../errors.ts'
 import { limits, type Value } from '../index.ts'
 import { faultOf } from '../testing/errors.ts'
 import { anyValue } from '../testing/values.ts'
-import { typeName } from '../values.ts'
+import { typeName } from '../value-operations.ts'
 import { add, divide, multiply, negate, remainder, subtract } from './arithmetic.ts'
 
 const least = -(2n ** 63n)

@@ -2,7 +2,7 @@ import { readNumber } from '../builtins/number-text.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
-import { isList, type Spend, spendBytes, typeName } from '../values.ts'
+import { isList, type Spend, spendBytes, typeName } from '../value-operations.ts'
 
 /**
  * Implements a binary operator. `at` is the operator's token index, which is reported in any TokenError. The function

@@ -1,7 +1,7 @@
 import { weights } from '../builtins/weights.ts'
 import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
-import { compareKeys, type Spend, spendBytes, typeName } from '../values.ts'
+import { compareKeys, type Spend, spendBytes, typeName } from '../value-operations.ts'
 import { isNumber } from './arithmetic.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 
 /** A set of keys that can be listed in order. Newly added keys are not sorted until `sorted` is called. */
 export class OwnKeys {

@@ -1,7 +1,7 @@
 import type { OwnedPage } from '../builtins/builtin.ts'
 import { TokenError } from '../errors.ts'
 import { endOfScan, prefixProblem } from '../keys.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 import type { ProgramView, Written } from './run.ts'
 
 /** Tracks key ownership during one execution of a program. A key is deleted together with its owner. */

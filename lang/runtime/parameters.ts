@@ -6,7 +6,7 @@ import { keyProblem, prefixProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { valueBytes } from '../size.ts'
 import { Lazy, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
+import { compareKeys, isList, isMap, tooDeep } from '../value-operations.ts'
 
 /**
  * Validates a program's parameter values before the program runs, and returns them in canonical form (see

@@ -2,7 +2,7 @@ import type { Expression } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import type { Value } from '../value.ts'
-import { typeName } from '../values.ts'
+import { typeName } from '../value-operations.ts'
 
 /**
  * How long a written key lives:

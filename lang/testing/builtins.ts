@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { builtins } from '../builtins/index.ts'
 import { TokenError } from '../errors.ts'
 import type { Value } from '../index.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 
 /** Calls a built-in function. Throws `CostExceededError` if it costs more than `costMax`. */
 export function call(name: string, args: readonly Value[], costMax: number = Number.POSITIVE_INFINITY): Value {

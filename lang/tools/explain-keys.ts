@@ -1,6 +1,6 @@
 import type { Facts, KeyUse } from '../compile/check.ts'
 import type { Value } from '../value.ts'
-import { compareKeys } from '../values.ts'
+import { compareKeys } from '../value-operations.ts'
 
 /** Describes a set of keys, using only what is known before the program runs. */
 export interface KeySet {

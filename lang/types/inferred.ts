@@ -3,7 +3,7 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { formatType } from '../module/signature.ts'
-import type { TypeName } from '../values.ts'
+import type { TypeName } from '../value-operations.ts'
 
 /** What the checker knows about a value: one case for each kind that the value can have. */
 export type Inferred = readonly Case[]

@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { IdempotentTag, OutcomeTag, ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'

@@ -1,7 +1,7 @@
 import { limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
 import { type Container, Encoded, type EncodedFields, Lazy, mapOfFields, type Value } from '../../lang/value.ts'
-import { isEmpty } from '../../lang/values.ts'
+import { isEmpty } from '../../lang/value-operations.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'

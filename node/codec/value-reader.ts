@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { type Limit, limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { checkFinite } from './values.ts'

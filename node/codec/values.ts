@@ -1,6 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 
 /**
  * Throws an Error if `depth` exceeds the nesting limit. `depth` is the number of lists and maps that enclose a value.

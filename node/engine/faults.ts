@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { Member, NodeId } from '../core/index.ts'
 import type { Log } from './event-log.ts'
 

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { RowCopies } from '../../proto/gen/decree/v1/record.ts'
 import { type ChosenDecree, type Core, covers, type Member, majority, type NodeId } from '../core/index.ts'
 import type { RepairBody } from '../peer/index.ts'

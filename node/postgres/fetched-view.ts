@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { type Entry, type ReadView, type RecordCounts, type Session, StoreError } from '../store/index.ts'
 

@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { Keyed } from './merge-scans.ts'
 import { lastUpTo, successorKey } from './sorted-keys.ts'
 

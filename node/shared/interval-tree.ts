@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { ReadRange } from '../../proto/gen/decree/v1/peer.ts'
 import { isBefore, laterEnd } from './read-set.ts'
 

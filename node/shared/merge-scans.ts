@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 
 /** An entry of a scan: a key and its value. */
 export type Keyed<T> = readonly [key: string, value: T]

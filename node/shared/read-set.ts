@@ -1,4 +1,4 @@
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import type { ReadRange, ReadSet } from '../../proto/gen/decree/v1/peer.ts'
 import { partitionPoint } from './sorted-keys.ts'
 

@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
-import { compareKeys, sortsByCodeUnit } from '../../lang/values.ts'
+import { compareKeys, sortsByCodeUnit } from '../../lang/value-operations.ts'
 
 export { FIRST_USER_KEY } from '../../lang/keys.ts'
 export { compareKeys }

@@ -1,5 +1,5 @@
 // A fault and checks for the snapshots with which a node catches up.
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { slotOf } from '../../node/store/format/rows.ts'
 import type { Store } from '../../node/store/index.ts'
 import { type Rows, type Tables, textOf } from '../../node/store/tables.ts'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
-import { compareKeys } from '../../lang/values.ts'
+import { compareKeys } from '../../lang/value-operations.ts'
 import { trustedValue } from '../../node/codec/encoded-value.ts'
 import { encodeFullResult, type Failure as Rejection } from '../../node/codec/result.ts'
 import type { Response } from '../../node/exec/index.ts'

@@ -1,5 +1,5 @@
 import { lifecycleOf } from '../../../lang/keys.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupFile } from './reader.ts'
 

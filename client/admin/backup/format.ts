@@ -1,7 +1,7 @@
 import { JsonScanner, NULL_START } from '../../../lang/json/scanner.ts'
 import { keyProblem } from '../../../lang/keys.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES, featuresWhere, newestOf } from '../../../proto/wire/features.ts'

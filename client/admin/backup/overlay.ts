@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { isCounter } from '../../../lang/indexes/catalog.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { ChangeSorter, mergeCursors } from '../change-sorter.ts'

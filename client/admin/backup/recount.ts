@@ -1,6 +1,6 @@
 import { CATALOG_KEY, Catalog, isCounter } from '../../../lang/indexes/catalog.ts'
 import { decodeCounter, encodeCounter, groupOf, NO_TOTALS } from '../../../lang/indexes/counters.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, asString } from '../../wire/parts.ts'

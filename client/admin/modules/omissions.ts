@@ -7,7 +7,7 @@ import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { fieldOf, opened, type Value } from '../../../lang/value.ts'
-import { isList } from '../../../lang/values.ts'
+import { isList } from '../../../lang/value-operations.ts'
 import { countText } from '../words.ts'
 import type { IndexOptions } from './indexes.ts'
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { quoted } from '../../../lang/tools/visible.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import type { BackupFile } from '../../admin/backup/reader.ts'

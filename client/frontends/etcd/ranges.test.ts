@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { prefixProblem } from '../../../lang/keys.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { bytesOf, textOf } from './keys.ts'
 import { isIn, prefixOf, rangeOf, spansOf } from './ranges.ts'
 import { fitsKey, scanOf } from './spans.ts'

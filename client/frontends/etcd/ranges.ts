@@ -1,5 +1,5 @@
 import { limits } from '../../../lang/limits.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { spansFrom } from './byte-order.ts'
 import { isPlain, keyOf, LEASE_KEY_PREFIX, textOf } from './keys.ts'
 import { afterKey, afterPrefix, END, fitsKey, type Span, scanOf, subtract } from './spans.ts'

@@ -1,6 +1,6 @@
 import { endOfScan, maxKey } from '../../../lang/keys.ts'
 import { limits } from '../../../lang/limits.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 
 /** The stored keys from `from` (inclusive) to `to` (exclusive). Lists of spans are sorted and do not overlap. */
 export type Span = readonly [from: string, to: string]

@@ -1,7 +1,7 @@
 import type { Expression } from '../../ast.ts'
 import { entriesWithValue } from '../../parse/words.ts'
 import type { Value } from '../../value.ts'
-import { type TypeName, typeName } from '../../values.ts'
+import { type TypeName, typeName } from '../../value-operations.ts'
 
 /**
  * A value's type as seen by the linter. Values of different kinds are never equal. An int can equal a float, so both

@@ -1,7 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { type Guard, limits, type Written } from '../../../lang/index.ts'
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { type KeyChange, Rows } from '../../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../../proto/wire/encode.ts'
 import type { TokenGuard } from '../../access/index.ts'

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { EncodedChunk } from '../../../proto/gen/decree/v1/record.ts'
 import { isKnownFormat } from '../../../proto/wire/entries-format.ts'
 import { readUntrusted } from '../../codec/encoded-value.ts'

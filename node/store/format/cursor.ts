@@ -1,4 +1,4 @@
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { SyncMark, WholeRange } from '../../core/index.ts'
 
 type Merged = 'entries' | 'sessions'

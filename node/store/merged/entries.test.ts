@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { NO_MARKS } from '../../core/types.ts'
 import { DamagedRowError } from '../errors.ts'

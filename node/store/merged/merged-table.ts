@@ -1,5 +1,5 @@
 import type { ScanRange } from '../../../lang/index.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import type { Marks } from '../../core/index.ts'
 import { Fifo } from '../../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'

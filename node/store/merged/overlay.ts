@@ -1,5 +1,5 @@
 import type { ScanRange } from '../../../lang/index.ts'
-import { compareKeys } from '../../../lang/values.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { SortedKeys } from '../../shared/sorted-keys.ts'
 

@@ -1,6 +1,6 @@
 import { compareKeys, type Value } from '../../../lang/index.ts'
 import { opened } from '../../../lang/value.ts'
-import { isList as isListValue } from '../../../lang/values.ts'
+import { isList as isListValue } from '../../../lang/value-operations.ts'
 import { isObject, type Json } from '../json.ts'
 
 /** Converts a JSON value from a history to a Decree value. Integers become ints, and other numbers become floats. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { compareKeys } from '../../../../lang/values.ts'
+import { compareKeys } from '../../../../lang/value-operations.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
 import { isPlain, keyOf } from '../../../frontends/etcd/keys.ts'
 import { inKeyOrder } from './key-order.ts'

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../../../lang/values.ts'
+import { compareKeys } from '../../../../lang/value-operations.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
 
 /** An entry read from etcd. `isPlain` is true for a plain text key, which sorts the same way in Decree and etcd. */
