@@ -4,8 +4,8 @@
 const ADMIN = 'client/{admin,admin.ts}'
 const CLI = 'client/{cli,main.ts,start.ts}'
 const FRONTENDS = 'client/frontends'
-const IN_PROCESS = 'client/{in-process,local.ts,local-data.ts,server.ts,extend.ts,conformance.ts}'
-const POSTGRES = 'client/{postgres,postgres-engine}.ts'
+const IN_PROCESS = 'client/{in-process,local.ts,server.ts,extend.ts,conformance.ts}'
+const POSTGRES = 'client/{postgres,in-process/postgres-engine}.ts'
 const LIBRARY = ['client', 'lang', 'lang/tools', 'proto']
 /** The data types of the language and of consensus, without the code that runs programs or the protocol. */
 const VALUES = ['type lang', 'lang/**/{changed-record,keys,limits,size,suggestion,text,value,value-operations}.ts']

@@ -2,7 +2,7 @@ import { onTestFinished } from 'vitest'
 import { modulesInProcess } from '../../client/admin/modules/transports.ts'
 import { connectSession } from '../../client/connect.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
-import { dialEngine } from '../../client/postgres-engine.ts'
+import { dialEngine } from '../../client/in-process/postgres-engine.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
 
 /** Opens a store like `connectPostgres`, but also returns its engine. Closes the store when the test finishes. */

@@ -157,7 +157,7 @@ async function backup(
     if (directory === undefined)
       return backUp(clusterOf(given), to, { ...saving, timeoutMs: timeoutOf(given), survivors, skipDamaged })
     if (!skipDamaged) return withStoredData(directory, (data) => saveBackup(data.backup(), to, saving))
-    const { salvageLocalData } = await import('../../local-data.ts')
+    const { salvageLocalData } = await import('../../in-process/local-data.ts')
     return saveBackup(salvageLocalData(directory), to, saving)
   }
   const made = await save().catch((error: unknown) => {
@@ -280,7 +280,7 @@ async function restore(
   const target: Omit<CopyTarget, 'name' | 'read'> & { readonly isDirect?: boolean } =
     directory === undefined
       ? openCluster(clusterOf(given), patienceMs)
-      : await (await import('../../local-data.ts')).openRestoreTarget(directory)
+      : await (await import('../../in-process/local-data.ts')).openRestoreTarget(directory)
   const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))

@@ -6,7 +6,7 @@ import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/progr
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import type { PartialChange } from '../../errors.ts'
-import type { LocalData } from '../../local-data.ts'
+import type { LocalData } from '../../in-process/local-data.ts'
 import { type CommandResult, confirm, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'

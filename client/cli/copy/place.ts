@@ -78,7 +78,7 @@ function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
 
 export async function openDirectory(path: string): Promise<CopyTarget> {
   // Import `local-data.ts` lazily, so that other commands do not have to load the server's code.
-  const { openLocalData } = await import('../../local-data.ts')
+  const { openLocalData } = await import('../../in-process/local-data.ts')
   const data = await openLocalData(path)
   return {
     name: path,
@@ -89,7 +89,7 @@ export async function openDirectory(path: string): Promise<CopyTarget> {
 }
 
 async function openPostgres(url: string, patienceMs: number): Promise<CopyTarget> {
-  const { openEngine } = await import('../../postgres-engine.ts')
+  const { openEngine } = await import('../../in-process/postgres-engine.ts')
   const engine = await openEngine({ url, connectMs: patienceMs })
   const { protocol, host, pathname } = new URL(url)
   return {

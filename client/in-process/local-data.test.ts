@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { openLocal } from './local.ts'
-import { runClient } from './testing/run-client.ts'
+import { openLocal } from '../local.ts'
+import { runClient } from '../testing/run-client.ts'
 
 let place: string
 

@@ -1,8 +1,8 @@
-import { type EngineOptions, InProcessServer, PostgresEngine, PostgresRejection } from '../node/postgres/index.ts'
-import { disableFastApiCalls } from '../proto/util/platform.ts'
-import { DecreeError } from './errors.ts'
-import { localChannel } from './in-process/channel.ts'
-import type { Dial } from './session/channel.ts'
+import { type EngineOptions, InProcessServer, PostgresEngine, PostgresRejection } from '../../node/postgres/index.ts'
+import { disableFastApiCalls } from '../../proto/util/platform.ts'
+import { DecreeError } from '../errors.ts'
+import type { Dial } from '../session/channel.ts'
+import { localChannel } from './channel.ts'
 
 /** Opens a PostgreSQL-backed store for clients in this process. Throws a DecreeError if the store cannot be opened. */
 export async function openEngine(options: EngineOptions): Promise<PostgresEngine> {

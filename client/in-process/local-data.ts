@@ -1,10 +1,10 @@
-import { DirectoryRestore, hasData, salvageBackup } from '../node/runtime/local.ts'
-import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.ts'
-import { reasonOf } from '../proto/util/reason.ts'
-import { connectSession } from './connect.ts'
-import { DecreeError } from './errors.ts'
-import { SINGLE_NODE_ADDRESS } from './in-process/addresses.ts'
-import { startSingleNode } from './in-process/local-cluster.ts'
+import { DirectoryRestore, hasData, salvageBackup } from '../../node/runtime/local.ts'
+import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
+import { connectSession } from '../connect.ts'
+import { DecreeError } from '../errors.ts'
+import { SINGLE_NODE_ADDRESS } from './addresses.ts'
+import { startSingleNode } from './local-cluster.ts'
 
 export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
