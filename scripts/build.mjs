@@ -65,6 +65,7 @@ const consoleInputs = [
   ...listFiles('lang', ['.ts', '.ohm']),
   ...listFiles('proto/util', ['.ts']),
   'client/cli/repl/help.ts',
+  'client/program/explain-text.ts',
   'docs/recipes.md',
   ...tools,
 ]

@@ -1,4 +1,4 @@
-import { explanationRows } from '../../cli/explain-text.ts'
+import { explanationRows } from '../../program/explain-text.ts'
 import { examined } from './draft.ts'
 import { ERROR_ELEMENT_ID } from './editor/editor.tsx'
 import { sentenceOf } from './editor/mistakes.ts'

@@ -1,7 +1,7 @@
 import type { Behaviour } from '../../lang/tools/explain.ts'
 import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import { formatCount } from '../../proto/util/number-text.ts'
-import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
+import type { CostReason, Explanation, KeySet, Measure } from './tools.ts'
 
 /**
  * Formats the result of `explain` as text: one line per property, followed by the program's shape (its normalized
