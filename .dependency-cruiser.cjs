@@ -97,7 +97,7 @@ const MAY_IMPORT = {
     'node/{server/embedded,shared/version}.ts',
     'node/postgres/{address,driver,failures}.ts',
   ],
-  'client/console': [...LIBRARY, ADMIN, CLI, `type ${FRONTENDS}`],
+  'client/console': [...LIBRARY, ADMIN, `type ${FRONTENDS}`],
 }
 
 /**

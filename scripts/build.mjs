@@ -61,10 +61,9 @@ if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
 
 const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
-  // The console's bundle also contains the language, the REPL's help text and the example programs in recipes.md.
+  // The console's bundle also contains the language, some shared formatting and the example programs in recipes.md.
   ...listFiles('lang', ['.ts', '.ohm']),
   ...listFiles('proto/util', ['.ts']),
-  'client/cli/repl/help.ts',
   'client/program/explain-text.ts',
   'docs/recipes.md',
   ...tools,

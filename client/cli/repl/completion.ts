@@ -1,7 +1,8 @@
 import { builtins } from '../../../lang/builtins/index.ts'
+import { helpWords } from '../../../lang/tools/help.ts'
 import { highlight, type Span } from '../../../lang/tools/highlight.ts'
 import { completionIn, type SelectedModule } from '../../../lang/tools/selected-module.ts'
-import { COMMANDS, helpWords } from './help.ts'
+import { COMMANDS } from './help.ts'
 
 /** The result of a completion: the candidates, and the text that they replace. */
 type Completion = [candidates: string[], replaced: string]

@@ -9,9 +9,9 @@ import {
 import type { EditorView } from '@codemirror/view'
 import { builtins } from '../../../../lang/builtins/index.ts'
 import { type Candidate, completionOf, unfinishedKey } from '../../../../lang/tools/completion.ts'
+import { describeKeyword } from '../../../../lang/tools/help.ts'
 import { parametersIn } from '../../../../lang/tools/parameters.ts'
 import { completionIn } from '../../../../lang/tools/selected-module.ts'
-import { helpOn } from '../../../cli/repl/help.ts'
 import { fetchApi, Problem } from '../../api/ask.ts'
 import { selectedModule } from '../run.ts'
 
@@ -63,7 +63,8 @@ async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly s
 }
 
 function optionOf({ text, kind }: Candidate): Completion {
-  if (kind === 'word') return { label: text, info: () => infoOf(helpOn(text)) }
+  const help = kind === 'word' ? describeKeyword(text).join('\n') : ''
+  if (help !== '') return { label: text, info: () => infoOf(help) }
   if (kind === 'key' && text.at(-2) === '/') return { label: text, apply: applyDirectory }
   const builtin = kind === 'function' ? builtins.get(text.slice(0, -1)) : undefined
   if (builtin === undefined)
