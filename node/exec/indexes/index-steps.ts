@@ -49,11 +49,11 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     // The limit on entries applies to all of a record's indexes together.
     const { entries, count: derived = 0, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
     if (excess !== undefined) differences.push({ key, problem: excess(undefined).message })
-    const own = entryValue(index, key, value)
-    values.set(key, own)
-    for (const [entry, owner] of entries ?? []) {
-      if (owner === index) expected.push([entry, key])
-      bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (owner === index ? valueBytes(own) : 0)
+    const expectedValue = entryValue(index, key, value)
+    values.set(key, expectedValue)
+    for (const [entry, entryIndex] of entries ?? []) {
+      if (entryIndex === index) expected.push([entry, key])
+      bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (entryIndex === index ? valueBytes(expectedValue) : 0)
     }
     count += 1
     bytes += valueBytes(record.value) + ENTRY_BYTES * (derived - (entries?.size ?? 0))
@@ -86,8 +86,9 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
 }
 
 /**
- * Finds those among up to `limit` entries that their records do not have. `after` is relative to the index's prefix.
- * With `groups`, the entries of all other records count as correct.
+ * Examines up to `limit` stored entries, and reports each one that its record no longer produces. `after` is relative to
+ * the index's prefix. If `groups` is set, only the records in those checksum groups are read, and the entries of other
+ * records are assumed to be correct.
  */
 export function compareEntries(layers: Layers, index: Index, after: string, limit: number, groups?: Uint8Array): Step {
   const { entries, isLast } = scanEntries(layers, index.prefix, successorKey(after), limit)
