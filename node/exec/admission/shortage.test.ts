@@ -52,9 +52,12 @@ describe('a leader with full storage', () => {
     ['a smaller value', 'put "a" "";'],
     ['a transaction that frees as much as it adds', 'put "a" ""; put "b" "1234567890";'],
     ['a read with a large result', `return "${'1'.repeat(300)}";`],
-    ['a program that aborts', 'put "c" "x"; abort "no";'],
   ])('accepts %s', async (_, text) => {
-    expect((await run(text))?.type).toMatch(/committed|aborted/)
+    expect((await run(text))?.type).toBe('committed')
+  })
+
+  it('lets a program abort after a write that would not fit', async () => {
+    expect((await run('put "c" "x"; abort "no";'))?.type).toBe('aborted')
   })
 
   it('still opens sessions and answers outcome queries', async () => {
