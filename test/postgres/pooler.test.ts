@@ -1,5 +1,4 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,8 +45,15 @@ async function withPooler(mode: string, use: (url: string) => Promise<void>, mor
   )
   const pooler = spawn('pgbouncer', [file])
   try {
-    let said = ''
-    while (!said.includes('process up')) said += String(await once(pooler.stderr, 'data'))
+    await new Promise<void>((resolve, reject) => {
+      let log = ''
+      pooler.on('error', reject)
+      pooler.on('close', () => reject(new Error(`PgBouncer exited: ${log}`)))
+      pooler.stderr.on('data', (chunk) => {
+        log += chunk
+        if (log.includes('process up')) resolve()
+      })
+    })
     await use(`postgres://postgres@127.0.0.1:${port}/postgres`)
   } finally {
     await killAndWait(pooler)
