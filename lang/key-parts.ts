@@ -23,6 +23,15 @@ export function fillParts<T>(parts: readonly (string | object)[], args: readonly
 }
 
 /**
+ * Returns the prefix of a declaration's keys that begin with `args`. It ends with a separator, unless it is empty or
+ * `args` fill all parameters. In the latter case, it is the whole key.
+ */
+export function declaredPrefix(parts: readonly (string | object)[], args: readonly KeyPart[] = []): string {
+  const filled = fillParts(parts, args)
+  return joinKey(filled.length < parts.length ? [...filled, ''] : filled)
+}
+
+/**
  * Returns undefined if `part` is a valid key part. Otherwise returns a phrase such as `a string with a lone surrogate`,
  * for use in an error message.
  */

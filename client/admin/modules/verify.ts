@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { DeclaredKey, Type } from '../../../lang/ast.ts'
-import { fillParts, joinKey } from '../../../lang/key-parts.ts'
+import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { memoize } from '../../../lang/lru.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { type Match, matchRecord } from '../../../lang/module/stored-records.ts'
@@ -150,8 +150,7 @@ interface Range {
 
 /** Returns the range that contains a declaration's keys under `prefix`, or undefined if there can be none. */
 function rangeOf({ name, parts, parameters }: DeclaredKey, prefix: string): Range | undefined {
-  const [fixed, isWhole] = [fillParts<string>(parts, []), parameters.length === 0]
-  const start = joinKey(isWhole ? fixed : [...fixed, ''])
+  const [start, isWhole] = [declaredPrefix(parts), parameters.length === 0]
   if (start.startsWith(prefix)) return { name, start, isWhole }
   return !isWhole && prefix.startsWith(start) ? { name, start: prefix, isWhole } : undefined
 }

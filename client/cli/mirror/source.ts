@@ -1,5 +1,5 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { fillParts, joinKey } from '../../../lang/key-parts.ts'
+import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
@@ -93,9 +93,7 @@ export class Source {
 }
 
 function commonPrefix(keys: readonly DeclaredKey[]): string {
-  const [first = '', ...others] = keys.map(({ parts, parameters }) =>
-    joinKey([...fillParts<string>(parts, []), ...(parameters.length > 0 ? [''] : [])]),
-  )
+  const [first = '', ...others] = keys.map(({ parts }) => declaredPrefix(parts))
   const characters = [...first]
   while (!others.every((other) => other.startsWith(characters.join('')))) characters.pop()
   return characters.join('')

@@ -1,6 +1,6 @@
 import type { Type } from '../../../lang/ast.ts'
 import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
-import { fillParts, joinKey, parseKey } from '../../../lang/key-parts.ts'
+import { declaredPrefix, parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { matchRecord } from '../../../lang/module/stored-records.ts'
 import { compile } from '../../admin/modules/compile.ts'
@@ -49,7 +49,7 @@ export async function declaredTable(file: string, options: ExportCommandOptions,
   const patterns = keys.map((each) => ({ ...each, value: { kind: 'any' } as const }))
   patterns.sort((a, b) => Number(b.name === declared.name) - Number(a.name === declared.name))
   return {
-    prefix: joinKey([...fillParts<string>(declared.parts, []), '']),
+    prefix: declaredPrefix(declared.parts),
     names: columns.map(({ name }) => (similarTo(name).length > 1 ? name : snakeCase(name))),
     includes: (key: string) => matchRecord(patterns, key, () => null)?.declared.name === declared.name,
     /** Throws `invalid_argument` if the entry does not fit the declaration or PostgreSQL. */
