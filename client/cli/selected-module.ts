@@ -23,21 +23,21 @@ export async function loadModule(
   stderr: OutputStream,
 ): Promise<SelectedModule> {
   if (isPath(name)) warnAboutIgnoredFiles(stderr, name)
-  return selectModule(await loadSource(name, access, options))
+  const source = await loadSource(name, access, options)
+  if (isPath(name)) {
+    const { dataModelOf } = await import('../../lang/module/data-model.ts')
+    if (convertLanguageErrors(() => dataModelOf(source)) === undefined) throw invalid(`${name} is not a module`)
+  }
+  return selectModule(source)
 }
 
 export function isPath(nameOrPath: string): boolean {
   return !/^\w+$/.test(nameOrPath)
 }
 
-/** Returns the source of a deployed module, or of a module's file or directory. */
+/** Returns the source of a deployed module, or of a module's file or directory, without parsing it. */
 export async function loadSource(name: string, access: ClusterAccess, options: CallOptions): Promise<string> {
-  if (isPath(name)) {
-    const source = readSource(name)
-    const { dataModelOf } = await import('../../lang/module/data-model.ts')
-    if (convertLanguageErrors(() => dataModelOf(source)) === undefined) throw invalid(`${name} is not a module`)
-    return source
-  }
+  if (isPath(name)) return readSource(name)
   const advice = `to use a file or directory, pass a path such as ./${name}`
   const deployed = await modulesOf(access)
     .get(name, options)

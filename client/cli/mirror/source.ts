@@ -55,7 +55,8 @@ export class Source {
     const text = await loadSource(module, access, { timeoutMs })
     if (text === this.module.text && text !== '') return
     const model = convertLanguageErrors(() => dataModelOf(text))
-    if (!model?.keys.size) throw invalid(`${module} declares no keys, so there is nothing to copy`)
+    if (model === undefined) throw invalid(`${module} is not a module`)
+    if (model.keys.size === 0) throw invalid(`${module} declares no keys, so there is nothing to copy`)
     if (![model.name, ''].includes(this.module.name))
       throw invalid(`${module} no longer contains the module ${this.module.name}`)
     this.module = { text, name: model.name, keys: [...model.keys.values()] }
