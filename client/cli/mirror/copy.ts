@@ -6,11 +6,13 @@ import type { WatchBatch } from '../../watch/options.ts'
 import {
   claimName,
   columnsOf,
+  declarationOf,
   hasSameKeys,
   identifier,
   problemsQuery,
   type Relation,
   recordsQuery,
+  storedKeyOf,
   tableOf,
 } from './relations.ts'
 import type { PendingRows } from './rows.ts'
@@ -62,17 +64,17 @@ export class Copy {
       const old = stored.find(({ key }) => key.name === declared.name)
       const name = old?.name ?? (await this.#createTable(declared, taken))
       const earlier = this.#existing.has(name) ? old?.columns : undefined
-      const key: DeclaredKey = old && hasSameKeys(old.key, declared) ? old.key : { ...declared, value: { kind: 'any' } }
+      const key = old && hasSameKeys(old.key, declared) ? old.key : storedKeyOf(declared)
       const relation = { name, key, columns: columnsOf(declared, key, earlier ?? []) }
-      this.keys.push({ ...key, name, value: declared.value })
-      if (key !== old?.key) this.unloaded.push({ ...key, name })
+      this.keys.push(declarationOf(relation, declared.value))
+      if (key !== old?.key) this.unloaded.push(declarationOf(relation))
       this.#renameColumns(relation, earlier ?? [])
       if (!isDeepStrictEqual(relation.columns, earlier)) await this.#defineView(name, recordsQuery(relation))
       this.#relations.push(relation)
       current.push({ ...relation, columns: earlier ?? relation.columns })
     }
     for (const retired of stored.filter(({ key }) => !keys.some(({ name }) => name === key.name))) {
-      this.keys.push({ ...retired.key, name: retired.name })
+      this.keys.push(declarationOf(retired))
       this.#relations.push({ ...retired, columns: retired.columns.map(({ fits, ...rest }) => rest) })
       current.push(retired)
     }

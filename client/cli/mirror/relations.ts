@@ -14,9 +14,15 @@ const NESTED_CHECKS_MAX = 200
 export interface Relation {
   /** The name of the view. */
   readonly name: string
-  /** Determines which keys are in the table. It keeps the original names of the parts, and its value is `any`. */
-  readonly key: DeclaredKey
+  /** Determines which keys are in the table. It keeps the original names of the parts. */
+  readonly key: StoredKey
   readonly columns: readonly Column[]
+}
+
+/** A declaration without its value, and without the compiler's details. */
+interface StoredKey {
+  readonly name: string
+  readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
 }
 
 export interface Column {
@@ -53,10 +59,24 @@ export const identifier = (name: string): string => `"${name.replaceAll('"', '""
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
 export const tableOf = (view: string): string => `_raw_${view}`
 
+export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
+  const unnamed = ({ name, ...type }: Type): Type => type
+  return {
+    name,
+    parts: parts.map((part) => (typeof part === 'string' ? part : { name: part.name, type: unnamed(part.type) })),
+  }
+}
+
+/** Returns a declaration of a relation's keys, under the relation's name. */
+export function declarationOf({ name, key }: Relation, value: Type = { kind: 'any' }): DeclaredKey {
+  const parts = key.parts.map((part) => (typeof part === 'string' ? part : { ...part, at: 0 }))
+  return { name, parts, parameters: parts.filter((part) => typeof part !== 'string'), value, at: 0, end: 0 }
+}
+
 /** Whether two declarations produce the same keys. */
-export function hasSameKeys(a: DeclaredKey, b: DeclaredKey): boolean {
+export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   const valuesOf = (type: Type) => (type.kind === 'union' ? type.values.toSorted() : { kind: type.kind })
-  const layoutOf = ({ parts }: DeclaredKey) =>
+  const layoutOf = ({ parts }: StoredKey) =>
     parts.map((part) => (typeof part === 'string' ? part : valuesOf(part.type)))
   return JSON.stringify(layoutOf(a)) === JSON.stringify(layoutOf(b))
 }
@@ -80,11 +100,7 @@ export function claimName(wanted: string, taken: Set<string>): string {
  * Returns the columns for a declaration. The `earlier` ones keep their positions and types, because the user's views
  * may depend on them. If a column's type has changed, the earlier column gets another name.
  */
-export function columnsOf(
-  declared: DeclaredKey,
-  stored: Relation['key'],
-  earlier: readonly Column[],
-): readonly Column[] {
+export function columnsOf(declared: DeclaredKey, stored: StoredKey, earlier: readonly Column[]): readonly Column[] {
   const wanted = new Map(declaredColumns(declared, stored).map((column) => [column.name, column]))
   const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
   const kept = earlier.map(({ name, type, json }) => {
@@ -96,15 +112,16 @@ export function columnsOf(
   return [...kept, ...wanted.values()]
 }
 
-function declaredColumns({ parameters, value }: DeclaredKey, stored: Relation['key']): readonly Column[] {
+function declaredColumns({ parameters, value }: DeclaredKey, stored: StoredKey): readonly Column[] {
   const taken = new Set<string>()
   const column = (name: string, type: Type, json: string) => ({
     name: claimName(name, taken),
     type: sqlType(type),
     json,
   })
+  const storedParameters = stored.parts.filter((part) => typeof part !== 'string')
   const parts = parameters.map(({ name, type }, at) =>
-    column(name, type, `parts -> ${literal(stored.parameters[at]?.name ?? name)}`),
+    column(name, type, `parts -> ${literal(storedParameters[at]?.name ?? name)}`),
   )
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
