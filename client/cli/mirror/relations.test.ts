@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
-import { storedKeyOf } from './relations.ts'
+import { type Column, columnsOf, storedKeyOf } from './relations.ts'
 
 const declare = (declarations: string) => dataModelOf(`module m; ${declarations}`)!.keys.get('k')!
 
@@ -9,4 +9,32 @@ test('the schema stores only the name and the parts of a declaration', () => {
     name: 'k',
     parts: ['k', { name: 'id', type: { kind: 'int' } }, { name: 'side', type: { kind: 'union', values: ['a', 'b'] } }],
   })
+})
+
+/** Applies versions of a record's fields in turn. Returns each column's name and the field that it shows. */
+function columnsAfter(...versions: readonly string[]): readonly string[] {
+  let columns: readonly Column[] = []
+  for (const fields of versions) {
+    const declared = declare(`key k("k"): {${fields}};`)
+    columns = columnsOf(declared, storedKeyOf(declared), JSON.parse(JSON.stringify(columns)))
+  }
+  return columns.map(({ name, json }) => `${name}=${/'(.*)'/.exec(json)?.[1]}`)
+}
+
+test.each([
+  ['are reordered', ['aB: int, a_b: int', 'a_b: int, aB: int']],
+  ['lose the first field', ['aB: int, a_b: int', 'a_b: int']],
+  ['lose and regain a field', ['aB: int, a_b: int', 'a_b: int', 'a_b: int, aB: int']],
+  ['gain a field in front', ['aB: int', 'a_b: int, aB: int']],
+])('fields whose SQL names collide keep their columns when they %s', (_, versions) => {
+  expect(columnsAfter(...versions)).toEqual(['a_b=aB', 'a_b_2=a_b'])
+})
+
+test('a field with a new type keeps its SQL name in later versions', () => {
+  const changed = 'a_b: string, aB: int'
+  expect(columnsAfter('aB: int, a_b: int', changed, changed)).toEqual(['a_b=aB', 'a_b_2_old=a_b', 'a_b_2=a_b'])
+})
+
+test('a renamed field takes over the column that has its SQL name', () => {
+  expect(columnsAfter('aB: int', 'a_b: int')).toEqual(['a_b=a_b'])
 })

@@ -27,6 +27,8 @@ interface StoredKey {
 
 export interface Column {
   readonly name: string
+  /** `part NAME` or `field NAME`, with the declared name. Absent once a column with another type has replaced this one. */
+  readonly origin?: string
   readonly type: keyof typeof CONVERSIONS
   /** An SQL expression for the column's JSON value. */
   readonly json: string
@@ -101,34 +103,49 @@ export function claimName(wanted: string, taken: Set<string>): string {
  * may depend on them. If a column's type has changed, the earlier column gets another name.
  */
 export function columnsOf(declared: DeclaredKey, stored: StoredKey, earlier: readonly Column[]): readonly Column[] {
-  const wanted = new Map(declaredColumns(declared, stored).map((column) => [column.name, column]))
+  const wanted = assignNames(declaredColumns(declared, stored), earlier)
   const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
-  const kept = earlier.map(({ name, type, json }) => {
+  const kept = earlier.map(({ fits, ...old }) => {
+    const { name, type, json } = old
     const column = wanted.get(name)
-    if (column?.type !== type) return { name: column ? claimName(`${name}_old`, taken) : name, type, json }
+    if (column === undefined) return old
+    if (column.type !== type) return { name: claimName(`${name}_old`, taken), type, json }
     wanted.delete(name)
     return column
   })
   return [...kept, ...wanted.values()]
 }
 
+/** Returns the columns by their SQL names. Names can collide, so each part or field keeps the name that it had. */
+function assignNames(columns: readonly Column[], earlier: readonly Column[]): Map<string, Column> {
+  const earlierNames = new Map(earlier.map(({ origin, name }) => [origin, name]))
+  const taken = new Set(columns.flatMap(({ origin }) => earlierNames.get(origin) ?? []))
+  return new Map(
+    columns.map((column) => {
+      const name = earlierNames.get(column.origin) ?? claimName(column.name, taken)
+      return [name, { ...column, name }]
+    }),
+  )
+}
+
+/** The columns still have their declared names. */
 function declaredColumns({ parameters, value }: DeclaredKey, stored: StoredKey): readonly Column[] {
-  const taken = new Set<string>()
-  const column = (name: string, type: Type, json: string) => ({
-    name: claimName(name, taken),
+  const column = (kind: 'part' | 'field', name: string, type: Type, json: string) => ({
+    name,
+    origin: `${kind} ${name}`,
     type: sqlType(type),
     json,
   })
   const storedParameters = stored.parts.filter((part) => typeof part !== 'string')
   const parts = parameters.map(({ name, type }, at) =>
-    column(name, type, `parts -> ${literal(storedParameters[at]?.name ?? name)}`),
+    column('part', name, type, `parts -> ${literal(storedParameters[at]?.name ?? name)}`),
   )
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
-    return [...parts, { ...column('value', value, 'value'), fits: fits('value', value) }]
+    return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value) }]
   const fields = record.fields.map(({ name, type }) => {
     const json = `value -> ${literal(name)}`
-    return { ...column(name, type, json), fits: `jsonb_typeof(value) = 'object' AND ${fits(json, type)}` }
+    return { ...column('field', name, type, json), fits: `jsonb_typeof(value) = 'object' AND ${fits(json, type)}` }
   })
   return [...parts, ...fields]
 }
