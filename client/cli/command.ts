@@ -40,7 +40,7 @@ import { parseParameters } from './parameters.ts'
 import { formatResponse } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
-import { loadModule, runTyped } from './selected-module.ts'
+import { adviseOnModule, loadModule, runTyped } from './selected-module.ts'
 import {
   addressOf,
   clusterOf,
@@ -263,7 +263,11 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     if (!given.json) for (const note of describeRemarks(response, text)) stderr.write(`${note}\n`)
     return response.$case === 'committed' ? 0 : 1
   } catch (error) {
-    return reportCommandFailure(error, given.json, streams, text)
+    const status = reportCommandFailure(error, given.json, streams, text)
+    if (text === undefined || given.json || given.module !== undefined || !(error instanceof DecreeError)) return status
+    const advice = await adviseOnModule(error, text, '--module', clusterOf(given))
+    if (advice !== undefined) stderr.write(`${advice}\n`)
+    return status
   }
 }
 

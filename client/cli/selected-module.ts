@@ -4,6 +4,7 @@ import {
   prepareProgram,
   type SelectedModule,
   selectModule,
+  unknownFunctionIn,
 } from '../../lang/tools/selected-module.ts'
 import type { ClusterAccess } from '../admin/fetch-status.ts'
 import { modulesOf } from '../admin/modules/transports.ts'
@@ -14,6 +15,9 @@ import { convertLanguageErrors } from '../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
 import type { OutputStream } from './shared-options.ts'
+
+/** Limits how long the search for a declaration can delay an error message. */
+const SEARCH_MS_MAX = 3_000
 
 /** Loads the module for `--module` or `.use`: a deployed module by its name, or else a file or directory. */
 export async function loadModule(
@@ -47,6 +51,34 @@ export async function loadSource(name: string, access: ClusterAccess, options: C
     })
   if (deployed === null) throw invalid(`no module ${name} is deployed; ${advice}`)
   return deployed.source
+}
+
+/**
+ * Returns advice to select a module, if `error` may be due to the lack of one. `command` is `.use` or `--module`. The
+ * caller must have no module selected.
+ */
+export async function adviseOnModule(
+  error: DecreeError,
+  typed: string,
+  command: string,
+  access: ClusterAccess,
+): Promise<string | undefined> {
+  const unknown = unknownFunctionIn(error.message, typed)
+  if (unknown === undefined) return undefined
+  // Only administrators can read modules, and a failure must not hide the program's error.
+  const module = await findDeclaringModule(unknown.name, access).catch(() => undefined)
+  if (module !== undefined) return `the module ${module} declares ${unknown.name}; select it with ${command} ${module}`
+  if (unknown.hasSuggestion) return undefined
+  return `if a module declares ${unknown.name}, select it with ${command} NAME or ${command} ./FILE`
+}
+
+async function findDeclaringModule(declared: string, access: ClusterAccess): Promise<string | undefined> {
+  const modules = modulesOf({ ...access, signal: AbortSignal.timeout(SEARCH_MS_MAX) })
+  for (const { name } of await modules.list()) {
+    const { declarations } = selectModule((await modules.get(name))?.source ?? '')
+    if (declarations.some((each) => each.name === declared && each.kind !== 'type')) return name
+  }
+  return undefined
 }
 
 /**

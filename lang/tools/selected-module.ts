@@ -30,6 +30,16 @@ export interface SelectedModule {
 
 const STATEMENT_WORDS = ['put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'log']
 
+/**
+ * Returns the name from an error about an unknown function in bare statements, because a module may declare it as a key
+ * or an index. `hasSuggestion` is true if the error already proposes a built-in function.
+ */
+export function unknownFunctionIn(message: string, typed: string) {
+  const [, name, advice] = /^there is no function (\w+)(; see )?/.exec(message) ?? []
+  if (name === undefined || statementTokens(typed).length === 0) return undefined
+  return { name, hasSuggestion: advice === undefined }
+}
+
 /** Finds a module's declarations, without parsing its source. */
 export function selectModule(source: string): SelectedModule {
   const [header, ...all] = declarationsOf(source)

@@ -82,6 +82,32 @@ test('the prompt knows a module only while it is selected', async () => {
   )
 })
 
+test('an unknown function leads to the module that declares it', async () => {
+  const text = 'get customer(42);'
+  expect((await client(['--repl'], `${text}\n`)).stdout).toContain('declares customer; select it with .use billing\n')
+  for (const each of [text, 'return byStatus("open").count;'])
+    expect((await client(['-e', each])).stderr).toMatch(/no function .*select it with --module billing\n$/s)
+  const { stdout, stderr } = await client(['-e', text, '--json'])
+  expect([JSON.parse(stdout).code, stderr]).toEqual(['unknown_name', ''])
+})
+
+test('a token that cannot read modules is advised without a name', async () => {
+  const { secret } = JSON.parse((await client(['token', 'add', 'clerk', '--read', 'customer/', '--json'])).stdout)
+  expect((await client(['-e', 'get customer(42);'], '', secret)).stderr).toMatch(
+    /no function customer.*if a module declares customer, select it with --module NAME or --module .\/FILE\n$/s,
+  )
+})
+
+test.each([
+  ['a misspelt function', ['-e', 'return lenn("a");']],
+  ['a module', ['-e', 'module m; export program f(): int { return customer(42); }']],
+  ['a selected module', ['--module', 'billing', '-e', 'get supplier(1);']],
+])('%s gets no advice to select a module', async (_, args) => {
+  const { stderr } = await client(args)
+  expect(stderr).toContain('there is no')
+  expect(stderr).not.toContain('select it')
+})
+
 test('a token gains no rights', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-selected-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))

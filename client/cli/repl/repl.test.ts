@@ -48,6 +48,16 @@ describe('the REPL', () => {
     expect(await transcript(['return 4.0;', ''], returning)).toBe('> . sending request...\nresult: {}\nvalue: 4.0\n')
   })
 
+  test('suggests .use for an unknown function, even if the modules cannot be listed', async () => {
+    const failing = (advice: string) =>
+      programs(({ reply }) => reply(failed('unknown_name', `there is no function customer; ${advice}`)))
+    const lines = ['get customer(42);', '']
+    expect(await transcript(lines, failing('see docs/reference/functions.md'))).toContain(
+      '\nif a module declares customer, select it with .use NAME or .use ./FILE\n',
+    )
+    expect(await transcript(lines, failing('did you mean custom?'))).toMatch(/did you mean custom\?\n$/)
+  })
+
   test('prints why a program was aborted', async () => {
     const aborting = programs(({ reply }) =>
       reply({ $case: 'aborted', value: { value: text('short'), reads: [{ key: 'a', value: text('1') }] } }),

@@ -22,7 +22,7 @@ import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeError, describeRemarks } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { formatCallResponse, formatResponse } from '../pretty.ts'
-import { loadModule, runTyped } from '../selected-module.ts'
+import { adviseOnModule, loadModule, runTyped } from '../selected-module.ts'
 import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
@@ -222,11 +222,16 @@ class Repl {
         const notes = describeRemarks(response, text).map(located)
         return [formatResponse(response, sent, this.#options.output), ...notes]
       },
-      (error) => {
-        const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''
-        return located(describeError(error, text)) + advice
+      async (error) => {
+        const advice = await this.#adviseOn(error, text)
+        return located(describeError(error, text)) + (advice === undefined ? '' : `\n${advice}`)
       },
     )
+  }
+
+  async #adviseOn(error: DecreeError, text: string): Promise<string | undefined> {
+    if (error.code === 'missing_parameter') return '.param sets one: .param name value'
+    return this.#module === undefined ? adviseOnModule(error, text, '.use', accessOf(this.#connection)) : undefined
   }
 
   async #call([name, ...words]: readonly string[]): Promise<void> {
@@ -243,14 +248,17 @@ class Repl {
   }
 
   /** Calls `send` and prints the resulting lines. If `send` fails, prints the error. Ctrl-C cancels the request. */
-  async #request(send: (options: CallOptions) => Promise<readonly string[]>, describe = describeError): Promise<void> {
+  async #request(
+    send: (options: CallOptions) => Promise<readonly string[]>,
+    describe: (error: DecreeError) => string | Promise<string> = describeError,
+  ): Promise<void> {
     const { timeoutMs } = this.#options
     this.#running = new AbortController()
     const startedMs = performance.now()
     try {
       for (const line of await send({ timeoutMs, signal: this.#running.signal })) this.#print(line)
     } catch (thrown) {
-      this.#print(describe(await diagnose(thrown, this.#connection)))
+      this.#print(await describe(await diagnose(thrown, this.#connection)))
     }
     this.#running = undefined
     if (this.#timing) this.#print(`time: ${(performance.now() - startedMs).toFixed(1)} ms`)

@@ -1,9 +1,10 @@
 import { useEffect, useState } from 'preact/hooks'
-import { selectModule } from '../../../lang/tools/selected-module.ts'
+import { selectModule, unknownFunctionIn } from '../../../lang/tools/selected-module.ts'
 import { fetchApi } from '../api/ask.ts'
 import { token } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
 import { ProblemMessage } from '../ui/message.tsx'
+import { examined } from './draft.ts'
 import { selectedModule } from './run.ts'
 
 const get = async (path: string) => (await fetchApi(path)).json()
@@ -31,6 +32,8 @@ export function ModuleChoice() {
     }
   }, [chosen, token.value])
   if (names.length === 0) return null
+  const { mistake, text } = examined.value
+  const unknown = chosen === '' && mistake ? unknownFunctionIn(mistake.message, text) : undefined
   return (
     <>
       <select aria-label="Module" value={chosen} onChange={({ currentTarget }) => setChosen(currentTarget.value)}>
@@ -39,6 +42,7 @@ export function ModuleChoice() {
           <option key={name}>{name}</option>
         ))}
       </select>
+      {unknown && <span class="hint">If a module declares {unknown.name}, select it here.</span>}
       {problem !== null && <ProblemMessage error={problem} />}
     </>
   )
