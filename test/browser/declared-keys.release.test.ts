@@ -127,6 +127,23 @@ describe('the table of a folder with declared keys', () => {
     await stage.leave(page)
   })
 
+  it('opens a record by the parts of its key, and lists records by leading parts', async () => {
+    const page = await visit('')
+    const search = page.getByLabel('Find keys')
+    await search.fill(`issue("${ACME}", two)`)
+    await page.getByText('The parts do not fit tracker.issue(').waitFor()
+    await search.fill(`issue("${ACME}", 2)`)
+    await page.getByRole('link', { name: `Open issue/${ACME}/2` }).waitFor()
+    expect(await accessibilityViolations(page)).toEqual([])
+    await search.press('Enter')
+    await page.getByRole('textbox', { name: 'Value' }).getByText('Add a dark theme').waitFor()
+    await search.fill(`issue(${GLOBEX})`)
+    await page.getByRole('link', { name: `List issue/${GLOBEX}/` }).click()
+    await page.getByRole('heading', { name: `issue/${GLOBEX}/` }).waitFor()
+    await tableIn(page).waitFor()
+    await stage.leave(page)
+  })
+
   it('follows deployments, and prefers the fullest of several declarations', async () => {
     const deploy = (name: string, fields: string) =>
       modules().deploy(
@@ -170,6 +187,11 @@ describe('the table of a folder with declared keys', () => {
     await denied
     await tableIn(page, 'Entries').getByRole('row', { name: '3f2a9c1e…/2 Add a dark theme started' }).waitFor()
     expect(await page.getByRole('alert').count()).toBe(0)
+    await page.getByLabel('Find keys').fill(`issue("${ACME}", 2)`)
+    await page.getByText('No declaration of issue is available').waitFor()
+    await page.getByLabel('Find keys').press('Enter')
+    await page.getByRole('heading', { name: key('issue', ACME, 2) }).waitFor()
+    await page.getByText('Add a dark theme').waitFor()
     await stage.leave(page)
   })
 

@@ -14,7 +14,6 @@ import { ColumnsDialog, isHidden } from './hidden-columns.tsx'
 import { IndexChoice } from './index-choice.tsx'
 import { INDEX_ROWS_MAX, type IndexQuery, queriesIn, readIndexPage } from './index-rows.ts'
 import { withoutPadding } from './key-text.ts'
-import { useLayouts } from './layouts.ts'
 import { useChangeListener } from './live.ts'
 import { LiveQuery } from './live-query.ts'
 import { currentUrlState, urlWith } from './place.ts'
@@ -26,12 +25,12 @@ const FILTER_LENGTH_MAX = 200
 interface FolderTableProps {
   readonly folder: string
   readonly counts: Counts
+  readonly layouts: readonly KeyLayout[]
 }
 
 /** The entries of a folder and its subfolders, with a column for each field. */
-export function FolderTable({ folder, counts }: FolderTableProps) {
+export function FolderTable({ folder, counts, layouts }: FolderTableProps) {
   const { filter } = currentUrlState()
-  const layouts = useLayouts()
   const [isChoosing, setChoosing] = useState(false)
   const [chosen, setChosen] = useState<IndexQuery | null>(null)
   const offered = queriesIn(folder, layouts)
@@ -79,7 +78,6 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
 interface PagesProps extends FolderTableProps {
   readonly filter: string
   readonly indexQuery: IndexQuery | null
-  readonly layouts: readonly KeyLayout[]
   /** Null unless the dialog for choosing columns is open. */
   readonly onCloseColumns: (() => void) | null
 }

@@ -17,6 +17,9 @@ import { currentUrlState, urlWith } from './place.ts'
 import { Tree } from './tree.ts'
 import { TreeView } from './tree-view.tsx'
 import './page.css'
+import { withoutPadding } from './key-text.ts'
+import { useLayouts } from './layouts.ts'
+import { type Lookup, lookUp } from './lookup.ts'
 
 const SEPARATORS = ['/', ':', '.', '-']
 
@@ -52,8 +55,8 @@ export function DataPage() {
     counts.update(changes)
     if (changes.some(({ key }) => key === selected)) countChange(undefined)
   })
-  const select = ({ type, name }: Item) =>
-    navigate(urlWith(type === 'folder' ? { folder: name, filter: '', key: null } : { folder: null, key: name }))
+  const layouts = useLayouts()
+  const lookup = lookUp(text, layouts)
 
   return (
     <div class={`data whole${folder === null ? '' : ' with-folder'}${selected === null ? '' : ' with-entry'}`}>
@@ -64,10 +67,12 @@ export function DataPage() {
             label="Find keys"
             isCode
             type="search"
-            placeholder="part of a name"
+            placeholder="part of a name, or customer(42)"
+            hint={lookup && <LookupResult {...lookup} />}
             value={text}
             onText={(text) => navigate(urlWith({ text }), false)}
             onKeyDown={({ key, currentTarget }) => {
+              if (key === 'Enter' && lookup?.items[0]) return navigate(urlOfItem(lookup.items[0], ''))
               if (key !== 'ArrowDown' && key !== 'Enter') return
               currentTarget.closest('.keys')?.querySelector<HTMLElement>('[role=tree]')?.focus()
             }}
@@ -94,14 +99,14 @@ export function DataPage() {
           )}
         </div>
         {tree.rows.value.length === 0 ? (
-          <NoKeys text={tree.text} />
+          lookup === undefined && <NoKeys text={tree.text} />
         ) : (
           <TreeView
             key={tree}
             tree={tree}
             counts={counts}
             isSelected={({ type, name }) => name === (type === 'folder' ? folder : selected)}
-            onSelect={select}
+            onSelect={(item) => navigate(urlOfItem(item, text))}
           />
         )}
       </div>
@@ -111,7 +116,7 @@ export function DataPage() {
             All folders
           </a>
           {folder !== null || readable.value.includes('') ? (
-            <FolderTable key={folder ?? ''} folder={folder ?? ''} counts={counts} />
+            <FolderTable key={folder ?? ''} folder={folder ?? ''} counts={counts} layouts={layouts} />
           ) : (
             <Empty title="Nothing is selected">Choose a folder to see its entries.</Empty>
           )}
@@ -136,12 +141,32 @@ export function DataPage() {
   )
 }
 
+/** Returns the URL that selects `item`, with `text` in the search field. */
+function urlOfItem({ type, name }: Item, text: string): string {
+  return urlWith(type === 'folder' ? { text, folder: name, filter: '', key: null } : { text, folder: null, key: name })
+}
+
+function LookupResult({ items, note }: Lookup) {
+  return (
+    <span class="lookup" role="status">
+      {items.map((item) => (
+        <a key={item.name} href={urlOfItem(item, '')}>
+          {item.type === 'key' ? 'Open' : 'List'} {withoutPadding(item.name) || 'all keys'}
+        </a>
+      ))}
+      {note}
+    </span>
+  )
+}
+
 function NoKeys({ text }: { readonly text: string }) {
   return text === '' ? (
     <Empty title="There are no keys yet">
       Press “New key”, or run a program such as <code>put "greeting" "hello";</code>
     </Empty>
   ) : (
-    <Empty title={`No key contains “${text}”`}>The search is case-insensitive.</Empty>
+    <Empty title={`No key contains “${text}”`}>
+      The search is case-insensitive. To open a record, enter its declared key, such as <code>customer(42)</code>.
+    </Empty>
   )
 }
