@@ -5,7 +5,7 @@ import { administer } from '../../client/admin.ts'
 import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
-import { type Block, fileIn, type Page, pages, ROOT, TUTORIAL } from './blocks.ts'
+import { type Block, exampleFile, fileIn, type Page, pages, ROOT, TUTORIAL } from './blocks.ts'
 import { HttpStage } from './curl.ts'
 import { type Example, examplesOf, isAsShown, isExampleTable, runExample } from './examples.ts'
 import { commandsOf, runDocumentedCommand } from './shell.ts'
@@ -31,6 +31,7 @@ beforeAll(async () => {
     writeFileSync(join(stage.folder(pageOf(path)), 'bank.decree'), BANK)
   const generate = 'npm run client -- types bank.decree --out bank.gen.ts --int number'
   for (const path of CALLING_BANK) await runDocumentedCommand(generate, stage, stage.folder(pageOf(path)))
+  cpSync(join(ROOT, 'docs/examples/billing'), stage.folder(pageOf('docs/changing-data.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/queue/worker.ts'), join(stage.folder(pageOf('docs/recipes.md')), 'worker.ts'))
 })
@@ -110,9 +111,11 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
   }
   switch (block.language) {
     case 'decree':
-      if (isModuleFile(block))
-        return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [], growthWarnings: [] })
-      return checkProgram(page, block)
+      return isModuleFile(block) ? checkModule(block.text) : checkProgram(page, block)
+    case 'diff':
+      // changing-data.release.test.ts checks that the differences lead to this file.
+      expect(page.path).toBe('docs/changing-data.md')
+      return checkModule(exampleFile(`billing/${block.note}`))
     case 'table':
       return checkExamples(block)
     case 'sh':
@@ -148,6 +151,10 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
     default:
       throw new Error(`${block.page}:${block.line}: unknown block language ${block.language}`)
   }
+}
+
+function checkModule(source: string): void {
+  expect(compileModule(source)).toMatchObject({ notes: [], findings: [], growthWarnings: [] })
 }
 
 /** Runs a program and checks the result that the page shows. If no result is shown, the program must commit. */
@@ -217,8 +224,8 @@ function fileBlocks({ blocks }: Page): readonly Block[] {
   )
 }
 
-function isModuleFile({ note }: Block): boolean {
-  return note.endsWith('.decree')
+function isModuleFile({ language, note }: Block): boolean {
+  return language === 'decree' && note.endsWith('.decree')
 }
 
 function pageOf(path: string): Page {

@@ -55,6 +55,11 @@ export function fileIn(path: string, name: string): string {
   return `${block.text}\n`
 }
 
+/** Returns the contents of a file under docs/examples. */
+export function exampleFile(path: string): string {
+  return readFileSync(join(ROOT, 'docs/examples', path), 'utf8')
+}
+
 /** Returns the sources of the modules in docs/recipes.md. */
 export function recipes(): readonly string[] {
   return readPage('docs/recipes.md').blocks.flatMap(({ language, text }) => (language === 'decree' ? [text] : []))

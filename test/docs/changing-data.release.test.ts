@@ -6,17 +6,43 @@ import { compileModule } from '../../lang/module/module.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
-import { fileIn, readPage } from './blocks.ts'
+import { exampleFile, fileIn, readPage } from './blocks.ts'
 
 const { path, blocks } = readPage('docs/changing-data.md')
 const PLANS = ['solo', 'team', 'site']
 /** The first version that reads `quantity`. */
 const RENAMED = 5
 
+const billing = (version: number) => exampleFile(`billing/billing-${version}.decree`)
+
+/** Applies a `diff` block of the page. Its hunks have no line numbers, and are separated by empty lines. */
+function applyDifferences(source: string, differences: string): string {
+  let patched = `\n${source}`
+  for (const hunk of differences.split('\n\n')) {
+    const without = (sign: string) => {
+      const lines = hunk.split('\n').filter((line) => !line.startsWith(sign))
+      return `\n${lines.map((line) => line.slice(1)).join('\n')}\n`
+    }
+    const parts = patched.split(without('+'))
+    expect(parts, hunk).toHaveLength(2)
+    patched = parts.join(without('-'))
+  }
+  return patched.slice(1)
+}
+
+it('the printed module and its differences match the example files', () => {
+  expect(fileIn(path, 'billing-1.decree')).toBe(billing(1))
+  const differences = blocks.filter(({ language }) => language === 'diff')
+  expect(differences.map(({ note }) => note)).toEqual([2, 3, 4, 5, 6, 7].map((version) => `billing-${version}.decree`))
+  for (const [n, { note, text }] of differences.entries())
+    expect(applyDifferences(billing(n + 1), text), note).toBe(billing(n + 2))
+})
+
 it('every step of "Changing stored data" keeps all records and totals right while older code writes', async () => {
   await using cluster = await ProcessCluster.start(1)
   await using db = await connect({ servers: cluster.addresses })
-  for (const { note, text } of blocks) if (note.endsWith('.decree')) writeFileSync(join(cluster.directory, note), text)
+  for (const { language, note, text } of blocks.filter(({ note }) => note.endsWith('.decree')))
+    writeFileSync(join(cluster.directory, note), language === 'diff' ? exampleFile(`billing/${note}`) : text)
   const run = (line: string) => {
     const words = line.replace('127.0.0.1', cluster.addresses.join()).split(' ').slice(1)
     return runClient(words.map((word) => (word.endsWith('.decree') ? join(cluster.directory, word) : word)))
@@ -28,7 +54,7 @@ it('every step of "Changing stored data" keeps all records and totals right whil
   type Call = (program: string, args: Record<string, string | number>) => Promise<{ value?: unknown }>
   const stored: Call = (program, args) => db.call(`billing.${program}`, args)
   const sentBy = (version: number): Call => {
-    const { programs } = compileModule(fileIn(path, `billing-${version}.decree`))
+    const { programs } = compileModule(billing(version))
     return (program, args) => db.run(programs.find(({ name }) => name === program)!.text, args)
   }
   const writeAndCompareTotals = async (call: Call) => {
