@@ -33,7 +33,7 @@ beforeAll(async () => {
   for (const path of CALLING_BANK) await runDocumentedCommand(generate, stage, stage.folder(pageOf(path)))
   cpSync(join(ROOT, 'docs/examples/billing'), stage.folder(pageOf('docs/changing-data.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
-  cpSync(join(ROOT, 'docs/examples/queue/worker.ts'), join(stage.folder(pageOf('docs/recipes.md')), 'worker.ts'))
+  cpSync(join(ROOT, 'docs/examples/queue'), stage.folder(pageOf('docs/recipes.md')), { recursive: true })
 })
 
 afterAll(async () => {
@@ -52,6 +52,8 @@ describe.each(PAGES_WITH_EXAMPLES.map((page) => [page.path, page] as const))('%s
     180_000,
   )
 })
+
+it("the queue's module passes the checks", () => checkModule(exampleFile('queue/jobs.decree')))
 
 it('the TypeScript examples on all pages compile', () => {
   const snippets = PAGES.flatMap((page) =>

@@ -60,9 +60,10 @@ export function exampleFile(path: string): string {
   return readFileSync(join(ROOT, 'docs/examples', path), 'utf8')
 }
 
-/** Returns the sources of the modules in docs/recipes.md. */
+/** Returns the sources of the modules in docs/recipes.md, including the queue, which the page links to. */
 export function recipes(): readonly string[] {
-  return readPage('docs/recipes.md').blocks.flatMap(({ language, text }) => (language === 'decree' ? [text] : []))
+  const printed = readPage('docs/recipes.md').blocks.filter(({ language }) => language === 'decree')
+  return [...printed.map(({ text }) => text), exampleFile('queue/jobs.decree')]
 }
 
 /** Extracts the fenced blocks and tables from a page's text. */
