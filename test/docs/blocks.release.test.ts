@@ -95,6 +95,10 @@ it('the route in docs/frameworks.md streams each total, and ends its subscriptio
 async function prepare({ path }: Page): Promise<void> {
   await stage.reset()
   if (CALLING_BANK.includes(path)) await administer(stage.cluster.addresses).modules.deploy(BANK)
+  if (path !== 'docs/operating/recovery.md') return
+  // That page restores the file that the page on backups creates.
+  const backup = pageOf('docs/operating/backups.md').blocks.find(({ language }) => language === 'sh')!
+  for (const command of commandsOf(backup)) await runDocumentedCommand(command, stage, stage.folder(pageOf(path)))
 }
 
 /** Returns the blocks to test on a page: all fenced blocks, and the tables that contain examples. */
@@ -142,7 +146,7 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
       return expect(page.path).toBe('docs/frameworks.md')
     case 'ini':
       // object-storage.release.test.ts uses these files.
-      return expect(page.path).toBe('docs/operating/object-storage.md')
+      return expect(page.path).toBe('docs/operating/backups.md')
     case 'lua':
       // test/terminal/neovim.release.test.ts runs this configuration.
       return expect(page.path).toBe('docs/reference/modules.md')

@@ -10,7 +10,7 @@ export const TUTORIAL = [
   'docs/first-module.md',
   'docs/first-application.md',
   'docs/operating/install.md',
-  'docs/operating/backups.md',
+  'docs/operating/first-backup.md',
 ]
 
 /** A page of the documentation. */

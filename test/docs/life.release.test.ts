@@ -152,12 +152,12 @@ it("the commands in the manual take an operator through a cluster's whole lifecy
   const client = status.replace(/ status$/, '')
   const count = () => runShell(`${client} -e 'return len(scan "user/");'`)
   await runShell(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)
-  const backups = 'docs/operating/recovery.md'
-  await runShell(documentedCommand(backups, ' backup decree.gz'))
+  const recovery = 'docs/operating/recovery.md'
+  await runShell(documentedCommand('docs/operating/backups.md', ' backup decree.gz'))
   await runShell(`${client} delete user/ --yes`)
   expect(await count()).toMatch(/\b0$/)
-  expect(await runShell(documentedCommand(backups, 'user/ --check'))).toMatch(/300/)
-  await runShell(documentedCommand(backups, 'restore decree.gz user/'))
+  expect(await runShell(documentedCommand(recovery, 'user/ --check'))).toMatch(/300/)
+  await runShell(documentedCommand(recovery, 'restore decree.gz user/'))
   expect(await count()).toMatch(/300$/)
 
   // A rolling upgrade: restart each node once it is safe to stop.

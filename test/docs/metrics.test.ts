@@ -19,7 +19,7 @@ const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
 const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0, { archivedMs: 0 }))
-const BUCKET_CHECK = fileIn('docs/operating/object-storage.md', 'check-bucket.sh')
+const BUCKET_CHECK = fileIn('docs/operating/backups.md', 'check-bucket.sh')
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)

@@ -1,4 +1,4 @@
-// Follows docs/operating/object-storage.md with a real S3 server and rclone.
+// Follows the steps for object storage in the manual with a real S3 server and rclone.
 
 import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,8 @@ import { waitFor } from '../support/wait.ts'
 import { fileIn } from './blocks.ts'
 import { withCompiledScripts } from './shell.ts'
 
-const PAGE = 'docs/operating/object-storage.md'
+const BACKUPS = 'docs/operating/backups.md'
+const RECOVERY = 'docs/operating/recovery.md'
 const STEP_MS_MAX = 180_000
 
 it('a cluster is rebuilt from an encrypted bucket that was unreachable for a while', async () => {
@@ -57,7 +58,7 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   }
   let output = ''
   const startService = () => {
-    const [environment, , command] = fileIn(PAGE, 'override.conf').match(/(?<=^(Environment|ExecStart)=).*/gm) ?? []
+    const [environment, , command] = fileIn(BACKUPS, 'override.conf').match(/(?<=^(Environment|ExecStart)=).*/gm) ?? []
     const child = spawn('sh', ['-ec', localize(`export ${environment}\nexec ${command}`)], { env })
     onTestFinished(() => killAndWait(child))
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data))
@@ -69,7 +70,7 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
     return waitFor('the copies', () => copiedMs() > sinceMs, STEP_MS_MAX)
   }
 
-  const settings = fileIn(PAGE, 'rclone.conf').replace(/^endpoint = .*/m, `endpoint = ${s3.url}`)
+  const settings = fileIn(BACKUPS, 'rclone.conf').replace(/^endpoint = .*/m, `endpoint = ${s3.url}`)
   expect(settings).toContain(`${s3.url}\nregion = REGION`)
   writeFileSync(
     config,
@@ -99,8 +100,8 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   await Promise.all([lost.stop(), killAndWait(service)])
   rmSync(backups, { recursive: true })
   await startCluster()
-  await run(fileIn(PAGE, 'download'))
-  expect(await run(fileIn(PAGE, 'restore'))).toContain('no file is damaged')
+  await run(fileIn(RECOVERY, 'download'))
+  expect(await run(fileIn(RECOVERY, 'restore'))).toContain('no file is damaged')
   await using db = await connect({ servers, token, timeoutMs: STEP_MS_MAX })
   expect([...(await db.getMany(['before', 'during the outage'])).values()]).toEqual([true, true])
 
@@ -114,10 +115,10 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   await write('after')
   await killAndWait(resumed, 'SIGTERM')
   rmSync(backups, { recursive: true })
-  await run(fileIn(PAGE, 'download'))
+  await run(fileIn(RECOVERY, 'download'))
   expect(await run('decree-client get after --from /backups')).toBe('true')
 
-  const check = () => run(fileIn(PAGE, 'check-bucket.sh'))
+  const check = () => run(fileIn(BACKUPS, 'check-bucket.sh'))
   const verified = () => Number(readFileSync(join(backups, 'decree-backup.check.prom'), 'utf8').split(' ')[1])
   // Neither a recent upload of an old backup nor the lost cluster's changes are downloaded.
   const [old] = readdirSync(backups)
@@ -133,5 +134,5 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
     await expect(check()).rejects.toThrow('contains no backups')
     expect(verified()).toBe(0)
   }
-  await expect(run(fileIn(PAGE, 'download'))).rejects.toMatchObject({ actual: 9 })
+  await expect(run(fileIn(RECOVERY, 'download'))).rejects.toMatchObject({ actual: 9 })
 }, 900_000)
