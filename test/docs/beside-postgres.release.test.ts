@@ -18,7 +18,7 @@ test('the page leads from a table to Decree, and back to a report', async () => 
     env: { ...process.env, DECREE_SERVER_IP: cluster.addresses.join(), DECREE_TIMEOUT: '60s' },
   }
   const results: string[] = []
-  for (const block of readPage('docs/beside-postgres.md').blocks) {
+  for (const block of readPage('docs/beside-postgres.md').blocks.filter(({ language }) => language !== 'table')) {
     if (block.language === 'decree') writeFileSync(join(place.cwd, block.note), block.text)
     else if (block.language === 'sql') results.push(postgres.query(`\\cd '${place.cwd}'\n${block.text}`))
     else
