@@ -17,6 +17,33 @@ const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs',
 /** Paths created by the build, the tests or users. */
 const GENERATED_PATH = /^(data|dist|node_modules|\.ci\/results)\b/
 
+/**
+ * The pages and headings that the messages, alert rules and manifests of released versions name. Users of those versions
+ * follow them into the current manual, so never remove an entry. Add the new ones at each release.
+ */
+const NAMED_BY_RELEASES = [
+  'docs/changing-data.md',
+  'docs/changing-data.md#changing-an-index',
+  'docs/changing-data.md#keys-that-modules-share',
+  'docs/dev.md#starting',
+  'docs/etcd.md',
+  'docs/indexes.md#reads-that-grow',
+  'docs/operating/deployment.md#sizing',
+  'docs/operating/disks.md',
+  'docs/operating/kubernetes.md',
+  'docs/operating/metrics.md',
+  'docs/operating/tls.md',
+  'docs/recipes.md#pagination',
+  'docs/reference/compatibility.md',
+  'docs/reference/errors.md',
+  'docs/reference/functions.md',
+  'docs/reference/http.md',
+  'docs/reference/language.md',
+  'docs/reference/limits.md',
+  'docs/tour.md',
+  'docs/upgrading.md#time-zone-rules',
+]
+
 /** The manual's heading for each log level. */
 const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Information' }
 
@@ -105,6 +132,28 @@ it('links to the manual from source, configuration and other files point to exis
   const isThere = ({ page, anchor }: (typeof named)[number]) =>
     existsSync(join(ROOT, page)) && (anchor === undefined || anchors(page).includes(anchor))
   expect(named.filter((link) => !isThere(link))).toEqual([])
+})
+
+it.each(NAMED_BY_RELEASES)('%s, which a released version names, still exists', (link) => {
+  const [page = '', anchor] = link.split('#')
+  expect(existsSync(join(ROOT, page))).toBe(true)
+  if (anchor !== undefined) expect(anchors(page)).toContain(anchor)
+})
+
+it('docs/README.md links to every page', () => {
+  const linked = links(readPage('docs/README.md')).map(({ path }) => join('docs', path))
+  const others = PAGES.map(({ path }) => path).filter((path) => !['README.md', 'docs/README.md'].includes(path))
+  expect(others.filter((path) => !linked.includes(path))).toEqual([])
+})
+
+it("each title in the manual contains the words of its file's name", () => {
+  const named = PAGES.filter(({ path }) => !/README|internals/.test(path))
+  const disagreeing = named.filter(({ path, text }) => {
+    const title = text.slice(0, text.indexOf('\n')).toLowerCase()
+    const words = basename(path, '.md').toLowerCase().split('-')
+    return !words.every((word) => title.includes(word))
+  })
+  expect(disagreeing.map(({ path }) => path)).toEqual([])
 })
 
 describe('the reference', () => {
