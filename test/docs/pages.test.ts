@@ -18,7 +18,7 @@ const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs',
 const GENERATED_PATH = /^(data|dist|node_modules|\.ci\/results)\b/
 
 /**
- * The pages and headings that the messages, alert rules and manifests of released versions name. Users of those versions
+ * The pages and headings that the messages, comments and manifests of released versions name. Users of those versions
  * follow them into the current manual, so never remove an entry. Add the new ones at each release.
  */
 const NAMED_BY_RELEASES = [
@@ -28,18 +28,22 @@ const NAMED_BY_RELEASES = [
   'docs/dev.md#starting',
   'docs/etcd.md',
   'docs/indexes.md#reads-that-grow',
+  'docs/operating/access.md',
   'docs/operating/deployment.md#sizing',
   'docs/operating/disks.md',
   'docs/operating/kubernetes.md',
   'docs/operating/metrics.md',
   'docs/operating/tls.md',
+  'docs/other-languages.md#take-a-lock',
   'docs/recipes.md#pagination',
   'docs/reference/compatibility.md',
   'docs/reference/errors.md',
   'docs/reference/functions.md',
   'docs/reference/http.md',
   'docs/reference/language.md',
+  'docs/reference/library.md',
   'docs/reference/limits.md',
+  'docs/reference/modules.md',
   'docs/tour.md',
   'docs/upgrading.md#time-zone-rules',
 ]
