@@ -31,6 +31,7 @@ beforeAll(async () => {
     writeFileSync(join(stage.folder(pageOf(path)), 'bank.decree'), BANK)
   const generate = 'npm run client -- types bank.decree --out bank.gen.ts --int number'
   for (const path of CALLING_BANK) await runDocumentedCommand(generate, stage, stage.folder(pageOf(path)))
+  cpSync(join(ROOT, 'docs/examples/adapters'), stage.folder(pageOf('docs/adapters.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/billing'), stage.folder(pageOf('docs/changing-data.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/extensions'), stage.folder(pageOf('docs/extending.md')), { recursive: true })
   cpSync(join(ROOT, 'docs/examples/queue'), stage.folder(pageOf('docs/recipes.md')), { recursive: true })
@@ -147,9 +148,6 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
     case 'ini':
       // object-storage.release.test.ts uses these files.
       return expect(page.path).toBe('docs/operating/backups.md')
-    case 'lua':
-      // test/terminal/neovim.release.test.ts runs this configuration.
-      return expect(page.path).toBe('docs/reference/modules.md')
     case 'text':
       // Nothing to check. A text block is either an illustration, or output that is checked together with the preceding
       // `ts` or `decree` block.

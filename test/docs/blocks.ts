@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** The project root, with a trailing slash. */
@@ -33,6 +33,8 @@ export interface Block {
   /** The text that follows the language on the opening fence: a file name, or a block type such as `output`. */
   readonly note: string
   readonly text: string
+  /** The lines that the page shows, if they are only a part of an example file. `text` is then the whole file. */
+  readonly excerpt?: string
 }
 
 /** Reads README.md and all Markdown pages under docs/. */
@@ -45,7 +47,14 @@ export function pages(): readonly Page[] {
 
 export function readPage(path: string): Page {
   const text = readFileSync(join(ROOT, path), 'utf8')
-  return { path: relative(ROOT, join(ROOT, path)), text, blocks: blocksOf(path, text) }
+  return { path: relative(ROOT, join(ROOT, path)), text, blocks: blocksOf(path, text).map(withWholeFile) }
+}
+
+/** Replaces a block labelled `from PATH` with that file of docs/examples, so that the tests run all of the file. */
+function withWholeFile(block: Block): Block {
+  const path = /^from (\S+)$/.exec(block.note)?.[1]
+  if (path === undefined) return block
+  return { ...block, note: basename(path), text: exampleFile(path).trimEnd(), excerpt: block.text }
 }
 
 /** Returns the contents of the code block labelled with the file name `name` on the page at `path`. */

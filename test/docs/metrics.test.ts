@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { backupMetricsText } from '../../client/admin/backup/freshness.ts'
 import { createExporter } from '../../node/metrics/exporter.ts'
-import { fileIn, ROOT, readPage, tableRows } from './blocks.ts'
+import { ROOT, readPage, tableRows } from './blocks.ts'
 
 const PAGE = readPage('docs/operating/metrics.md')
 const rules = readFileSync(join(ROOT, 'docs/operating/decree-alerts.yml'), 'utf8')
@@ -19,7 +19,7 @@ const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
 const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0, { archivedMs: 0 }))
-const BUCKET_CHECK = fileIn('docs/operating/backups.md', 'check-bucket.sh')
+const BUCKET_CHECK = readFileSync(join(ROOT, 'docs/operating/check-bucket.sh'), 'utf8')
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)

@@ -14,7 +14,7 @@ import { connect } from '../support/patience.ts'
 import { S3Server } from '../support/s3-server.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
-import { fileIn } from './blocks.ts'
+import { fileIn, ROOT } from './blocks.ts'
 import { withCompiledScripts } from './shell.ts'
 
 const BACKUPS = 'docs/operating/backups.md'
@@ -118,7 +118,7 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   await run(fileIn(RECOVERY, 'download'))
   expect(await run('decree-client get after --from /backups')).toBe('true')
 
-  const check = () => run(fileIn(BACKUPS, 'check-bucket.sh'))
+  const check = () => run(readFileSync(join(ROOT, 'docs/operating/check-bucket.sh'), 'utf8'))
   const verified = () => Number(readFileSync(join(backups, 'decree-backup.check.prom'), 'utf8').split(' ')[1])
   // Neither a recent upload of an old backup nor the lost cluster's changes are downloaded.
   const [old] = readdirSync(backups)

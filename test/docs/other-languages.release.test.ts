@@ -11,9 +11,8 @@ import { killAndWait } from '../support/commands.ts'
 import { type HttpCluster, startHttpCluster } from '../support/http-cluster.ts'
 import { connect, PATIENT } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
-import { fileIn } from './blocks.ts'
+import { exampleFile, fileIn } from './blocks.ts'
 
-const PAGE = 'docs/other-languages.md'
 const BANK = fileIn('docs/first-module.md', 'bank.decree')
 const CENTS = 1_000_000
 
@@ -27,7 +26,8 @@ beforeAll(async () => {
   const { secret: token } = await administer(servers).tokens.add({ name: 'ops', admin: true }, PATIENT)
   admin = administer({ servers, token })
   db = await connect({ servers, token })
-  for (const name of ['transfer.py', 'watch.py', 'lock.py']) writeFileSync(join(directory, name), fileIn(PAGE, name))
+  for (const name of ['transfer.py', 'watch.py', 'lock.py'])
+    writeFileSync(join(directory, name), exampleFile(`python/${name}`))
 })
 
 afterAll(async () => {

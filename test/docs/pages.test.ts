@@ -138,6 +138,15 @@ it('links to the manual from source, configuration and other files point to exis
   expect(named.filter((link) => !isThere(link))).toEqual([])
 })
 
+it('each excerpt consists of passages of its example file', () => {
+  const excerpts = PAGES.flatMap(({ blocks }) => blocks).filter(({ excerpt }) => excerpt !== undefined)
+  expect(excerpts).not.toEqual([])
+  const unindented = (text: string) => `\n${text.replace(/^ +/gm, '')}\n`
+  for (const { page, line, text, excerpt = '' } of excerpts)
+    for (const passage of excerpt.split('\n\n'))
+      expect(unindented(text), `${page}:${line}`).toContain(unindented(passage))
+})
+
 it.each(NAMED_BY_RELEASES)('%s, which a released version names, still exists', (link) => {
   const [page = '', anchor] = link.split('#')
   expect(existsSync(join(ROOT, page))).toBe(true)

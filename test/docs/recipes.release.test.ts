@@ -6,7 +6,7 @@ import { compileModule } from '../../lang/module/module.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
-import { fileIn, recipes } from './blocks.ts'
+import { exampleFile, fileIn, recipes } from './blocks.ts'
 
 const MODULES = recipes().map((source) => compileModule(source))
 /** The programs of locks and elections, which are sent as text. */
@@ -527,7 +527,7 @@ describe('pagination', () => {
 })
 
 it("the lock for other languages has the exact text of the library's programs", () => {
-  const shown = fileIn('docs/other-languages.md', 'lock.py').matchAll(/^(\w+) = """(.*?)"""/gms)
+  const shown = exampleFile('python/lock.py').matchAll(/^(\w+) = """(.*?)"""/gms)
   expect(Object.fromEntries(Array.from(shown, (match) => match.slice(1)))).toEqual({ LOCK, RENEW, UNLOCK })
 })
 

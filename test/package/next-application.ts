@@ -4,7 +4,7 @@ import { transformSync } from 'esbuild'
 import { typeScriptOf } from '../../client/cli/modules/typescript.ts'
 import { compileModule } from '../../lang/index.ts'
 import { differentStatements } from '../../lang/testing/large.ts'
-import { fileIn } from '../docs/blocks.ts'
+import { exampleFile, fileIn } from '../docs/blocks.ts'
 
 /** The first request opens everything. Later requests use those objects with their own copy of the library. */
 const REPORT = `
@@ -64,7 +64,7 @@ export function writeApplication(directory: string): void {
     'bank.gen.js': toJavaScript(typeScriptOf(compileModule(BANK))),
     'route.js': toJavaScript(fileIn('docs/frameworks.md', 'route.ts')),
     'app/total/route.js': "export { GET } from '../../route.js'",
-    'public/follow.js': fileIn('docs/frameworks.md', 'follow.js'),
+    'public/follow.js': exampleFile('live-page/follow.js'),
     'public/total.html': fileIn('docs/frameworks.md', 'total.html'),
     'report.js': REPORT,
     'app/layout.js': 'export default function Layout({ children }) { return <html><body>{children}</body></html> }',

@@ -15,8 +15,7 @@ export program f(id: string) {   return ["😀é日本", (get seat(id))?.ce]; }
 function homeWithManualSetup(): string {
   const home = realpathSync(mkdtempSync(join(tmpdir(), 'decree-neovim-')))
   onTestFinished(() => rmSync(home, { recursive: true }))
-  const manual = readFileSync(join(projectRoot(), 'docs/reference/modules.md'), 'utf8')
-  writeFileSync(join(home, 'init.lua'), /```lua\n(.*?)```/s.exec(manual)![1]!)
+  writeFileSync(join(home, 'init.lua'), readFileSync(join(projectRoot(), 'docs/editors/neovim/decree.lua')))
   writeFileSync(join(home, 'decree-client'), `#!/bin/sh\nexec "${process.execPath}" "${CLIENT}" "$@"\n`, {
     mode: 0o755,
   })
