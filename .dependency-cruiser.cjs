@@ -115,7 +115,7 @@ const LAYERS = {
     'monitoring',
     'sessions',
     'pending',
-    '{host,options,requests}.ts',
+    '{attempt,host,options,requests}.ts',
   ],
   'node/store': [
     'lmdb',

@@ -21,11 +21,11 @@ import { type Layers, sessionBytes } from './pending/layers.ts'
 import { Interrupted } from './pending/metadata-cache.ts'
 import { entryBytes } from './pending/patch-size.ts'
 import { dryRunGuard, dryRunResult } from './programs/dry-run.ts'
-import { type Call, runCall } from './programs/run-call.ts'
 import { type Execution, responseBytes, runWithoutWrites, unrecordedLoss } from './programs/run-program.ts'
 import { NotParsed } from './programs/stored-programs.ts'
 import { record, recordedResultBytes } from './record-transaction.ts'
 import { type Claim, type Failure, failed, ID_REUSED, type Request, type Respond, type Result } from './requests.ts'
+import { type Call, runCall } from './run-call.ts'
 import { isRead, type Work } from './scheduling/work-queue.ts'
 import {
   NEVER_EXECUTED,

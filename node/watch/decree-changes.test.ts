@@ -7,8 +7,8 @@ import { DecreeChanges } from './decree-changes.ts'
 import { DEFAULT_WATCH_OPTIONS } from './options.ts'
 import { RecentChanges } from './recent-changes.ts'
 
-function read(before: number, body: Uint8Array): DecreeChanges {
-  const steps = DecreeChanges.read({ slot: 1, before, tick: 0 }, body, DEFAULT_WATCH_OPTIONS)
+function read(before: number, body: Uint8Array, slot = 1): DecreeChanges {
+  const steps = DecreeChanges.read({ slot, before, tick: 0 }, body, DEFAULT_WATCH_OPTIONS)
   for (;;) {
     const { done, value } = steps.next()
     if (done) return value
@@ -29,7 +29,7 @@ test('the cache of recent changes holds fewer decrees if their keys are long', (
     const recent = new RecentChanges({ ...DEFAULT_WATCH_OPTIONS, keyBytesMax: 10_000 })
     for (let revision = 1; revision <= 50; revision += 1) {
       const entries = new Map([['k'.repeat(length), { revision, version: 0, value: true }]])
-      recent.add(read(revision - 1, encodePatch({ revision, timeMs: 1, entries, sessions: new Map() })))
+      recent.add(read(revision - 1, encodePatch({ revision, timeMs: 1, entries, sessions: new Map() }), revision))
       Array.from(recent.evict())
     }
     expect([recent.slotAt(recent.from - 1), recent.slotAt(recent.from)]).toEqual([null, recent.from])

@@ -1145,7 +1145,7 @@ export const MUTANTS: readonly Mutant[] = [
     '--shared.holders > 0',
     'shared.holders-- > 0',
   ),
-  mutant('module grants are not checked', 'node/exec/programs/run-call.ts', 'guard?.mayCall(name) === false', 'false'),
+  mutant('module grants are not checked', 'node/exec/run-call.ts', 'guard?.mayCall(name) === false', 'false'),
   mutant('module grants do not count as writing', 'node/access/token.ts', 'canWrite || call.length > 0', 'canWrite'),
   mutant(
     'a module call skips its record',
@@ -1167,7 +1167,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'module errors are not redacted',
-    'node/exec/programs/run-call.ts',
+    'node/exec/run-call.ts',
     '  if (guard === undefined) return ran\n',
     '  return ran\n',
   ),
@@ -1191,7 +1191,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a read-only call runs a module that writes',
-    'node/exec/programs/run-call.ts',
+    'node/exec/run-call.ts',
     "call.mode === 'readonly' && program.canWrite",
     'false',
   ),

@@ -119,6 +119,7 @@ test('the first decree has a valid timestamp even if the new leader has no clock
   expect(started.executor.takeBatch(true)).not.toBeNull()
   started.executor.proposed(2)
   started.executor.chosen(2)
+  started.slot = 2
   started.run('l2', 1, 'put b B')
   started.decree()
   started.mergeAll()
@@ -153,11 +154,11 @@ test('transactions executed on top of a lost batch are discarded with it', () =>
 
 test('inconsistent consensus events throw', () => {
   const cluster = new LoneCluster().lead()
-  expect(() => cluster.executor.proposed(1)).toThrow('slot 1 was proposed')
-  expect(() => cluster.executor.chosen(1)).toThrow('slot 1 was chosen')
+  expect(() => cluster.executor.proposed(1)).toThrow('the proposal is the sealed batch; {"slot":1,')
+  expect(() => cluster.executor.chosen(1)).toThrow('the chosen slot is the one in flight; {"slot":1')
   cluster.run('l1', 1, 'put a A')
   cluster.executor.takeBatch()
-  expect(() => cluster.executor.chosen(1)).toThrow('slot 1 was chosen')
+  expect(() => cluster.executor.chosen(1)).toThrow('the chosen slot is the one in flight; {"slot":1')
   cluster.executor.proposed(1)
-  expect(() => cluster.executor.chosen(2)).toThrow('slot 2 was chosen')
+  expect(() => cluster.executor.chosen(2)).toThrow('the chosen slot is the one in flight; {"slot":2,"inFlight":1}')
 })
