@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import type { Value } from '../../../lang/index.ts'
+import { ACCESS_KEY } from '../../access/index.ts'
 import { latestSource } from '../../codec/session-name.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { encodePatch } from '../../store/index.ts'
 import type { Response } from '../requests.ts'
+import { FIRST_UNRECORDED } from '../sessions/read-only-callers.ts'
 import { LoneCluster } from '../testing/lone-cluster.ts'
 import type { RestoreChunk, RestoreCommand } from './restore.ts'
 
@@ -180,6 +182,17 @@ describe('restoring a backup', () => {
     const next = run(cluster, 'put a x') as { revision: number }
     expect(String(next.revision).length).toBeLessThan(15)
     expect(restored(Number.MAX_SAFE_INTEGER, TIME_MS).end).toContain('is too high')
+    expect(restored(1, Number.MAX_SAFE_INTEGER).end).toContain('is too high')
+    const { cluster: exhausted } = restored(FIRST_UNRECORDED / 2, TIME_MS)
+    expect(submitChunk(exhausted, chunk(0, 1, { backup: 'another' }))).toContain("the cluster's revision is too high")
+  })
+
+  it('rejects malformed access tokens, and keeps serving', () => {
+    const cluster = new LoneCluster().lead()
+    const entries = new Map([[ACCESS_KEY, { revision: 1, version: 0, value: 'x' }]])
+    const patch = encodePatch({ revision: 1, timeMs: TIME_MS, entries, sessions: new Map() })
+    expect(submitChunk(cluster, chunk(0, 0, { entries: 1, patch }))).toContain('does not contain tokens')
+    expect(run(cluster, 'put a x')).toMatchObject({ type: 'committed' })
   })
 
   it.each([true, false])('resumes where the previous leader stopped (its decree survives: %s)', (survives) => {

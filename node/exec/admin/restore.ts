@@ -60,6 +60,8 @@ const BACKUP_AGE_MS_MAX = 366 * 86_400_000
  * reserved for read-only sessions, which starts at `FIRST_UNRECORDED`.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
+/** The latest time that a `Date` can hold. Decree time continues from a backup's time, and must stay a safe integer. */
+const TIME_MS_MAX = 8.64e15
 /** Retry delay for a chunk that does not fit into the batch. */
 const BATCH_FULL_RETRY_MS = 50
 /**
@@ -95,6 +97,8 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
     // An operator may be rerunning the restore to verify it. Report success if the chunk's entries are still intact.
     if (isDone && isAlreadyRestored(patch, layers))
       return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
+    // Each restore skips many revisions.
+    if (layers.revision > REVISION_MAX) return respondWhenChosen(invalid("the cluster's revision is too high"))
     if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
     if (hasEntries(layers, SUMMARY_PREFIX)) return respondWhenChosen(HAS_MODULES)
     if (layers.indexes.all.length > 0 || hasEntries(layers, `${CATALOG_KEY}/`)) return respondWhenChosen(HAS_INDEXES)
@@ -290,6 +294,7 @@ export function decodeRestoreChunk({ entries, from, patch: bytes }: RestoreChunk
     return invalid(reasonOf(error))
   }
   if (patch.revision > REVISION_MAX) return invalid(`the revision ${patch.revision} is too high`)
+  if (patch.timeMs > TIME_MS_MAX) return invalid(`the time ${patch.timeMs} is too high`)
   const { size } = patch.entries
   const missing = entries - from
   if (size > missing || (size === 0 && missing > 0))
@@ -298,6 +303,7 @@ export function decodeRestoreChunk({ entries, from, patch: bytes }: RestoreChunk
     const name = JSON.stringify(key)
     if (isModuleKey(key) && !isValidModuleEntry(key, value)) return invalid(`${name} does not contain a module`)
     if (isIndexKey(key) && !isValidIndexEntry(key, value)) return invalid(`${name} is not part of an index`)
+    if (key === ACCESS_KEY && !succeeds(() => Tokens.decode(value))) return invalid(`${name} does not contain tokens`)
     const problem = key === ACCESS_KEY || isModuleKey(key) || isIndexKey(key) ? undefined : keyProblem(key)
     if (problem !== undefined) return invalid(`the key ${name} ${problem}`)
     if (value === null) return invalid(`${name} has no value`)
@@ -307,9 +313,13 @@ export function decodeRestoreChunk({ entries, from, patch: bytes }: RestoreChunk
 }
 
 function isValidIndexEntry(key: string, value: Value): boolean {
+  return Buffer.byteLength(key) <= ENTRY_KEY_BYTES_MAX && (key !== CATALOG_KEY || succeeds(() => Catalog.decode(value)))
+}
+
+function succeeds(decode: () => unknown): boolean {
   try {
-    if (key === CATALOG_KEY) Catalog.decode(value)
-    return Buffer.byteLength(key) <= ENTRY_KEY_BYTES_MAX
+    decode()
+    return true
   } catch {
     return false
   }
