@@ -50,9 +50,11 @@ export function run(
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
 ): Execution {
-  const outcome = program.tryRun(view, parameters, options)
-  const { result: ran, report } = outcome
+  let report: RunReport | undefined
   try {
+    const outcome = program.tryRun(view, parameters, options)
+    const ran = outcome.result
+    report = outcome.report
     if (ran === null) throw outcome.error
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
