@@ -27,6 +27,7 @@ export interface Task {
   readonly seconds: number
   /** Transactions per second. Without a rate, the callers run as fast as they can. */
   readonly rate: number | undefined
+  readonly roundTripMs: number
 }
 
 export type Commands = typeof commands
@@ -56,10 +57,13 @@ async function call(input: Call): Promise<unknown> {
   return result
 }
 
-async function run({ mix, scale, seed, callers, seconds, rate }: Task): Promise<Run> {
+async function run({ mix, scale, seed, callers, seconds, rate, roundTripMs }: Task): Promise<Run> {
   if ('url' in target && target.pgbench !== null && typeof mix === 'object') {
     const startUs = cpuTimeUs(process.pid) ?? Number.NaN
-    const result = runPgbench(target.pgbench, target.url, concurrency, seconds, mix.hotPercent)
+    const result = runPgbench(
+      { program: target.pgbench, url: target.url, connections: concurrency, seconds, roundTripMs },
+      mix,
+    )
     acknowledged.transfers += result.count
     return { ...result, clientUs: (cpuTimeUs(process.pid) ?? Number.NaN) - startUs }
   }

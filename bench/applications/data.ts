@@ -216,8 +216,13 @@ function* orderRows(
       ]
 }
 
-/** In a mix of transfers, `hotPercent` of them pay the hot account. Their ids count upwards from `firstId`. */
-export type Mix = 'tpcc' | 'page' | 'write' | 'read' | { readonly hotPercent: number; readonly firstId: number }
+export type Mix = 'tpcc' | 'page' | 'write' | 'read' | TransferMix
+
+/** `hotPercent` of the transfers pay the hot account. Their ids count upwards from `firstId`. */
+export interface TransferMix {
+  readonly hotPercent: number
+  readonly firstId: number
+}
 
 /** Returns a function that generates the next transaction. */
 export function inputs(mix: Mix, scale: Scale, seed: number): () => Call {
@@ -238,7 +243,7 @@ export function inputs(mix: Mix, scale: Scale, seed: number): () => Call {
   }
 }
 
-function transferInputs({ hotPercent, firstId }: Extract<Mix, object>, seed: number): () => Call {
+function transferInputs({ hotPercent, firstId }: TransferMix, seed: number): () => Call {
   const { int } = numbers(seed)
   let id = firstId
   return () => {

@@ -94,7 +94,7 @@ export async function startPostgres(
   { nodes, warehouses, systems, postgresBin }: Options,
 ): Promise<Database> {
   const settings = `shared_buffers = ${512 + 128 * warehouses}MB
-    max_connections = 400
+    max_connections = 900
     max_wal_size = 8GB
     wal_keep_size = 2GB
     checkpoint_timeout = 15min

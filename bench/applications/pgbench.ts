@@ -1,19 +1,43 @@
 // PostgreSQL's own client needs much less CPU time than `pg`, which leaves more for the servers.
 
-import { execFileSync } from 'node:child_process'
-import { ACCOUNTS } from './data.ts'
+import { spawnSync } from 'node:child_process'
+import { total } from './checks.ts'
+import { ACCOUNTS, type TransferMix } from './data.ts'
 
-/** The same distribution as `transferInputs` in data.ts. The ids of these entries are negative. */
-const scriptOf = (hotPercent: number) => `\\set source random(1, ${ACCOUNTS - 1})
+/** The time to open a connection and prepare its statement, in CPU time and in round trips. pgbench does so serially. */
+const SET_UP = { ms: 8, roundTrips: 5 }
+
+/** The same distribution as `transferInputs` in data.ts. */
+const scriptOf = ({ hotPercent, firstId }: TransferMix, connections: number) => `\\set n :n + 1
+\\set id ${firstId} + :n * ${connections} + :client_id
+\\set source random(1, ${ACCOUNTS - 1})
 \\set other 1 + (:source + random(0, ${ACCOUNTS - 3})) % ${ACCOUNTS - 1}
 \\set target case when random(1, 100) <= ${hotPercent} then ${ACCOUNTS} else :other end
 \\set cents random(1, 9)
-SELECT transfer(nextval('pgbench_ids'), :source, :target, :cents);`
+SELECT transfer(:id, :source, :target, :cents);`
 
-/** Calls the function `transfer` on each connection, for at least a second. The rate excludes the time to connect. */
-export function runPgbench(program: string, url: string, connections: number, seconds: number, hotPercent: number) {
-  const options = `--no-vacuum --protocol prepared --file - --client ${connections} --time ${Math.ceil(seconds)}`
-  const report = execFileSync(program, [...options.split(' '), url], { input: scriptOf(hotPercent), encoding: 'utf8' })
-  const figure = (pattern: RegExp) => Number(pattern.exec(report)?.[1])
-  return { count: figure(/actually processed: (\d+)/), perSecond: figure(/^tps = ([\d.]+)/m) }
+interface Job {
+  readonly program: string
+  readonly url: string
+  readonly connections: number
+  readonly seconds: number
+  readonly roundTripMs: number
+}
+
+/** Calls the function `transfer` on each connection. The rate excludes the first seconds, in which pgbench connects. */
+export function runPgbench({ program, url, connections, seconds, roundTripMs }: Job, mix: TransferMix) {
+  const setUpSeconds = Math.ceil((connections * (SET_UP.ms + SET_UP.roundTrips * roundTripMs)) / 1_000)
+  // The last second may get no progress line.
+  const time = setUpSeconds + Math.max(2, Math.ceil(seconds))
+  const options = `--no-vacuum --protocol prepared --file - --define n=0 --client ${connections} --time ${time} --progress 1`
+  const input = scriptOf(mix, connections)
+  const { status, stdout, stderr } = spawnSync(program, [...options.split(' '), url], { input, encoding: 'utf8' })
+  const rates = [...(stderr ?? '').matchAll(/^progress: ([\d.]+) s, ([\d.]+) tps/gm)].flatMap(([, at, rate]) =>
+    Number(at) > setUpSeconds + 0.5 ? Number(rate) : [],
+  )
+  if (status !== 0 || rates.length === 0) throw new Error(`${program} reported no rate: ${stderr}`)
+  return {
+    count: Number(/actually processed: (\d+)/.exec(stdout)?.[1]),
+    perSecond: total(rates, Number) / rates.length,
+  }
 }

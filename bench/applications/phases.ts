@@ -14,7 +14,7 @@ import type { Database } from './databases.ts'
 import type { Network } from './network.ts'
 import { format, type Round, type Series } from './tables.ts'
 
-const POOL_SIZES = [2, 4, 8, 16, 32, 64, 128]
+const POOL_SIZES = [2, 4, 8, 16, 32, 64, 128, 256]
 const LISTS_IN_FLIGHT = [1, 2, 4]
 /** The ids below this one are for the comparison of results. */
 const FIRST_ID = 1_000
@@ -82,9 +82,10 @@ export class Phases {
     return results
   }
 
-  /** Batches and pgbench apply only to transfers. Reads are the same with PostgreSQL's statements and functions. */
+  /** Batches and pgbench apply only to transfers, and pgbench only without a rate. Reads are the same with PostgreSQL's statements and functions. */
   #applicationsFor(phase: Phase): readonly Application[] {
-    if (phase === 'transfer') return this.#all
+    const hasRate = this.#options.rate !== undefined
+    if (phase === 'transfer') return this.#all.filter(({ name }) => !hasRate || name !== 'pgbench')
     const plain = this.#all.filter(({ name, target }) => !target.usesBatches && name !== 'pgbench')
     return phase === 'tpcc' ? plain : plain.filter(({ database }, n) => database !== plain[n - 1]?.database)
   }
@@ -142,10 +143,11 @@ export class Phases {
   }
 
   #task({ phase, hotPercent }: Workload, seed: number, seconds = this.#options.seconds): Task {
+    const { rate, roundTrip: roundTripMs } = this.#options
     const firstId = this.#nextId
-    this.#nextId += Math.ceil(seconds + 1) * TRANSFERS_PER_SECOND_MAX
+    this.#nextId += Math.ceil(seconds + 2) * TRANSFERS_PER_SECOND_MAX
     const mix = phase === 'transfer' ? { hotPercent, firstId } : phase === 'mixed' ? 'page' : phase
-    return { mix, scale: this.#options, seed, callers: this.#callersOf(phase), seconds, rate: this.#options.rate }
+    return { mix, scale: this.#options, seed, callers: this.#callersOf(phase), seconds, rate, roundTripMs }
   }
 
   async #activate(active: Application): Promise<void> {

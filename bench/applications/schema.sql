@@ -14,4 +14,3 @@ CREATE TABLE ticket (id int, project int, status text, title text, summary text,
 CREATE TABLE person (id int, name text, email text, team text, active bool);
 CREATE TABLE account (id int, balance bigint CHECK (balance >= 0)) WITH (fillfactor = 70);
 CREATE TABLE entry (id bigint, source int, target int, cents int);
-CREATE SEQUENCE pgbench_ids INCREMENT -1 CACHE 100;
