@@ -41,7 +41,7 @@ export interface CheckpointerOptions {
   readonly sliceBytes: number
   /** Maximum number of checkpoint slices that may be committed concurrently in a hurry. Default 16. */
   readonly slicesMax: number
-  /** The memory for the keys that lagging members need, for each table. Default 64 MiB. See `ChangedKeys`. */
+  /** The memory for the keys that lagging members need, for each 8 million rows of a table. Default 64 MiB. See `ChangedKeys`. */
   readonly changedKeysBytes: number
   /** The memory for entries that were recently read from a data file. Default 32 MiB. See `RowCache`. */
   readonly rowCacheBytes: number

@@ -211,7 +211,7 @@ export class StateOverlay {
     return Math.max(this.#state.newestSlot ?? 0, this.#entries.newestSlot, this.#sessions.newestSlot)
   }
 
-  /** Starts to list the keys that checkpoints write, using at most `bytesMax` of memory for each table. */
+  /** Starts to list the keys that checkpoints write, with `bytesMax` of memory for each table. See `ChangedKeys`. */
   listChangedKeys(bytesMax: number): void {
     // A repair is not logged, so an interrupted checkpoint may have written a row that the replay has not seen.
     const since = Math.max(this.#newestSlot, this.#state.marks.applied)

@@ -584,7 +584,7 @@ function drawStore(random: Random): MachineOptions['store'] {
     sliceRows: random.pick([1, 3, 200]),
     sliceBytes: random.pick([100, 100_000]),
     slicesMax: random.pick([1, 16]),
-    changedKeysBytes: random.stream('changed keys').pick([2 ** 26, 2_000, 400]),
+    changedKeysBytes: random.stream('changed keys').pick([2 ** 26, 400, 80]),
     rowCacheBytes: random.stream('row cache').pick([0, 1_000, 2 ** 16]),
     offeredBytesMin: random.stream('data file').pick([0, 0, Number.POSITIVE_INFINITY]),
     segmentBytes,

@@ -1,17 +1,23 @@
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
-import { SortedKeys } from '../../shared/sorted-keys.ts'
+import { Listing } from '../checked/listing.ts'
 import { readableRows } from '../errors.ts'
 import { slotOf } from '../format/rows.ts'
-import { type Pausable, type Rows, walk } from '../tables.ts'
+import { type Pausable, type Rows, textOf, walk } from '../tables.ts'
 
 /** The memory that a listed key takes in addition to its text, in bytes. */
-const KEY_OVERHEAD_BYTES = 80
+const KEY_OVERHEAD_BYTES = 8
+/** A larger table gets proportionally more memory than `bytesMax`. */
+const ROWS_PER_LIMIT = 8_000_000
+const LISTS_MAX = 4
+/** A `Listing` holds 32-bit numbers. */
+const SLOTS_PER_LIST = 2 ** 32
 /** A search also yields one of this many older keys, so that its caller can pause during a long run of them. */
 const SKIPPED_KEYS_MAX = 64
 
 interface List {
-  readonly keys: SortedKeys
-  readonly rows: Map<string, { readonly slot: number }>
+  /** Maps each key to its slot minus `baseSlot`. An earlier slot counts as `baseSlot`. */
+  readonly slots: Listing
+  readonly baseSlot: number
   newestSlot: number
   bytes: number
 }
@@ -20,7 +26,9 @@ interface List {
  * The keys that checkpoints have recently written to one table. Together with the overlay, they let a node find the rows
  * that a lagging member needs without reading all the others.
  *
- * The keys are in at most two lists. When the newer list is full, the older one is dropped.
+ * The keys are in a few lists. When the newest list is full, the oldest one is dropped. The lists grow with the table,
+ * because they must outlast a search of all rows. Otherwise a member that misses one decree during each such search
+ * would need another, forever.
  */
 export class ChangedKeys {
   /** A row from this slot or an earlier one may be unlisted. */
@@ -35,20 +43,21 @@ export class ChangedKeys {
     this.#bytesMax = bytesMax
   }
 
-  add(key: string, slot: number): void {
-    const list = this.#listWithSpace()
-    if (!list.rows.has(key)) list.bytes += key.length + KEY_OVERHEAD_BYTES
-    list.keys.add(key)
-    list.rows.set(key, { slot })
+  /** `rows` is the size of the table. */
+  add(key: Uint8Array, slot: number, rows: number): void {
+    const list = this.#listWithSpace(slot, this.#bytesMax * Math.max(1, rows / ROWS_PER_LIMIT))
+    const { count } = list.slots
+    list.slots.set(key, Math.max(0, slot - list.baseSlot))
+    if (list.slots.count > count) list.bytes += key.length + KEY_OVERHEAD_BYTES
     list.newestSlot = Math.max(list.newestSlot, slot)
   }
 
-  #listWithSpace(): List {
+  #listWithSpace(slot: number, bytesMax: number): List {
     const last = this.#lists.at(-1)
-    if (last !== undefined && last.bytes < this.#bytesMax / 2) return last
-    const dropped = this.#lists.length === 2 ? this.#lists.shift() : undefined
+    if (last !== undefined && last.bytes < bytesMax / LISTS_MAX && slot - last.baseSlot < SLOTS_PER_LIST) return last
+    const dropped = this.#lists.length === LISTS_MAX ? this.#lists.shift() : undefined
     this.since = Math.max(this.since, dropped?.newestSlot ?? 0)
-    const list: List = { keys: new SortedKeys([]), rows: new Map(), newestSlot: 0, bytes: 0 }
+    const list = { slots: new Listing(), baseSlot: Math.max(0, slot - SLOTS_PER_LIST / 2), newestSlot: 0, bytes: 0 }
     this.#lists.push(list)
     return list
   }
@@ -72,13 +81,13 @@ export class ChangedKeys {
   }
 }
 
-function* rowsOf({ keys, rows }: List, from: string): Iterable<Keyed<{ readonly slot: number } | undefined>> {
-  for (const key of keys.scan('', from)) yield [key, rows.get(key)]
+function* rowsOf({ slots, baseSlot }: List, from: string): Iterable<Keyed<{ readonly slot: number }>> {
+  for (const { key, checksum } of slots.items(Buffer.from(from))) yield [textOf(key), { slot: baseSlot + checksum }]
 }
 
-function* mostlyAfter<T extends Keyed<{ readonly slot: number } | undefined>>(slot: number, rows: Iterable<T>) {
+function* mostlyAfter<T extends Keyed<{ readonly slot: number }>>(slot: number, rows: Iterable<T>) {
   let skipped = 0
-  for (const row of rows) if ((row[1]?.slot ?? 0) > slot || ++skipped % SKIPPED_KEYS_MAX === 0) yield row
+  for (const row of rows) if (row[1].slot > slot || ++skipped % SKIPPED_KEYS_MAX === 0) yield row
 }
 
 /** Returns the highest slot of any readable row. */

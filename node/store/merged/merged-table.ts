@@ -404,9 +404,10 @@ export class MergedTable<T extends { readonly slot: number }> {
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
+      const bytes = Buffer.from(key)
       // All members have the slots up to the floor, or need a whole snapshot.
-      if (value.slot > this.#floor) this.changedKeys.add(key, value.slot)
-      if (isLiving || isStored) yield { table, key: Buffer.from(key), value: isLiving ? this.#encode(value) : null }
+      if (value.slot > this.#floor) this.changedKeys.add(bytes, value.slot, this.living)
+      if (isLiving || isStored) yield { table, key: bytes, value: isLiving ? this.#encode(value) : null }
       const isNeeded = !isLiving && value.slot > floor
       const tombstone = this.#tombstones.change(key, isNeeded ? encode(value) : null, value.slot)
       if (tombstone !== null) yield tombstone
