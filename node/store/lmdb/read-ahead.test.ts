@@ -6,6 +6,8 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { openLmdbStore } from '../index.ts'
 import { marks, merge } from '../testing/conformance.ts'
 import { PAGE_BYTES } from './meta.ts'
+import type { PageFile } from './pages.ts'
+import { ReadAhead } from './read-ahead.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-read-ahead-'))
 const KEYS = Array.from({ length: 1_000 }, (_, n) => `small-${1_000 + n}`)
@@ -56,4 +58,13 @@ it('reads a large value at once after another one has come from the disk', async
 it('reads nothing more for lookups of small values, or while the file is cached', async () => {
   expect(await readAheadOf(true, (view) => KEYS.map((key) => view.get(key)))).toHaveLength(0)
   expect(await readAheadOf(false, (view) => [scan(view), getLarge(view)])).toHaveLength(0)
+})
+
+it('searches for only a few values after a very large one, because hundreds of searches would block the node', () => {
+  const locate = vi.fn(() => null)
+  const readAhead = new ReadAhead(() => ({ locate }) as unknown as PageFile)
+  using _ = vi.spyOn(process, 'resourceUsage').mockReturnValue({ ...process.resourceUsage(), fsRead: 1 })
+  readAhead.afterLookup(2_000_000)
+  for (const key of KEYS) readAhead.beforeLookup('entries', Buffer.from(key))
+  expect(locate).toHaveBeenCalledTimes(16)
 })

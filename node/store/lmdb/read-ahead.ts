@@ -7,6 +7,8 @@ import type { PageFile } from './pages.ts'
 const WINDOW_BYTES = 2 ** 19
 /** A smaller value has too few pages to repay the search for its position. */
 const VALUE_BYTES_MIN = 2 ** 15
+/** A search takes up to 0.3 ms, and one turn of the event loop can contain hundreds of lookups. */
+const CAREFUL_LOOKUPS_MAX = 16
 
 /**
  * Brings runs of pages into the page cache with one read. lmdb's map fetches single pages, which suits lookups, but not
@@ -51,12 +53,13 @@ export class ReadAhead {
 
   /**
    * lmdb reveals the size of a value only after reading it. If a large value came from the disk, the next lookups therefore
-   * search for their value first. A search costs less than a page fault, so each page of this value pays for one.
+   * search for their value first. Each page of this value pays for one search, up to a limit.
    */
   afterLookup(valueBytes: number): void {
     if (valueBytes < VALUE_BYTES_MIN) return
     const [before, { majorPageFault, fsRead }] = [this.#diskReads, process.resourceUsage()]
     this.#diskReads = majorPageFault + fsRead
-    if (this.#diskReads > before) this.#carefulLookups = Math.ceil(valueBytes / PAGE_BYTES)
+    if (this.#diskReads > before)
+      this.#carefulLookups = Math.min(CAREFUL_LOOKUPS_MAX, Math.ceil(valueBytes / PAGE_BYTES))
   }
 }
