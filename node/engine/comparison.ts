@@ -47,6 +47,8 @@ export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs'
    */
   isMerging?(): boolean
   usedBytes(): number
+  /** Called during a long comparison, so that a leader can show that it is alive. */
+  readonly keepAlive?: () => void
 }
 
 /** A request for a chunk. */
@@ -179,7 +181,7 @@ export class Comparison {
     this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
     if (this.#postponed !== null) return
     this.#pendingRequest = null
-    const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor)
+    const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor, this.#host.keepAlive)
     this.#dueAt = this.#ticks + this.#intervalTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
     if (compared === null) this.#skipMember()
     else this.#onCompared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)

@@ -125,6 +125,7 @@ export class Engine {
         storedChunk: (request, done) => host.storedChunk(request, (chunk) => this.#guarded(() => done(chunk))),
         usedBytes: () => this.capacity.usage.usedBytes,
         isMerging: () => options.view.isMerging === true,
+        keepAlive: () => this.#keepAlive.check(),
         send: (to, body) => this.#replica?.send(to, body),
       },
     )

@@ -125,6 +125,8 @@ export interface ChangeContext extends AccessRules {
    */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
+  /** Called between the steps for a large module, each of which takes milliseconds. See `ExecutorHost.keepAlive`. */
+  readonly keepAlive?: (() => void) | undefined
   /** See `WarmPrograms.stage`. */
   readonly stage?: (module: StoredModule) => boolean
 }

@@ -45,12 +45,14 @@ export function manageModules(
   context: ChangeContext,
 ): void {
   const { layers, tokens, reads } = leaderState
+  context.keepAlive?.()
   const session = sessionOfChange(request)
   const decision =
     checkAdminAccess(tokens, caller, context) ??
     recordedResult(layers, session) ??
     checkNotRestoring(leaderState) ??
     decide(layers, request, context)
+  context.keepAlive?.()
   if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
   const { writes, value, needsSpace } = decision
   const { building } = layers
@@ -123,6 +125,7 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
   // Succeed without writing if the same source is already deployed, since this may be a retry without an id.
   if (current?.hash === stored.hash && String(current.indexes) === String(indexes))
     return listing(layers, [encodeModule(current)])
+  context.keepAlive?.()
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
   const rejection =

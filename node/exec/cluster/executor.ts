@@ -277,6 +277,7 @@ export class Executor {
     }
     const [name] = warm.unread
     if (name !== undefined) warm.load(name, orNull(() => view.get(FULL_MODULE_PREFIX + name))?.value ?? null)
+    this.#host.keepAlive?.()
     this.#preparation.warmUp()
   }
 
@@ -518,10 +519,10 @@ export class Executor {
   }
 
   #changeContext({ layers }: LeaderState): ChangeContext {
-    const { options, shortage, memberBelow, isLocalAdmin } = this.#context
+    const { options, shortage, memberBelow, isLocalAdmin, keepAlive } = this.#context
     const timeMs = (): number => this.#timeMs(layers.building.timeMs)
     const stage: ChangeContext['stage'] = (module) => this.warm.stage(module, this.#nowMs)
-    return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs, stage }
+    return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs, stage, keepAlive }
   }
 
   get #leaderState(): LeaderState | null {

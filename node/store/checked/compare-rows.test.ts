@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { openMemoryStore, type Store } from '../index.ts'
 import { describeStores, marks, merge, type PatchParts, result } from '../testing/conformance.ts'
 import { COMPARED_ROWS_MAX } from './compare-rows.ts'
@@ -73,11 +73,13 @@ describe('a snapshot chunk', () => {
     const other = await openMemoryStore()
     await other.write([merge(1, { entries: { a: 'A', z: 'Z' } }), marks(1)])
     const { chunk } = await (await other.snapshot(1)).chunk('', 1_000)
-    const first = store.merged.compare(chunk, '', '')
+    const onProgress = vi.fn()
+    const first = store.merged.compare(chunk, '', '', onProgress)
     const last = `ek${COMPARED_ROWS_MAX + 9_999}`
     expect(first?.through).toBe(last)
     expect(first?.unequal).toHaveLength(COMPARED_ROWS_MAX + 1)
     expect(first?.unequal.at(-1)).toMatchObject({ at: 'ea', own: 0, other: 1 })
+    expect(onProgress).toHaveBeenCalledTimes(COMPARED_ROWS_MAX + 1)
     await Promise.all([store.close(), other.close()])
   })
 

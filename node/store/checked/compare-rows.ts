@@ -50,6 +50,7 @@ export function compareRows(
   chunk: Uint8Array,
   behind: string,
   through: string,
+  onProgress: () => void,
 ): ComparisonResult | null {
   const { format, entries, sessions } = EncodedChunk.decode(chunk)
   if (!isKnownFormat(format)) return null
@@ -59,7 +60,7 @@ export function compareRows(
   for (const [table, rows] of [['entries', entries] as const, ['sessions', sessions] as const]) {
     const range = ranges[table]
     if (range === null) continue
-    const { count, last } = compareTable(table, own[table], rows, range, found)
+    const { count, last } = compareTable(table, own[table], rows, range, found, onProgress)
     sum += count
     if (count >= COMPARED_ROWS_MAX) return { ...found, through: cursorOf({ table, key: last }), count: sum }
   }
@@ -76,6 +77,7 @@ function compareTable(
   chunk: EncodedChunk['entries'],
   { behind, through }: KeyRange,
   found: Findings,
+  onProgress: () => void,
 ): { readonly count: number; readonly last: string } {
   const others = new Map(chunk.map(({ key, row }) => [key, row]))
   let last = ''
@@ -87,11 +89,15 @@ function compareTable(
       break
     }
     compareRow(table, key, row, others.get(key), found)
+    onProgress()
     others.delete(key)
     last = key
     count += 1
   }
-  for (const [key, row] of others) compareRow(table, key, own.unstored(key), row, found)
+  for (const [key, row] of others) {
+    compareRow(table, key, own.unstored(key), row, found)
+    onProgress()
+  }
   return { count, last }
 }
 

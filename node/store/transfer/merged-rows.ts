@@ -34,9 +34,14 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     /**
      * Compares the local rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
      * `behind`, up to and including the cursor `through`. Returns null if the chunk's format is unknown.
+     * Large or unequal rows can take 100 ms in total, so `onProgress` is called after each row.
      */
-    compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
-      compareRows(tables(), chunk, behind, through),
+    compare: (
+      chunk: Uint8Array,
+      behind: string,
+      through: string,
+      onProgress = (): void => {},
+    ): ComparisonResult | null => compareRows(tables(), chunk, behind, through, onProgress),
     /** See `shortenChunk`. */
     shorten: (chunk: ChunkRead, wholeFrom: string | null, bytesMax: number): ChunkRead | null =>
       shortenChunk(tables(), chunk, wholeFrom, bytesMax),
