@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { transformSync } from 'esbuild'
@@ -27,6 +27,8 @@ export interface Database {
   /** Only Decree is paused while it waits. An idle cluster would move its leader to a colder node. */
   readonly pausable?: Pausable
   load(rows: Iterable<Row>): Promise<void>
+  /** The size of one server's tables and indexes, without its log. */
+  storedBytes(): number
 }
 
 const MODULES = ['tpcc', 'desk', 'ledger']
@@ -75,6 +77,7 @@ export async function startDecree(
       await using db = await connect({ servers, ...PATIENT })
       await db.load(entries(), PATIENT)
     },
+    storedBytes: () => Math.max(...servers.map((each) => statSync(join(cluster.dataDirectory(each), 'data.mdb')).size)),
   }
 }
 
@@ -130,9 +133,11 @@ export async function startPostgres(
       for (const script of copyScripts(rows)) primary.query(script)
       primary.query(readSource('functions.sql'))
     },
+    storedBytes: () => Number(primary.query(STORED_BYTES)),
   }
 }
 
+const STORED_BYTES = 'SELECT sum(pg_total_relation_size(relid)) FROM pg_stat_user_tables'
 const SCRIPT_ROWS_MAX = 100_000
 
 function* copyScripts(rows: Iterable<Row>): Generator<string> {

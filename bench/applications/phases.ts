@@ -82,7 +82,10 @@ export class Phases {
     return results
   }
 
-  /** Batches and pgbench apply only to transfers, and pgbench only without a rate. Reads are the same with PostgreSQL's statements and functions. */
+  /**
+   * Batches and pgbench apply only to transfers, and pgbench only without a rate. Reads are the same with PostgreSQL's
+   * statements and functions.
+   */
   #applicationsFor(phase: Phase): readonly Application[] {
     const hasRate = this.#options.rate !== undefined
     if (phase === 'transfer') return this.#all.filter(({ name }) => !hasRate || name !== 'pgbench')
@@ -120,8 +123,9 @@ export class Phases {
   /** Tries each concurrency for a third of a round, and keeps the fastest. */
   async #tune(application: Application, workload: Workload): Promise<number> {
     const { client } = application
-    let best = { size: 1, perSecond: 0 }
-    for (const size of this.#choicesFor(application, workload.phase)) {
+    const choices = this.#choicesFor(application, workload.phase)
+    let best = { size: choices[0] ?? this.#callersOf(workload.phase), perSecond: 0 }
+    for (const size of choices) {
       await client('resize', size)
       const { perSecond } = await client('run', this.#task(workload, 1_000 + size, this.#options.seconds / 3))
       if (perSecond > best.perSecond) best = { size, perSecond }

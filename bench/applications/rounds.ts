@@ -4,6 +4,7 @@ import { difference, ratio } from '../../test/harness/statistics.ts'
 import { projectRoot } from '../../test/support/commands.ts'
 import type { Options } from '../options.ts'
 import type { Findings, ReportProgress } from '../report.ts'
+import { mebibytes } from '../resource-usage.ts'
 import type { Stage } from '../stage.ts'
 import { startBackground } from './background.ts'
 import { checkConsistency, checkEqual, checkLedger } from './checks.ts'
@@ -99,9 +100,9 @@ async function load(databases: readonly Database[], options: Options, say: Repor
     const seconds = format((performance.now() - startMs) / 1_000, 1)
     const cpuSeconds = format(ratio(difference(startUs, await settledUs(database)), 1e6), 1)
     say(`loaded ${database.name} in ${seconds} s, with ${cpuSeconds} s of CPU time`)
-    rows.push([database.name, seconds, cpuSeconds])
+    rows.push([database.name, seconds, cpuSeconds, mebibytes(database.storedBytes())])
   }
-  return { labels: 1, heads: ['loading', 'seconds', 'servers CPU s'], rows }
+  return { labels: 1, heads: ['loading', 'seconds', 'servers CPU s', 'MiB on disk'], rows }
 }
 
 /** Runs the same transactions one at a time on every database. The clients of a database take turns. */

@@ -17,7 +17,7 @@ export interface Round extends Run, Observed {
 /** The rounds of one system in one phase. */
 export interface Series {
   readonly name: string
-  /** The number of connections or, with batches, of lists in flight. */
+  /** The number of calls in flight. With PostgreSQL, it is the number of connections. */
   readonly concurrency: number
   readonly rounds: Round[]
 }
