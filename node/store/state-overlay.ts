@@ -316,7 +316,7 @@ export class StateOverlay {
     return (table === 'entries' ? this.#entries : this.#sessions).listedAfter
   }
 
-  /** Like `rows`, but may omit rows that were written up to `slot`. */
+  /** Like `rows`, but only the rows that were written after `slot` are reliable. The caller must skip the others. */
   rowsAfter(slot: number): Rows {
     return {
       rows: (table, after) => {

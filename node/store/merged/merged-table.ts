@@ -264,7 +264,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Yields the encoded rows and tombstones whose keys are greater than `after`. An empty `after` selects all keys. Rows
-   * that were written up to `slotKnown` may be omitted.
+   * that were written up to `slotKnown` may be omitted or wrong, so the caller must skip them.
    */
   *rows(after: Uint8Array, slotKnown = -1): IterableIterator<Row> {
     const from = successorKey(textOf(after))
@@ -279,8 +279,10 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changedRows(from: string, slot: number): Iterable<Keyed<Uint8Array>> {
     const unlisted = [this.#overlay.living('', from), this.#overlay.dead('', from)]
+    // The caller pauses by counting rows. A key whose tombstone was collected therefore yields one that the caller skips.
+    const collected = slot > 0 ? this.kind.encode({ ...this.kind.dead(this.kind.unknown), slot }) : undefined
     for (const key of this.changedKeys.after(slot, from, unlisted)) {
-      const bytes = this.encodedRow(key)
+      const bytes = this.encodedRow(key) ?? collected
       if (bytes !== undefined) yield [key, bytes]
     }
   }
