@@ -72,7 +72,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node kept voting with an older copy of its disk',
     witness: 'reverted disk detected by a peer',
-    seed: 5622,
+    seed: 731500150,
     nodes: 3,
   },
 ]
