@@ -15,11 +15,11 @@ import { requireFeature } from '../../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { BackgroundSession, leaderCallCounter, type WithSession } from '../background.ts'
+import { BatchSize } from '../batch-size.ts'
 import { cancellable } from '../cancellable.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
-import { BatchSize } from './batch-size.ts'
 import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -230,7 +230,7 @@ async function migrate(
     })
     if (count < size.keys) size.shrunkTo(count)
     state = checkState(await resultOf(response), prefix, at)
-    size.succeeded(session.tookMs, session.isBusy)
+    size.succeeded(count, session.tookMs, session.isBusy)
     if (state.pass !== pass) size = new BatchSize(state.pass)
     const changes = writesIn(response) ?? []
     writes.count += changes.length

@@ -10,9 +10,9 @@ import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { BackgroundPace, leaderCallCounter, type WithSession } from '../background.ts'
+import { BatchSize } from '../batch-size.ts'
 import { cancellable } from '../cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, newRequestId, retryTemporaryFailures, withLeader } from '../leader-client.ts'
-import { BatchSize } from '../migration/batch-size.ts'
 
 /** The number of differences that are named for each index. */
 const EXAMPLES_MAX = 10
@@ -222,7 +222,7 @@ export class Indexes {
     for (let after: string | undefined = ''; after !== undefined; ) {
       const step = { ...request, after, limit: Math.min(size.keys, fitting) }
       const report: IndexReport = await this.#pace.run(() => this.#request(step).finally(() => (this.#steps += 1)))
-      size.succeeded(this.#pace.tookMs, this.#pace.isBusy)
+      size.succeeded(report.count, this.#pace.tookMs, this.#pace.isBusy)
       fitting = Math.ceil(1.25 * report.count)
       if (report.checksums !== undefined) checksums?.add(report.checksums)
       for (const field of ['count', 'faults', 'repaired'] as const) total[field] += report[field]

@@ -3,6 +3,7 @@ import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { BackgroundSession, type CountCalls, leaderCallCounter } from '../background.ts'
+import { BatchSize } from '../batch-size.ts'
 import { withCluster } from '../diagnosis.ts'
 import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
@@ -10,9 +11,6 @@ import { timeAheadMs } from '../remarks.ts'
 
 /** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
-
-/** The size of a page while other clients are active. The leader needs a few milliseconds for it. */
-const BUSY_PAGE_ENTRIES = 64
 
 /** A request function that may limit how many entries the next program should handle. */
 export type BulkRequest = Request & { readonly pageEntries?: () => number }
@@ -50,7 +48,19 @@ export function createThrottledRequest(
 ): Request & { readonly pageEntries: () => number } {
   const background = new BackgroundSession(session, countCalls)
   const ask = createRequester(background)
-  const request: Request = (program) => ask(program, { timeoutMs, signal })
-  const pageEntries = () => (countCalls !== undefined && background.isBusy ? BUSY_PAGE_ENTRIES : LIMITS.pageEntriesMax)
+  const size = new BatchSize()
+  /** The size of the page that the next request handles, or 0 if that request is not a page. */
+  let entries = 0
+  const request: Request = async (program) => {
+    const response = await ask(program, { timeoutMs, signal })
+    if (entries > 0) size.succeeded(entries, background.tookMs, background.isBusy)
+    entries = 0
+    return response
+  }
+  const pageEntries = (): number => {
+    const isBusy = countCalls !== undefined && background.isBusy
+    entries = isBusy ? Math.min(size.keys, LIMITS.pageEntriesMax) : LIMITS.pageEntriesMax
+    return entries
+  }
   return Object.assign(request, { pageEntries })
 }
