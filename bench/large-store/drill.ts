@@ -1,6 +1,6 @@
 // Backs up, repairs and restores a copy of a large ledger while it takes transfers.
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -16,11 +16,12 @@ import { LEDGER_MODULE, transferOf } from './ledger-data.ts'
 import { type Description, LedgerNodes, openLedger, PATIENT, totalOf } from './ledger-nodes.ts'
 import { timed } from './phases.ts'
 import { WAIT_MS_MAX } from './store.ts'
-import { callDuring } from './trial.ts'
+import { CALLERS, callDuring } from './trial.ts'
 
 const NEW_VERSION = `${LEDGER_MODULE}\nindex byAmount of entry(cents);\n`
 /** How much a backup may make a data file grow, beyond the new data. */
 const GROWTH_MAX = 0.2
+const PROGRESS_FILE = 'progress.json'
 
 interface Options {
   readonly keys: number
@@ -29,6 +30,15 @@ interface Options {
   readonly absenceSeconds: number
   readonly clientMebibytes: number
   readonly baseline?: string
+  readonly resume?: true
+}
+
+/** What a later run needs to resume the drill. */
+interface Progress {
+  readonly stages: string[]
+  /** The number of transfers before the latest run that made any, and the revision of each later one. */
+  history: number
+  revisions: number[]
 }
 
 type Transfer = ReturnType<typeof transferOf>
@@ -47,13 +57,16 @@ export const drillCommand = new Command('drill')
   .option('--absence-seconds <number>', 'how long the backup and a follower stop', number(1, 86_400), 600)
   .option('--client-mebibytes <number>', 'the memory that a client command may use', wholeNumber(1, 1e6), 512)
   .option('--baseline <checkout>', 'finally compare restores of the full backup with those of another build')
+  .option('--resume', 'continue an interrupted drill with the stage that it did not finish')
   .action(async (directory: string, options: Options) => {
     const ledger = await openLedger(directory, { keys: options.keys, nodes: 3 }, drillCommand)
     if (ledger.addresses.length !== 3) drillCommand.error(`The ledger in ${directory} does not have three nodes.`)
     // The files of a failed drill remain until the next one.
     const place = resolve(directory, 'drill')
-    rmSync(place, { recursive: true, force: true })
-    for (const name of ['0', '1', '2']) await cp(join(directory, name), join(place, name), { recursive: true })
+    if (!options.resume) {
+      rmSync(place, { recursive: true, force: true })
+      for (const name of ['0', '1', '2']) await cp(join(directory, name), join(place, name), { recursive: true })
+    } else if (!existsSync(join(place, PROGRESS_FILE))) drillCommand.error(`${place} contains no drill to resume.`)
     {
       await using drill = new Drill(place, ledger, options)
       await drill.run()
@@ -69,9 +82,7 @@ class Drill implements AsyncDisposable {
   readonly #commands = new ClientCommands()
   readonly #backups: string
   readonly #module: string
-  /** The number of transfers before the drill, and the revision of each later one. */
-  #history = 0
-  readonly #revisions: number[] = []
+  readonly #progress: Progress
 
   constructor(place: string, ledger: Description, options: Options) {
     this.#place = place
@@ -80,65 +91,101 @@ class Drill implements AsyncDisposable {
     this.#nodes = new LedgerNodes(ledger.addresses, place)
     this.#backups = join(place, 'backups')
     this.#module = join(place, 'ledger.decree')
-    mkdirSync(this.#backups)
+    this.#progress = options.resume
+      ? JSON.parse(readFileSync(join(place, PROGRESS_FILE), 'utf8'))
+      : { stages: [], history: 0, revisions: [] }
+    mkdirSync(this.#backups, { recursive: true })
     writeFileSync(this.#module, NEW_VERSION)
   }
 
   async run(): Promise<void> {
     console.log('| step | result | memory of client commands, MiB |\n|---|---|--:|')
-    await this.#nodes.startAll()
-    await this.#maintain()
-    const revision = await this.#restore('restore', this.#backups)
-    await this.#step('checking the transfers and balances', () => timed(() => this.#audit(revision)))
-    await this.#step('`verify`', () => timed(() => this.#client('verify', this.#module).output))
+    const isRestored = this.#progress.stages.includes('restore')
+    await this.#stage('maintenance', () => this.#maintain())
+    await this.#stage('restore', async () => {
+      const revision = await this.#restore('restore', this.#backups)
+      await this.#step('checking the transfers and balances', () => timed(() => this.#audit(revision)))
+    })
+    await this.#stage('verify', async () => {
+      if (isRestored) await this.#nodes.startAll()
+      await this.#step('`verify`', () => timed(() => this.#client('verify', this.#module).output))
+    })
     if (this.#options.baseline !== undefined) await this.#compareRestores(this.#options.baseline)
   }
 
+  /** Runs `work` unless an earlier run has passed it. After a missed threshold, no later stage counts as passed. */
+  async #stage(name: string, work: () => Promise<void>): Promise<void> {
+    if (this.#progress.stages.includes(name)) return
+    await work()
+    if (process.exitCode) return
+    this.#progress.stages.push(name)
+    writeFileSync(join(this.#place, PROGRESS_FILE), JSON.stringify(this.#progress))
+  }
+
   async #maintain(): Promise<void> {
-    const [nodes, { rate, quietSeconds, absenceSeconds }] = [this.#nodes, this.#options]
+    const [nodes, progress, { rate, quietSeconds, absenceSeconds }] = [this.#nodes, this.#progress, this.#options]
+    await nodes.startAll()
     await using db = await connect({ servers: nodes.addresses, ...PATIENT })
-    this.#history = await totalOf(db)
+    if (this.#options.resume) await this.#completeInterruptedTransfers(db)
+    progress.history = await totalOf(db)
+    progress.revisions = []
     const transfer = async (): Promise<void> => {
-      const index = this.#revisions.push(Number.NaN) - 1
-      const result = await db.call('ledger.transfer', this.#transferAt(this.#history + index), PATIENT)
+      const index = progress.revisions.push(Number.NaN) - 1
+      const result = await db.call('ledger.transfer', this.#transferAt(progress.history + index), PATIENT)
       if (result.status === 'aborted') throw new Error(`a transfer was aborted: ${result.value}`)
-      this.#revisions[index] = Number(result.revision)
+      progress.revisions[index] = Number(result.revision)
     }
     const loaded = (name: string, work: () => Promise<unknown>) =>
       this.#step(name, async () => (await callDuring(transfer, work, rate)).text)
     const startBackup = () => this.#client('backup', '--every', '7d', '--continuous', this.#backups)
     for (const name of ['warm-up', 'no maintenance']) await loaded(name, () => pause(quietSeconds * 1_000))
 
-    const before = this.#bytesPerTransfer()
     let backup = startBackup()
-    await loaded('full backup', () => Promise.race([backup.output, this.#backupIsCurrent()]))
-    const growth = Math.max(...this.#bytesPerTransfer().map((bytes, index) => bytes / (before[index] ?? 0) - 1))
-    console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= GROWTH_MAX)} | |`)
+    const backupIsCurrent = () => Promise.race([backup.output, this.#backupIsCurrent()])
+    await this.#stage('backup', async () => {
+      const before = this.#bytesPerTransfer()
+      await loaded('full backup', backupIsCurrent)
+      const growth = Math.max(...this.#bytesPerTransfer().map((bytes, index) => bytes / (before[index] ?? 0) - 1))
+      console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= GROWTH_MAX)} | |`)
+    })
 
     const leader = await leaderOf(nodes.addresses)
     const [absent = '', lost = ''] = nodes.addresses.filter((address) => address !== leader)
-    await loaded('the backup and a follower are stopped', async () => {
-      await backup.stop()
-      await nodes.kill(absent, 'SIGTERM')
-      await pause(absenceSeconds * 1_000)
+    await this.#stage('absence', async () => {
+      await loaded('the backup and a follower are stopped', async () => {
+        await backup.stop()
+        await nodes.kill(absent, 'SIGTERM')
+        await pause(absenceSeconds * 1_000)
+      })
+      nodes.start(absent)
+      backup = startBackup()
+      await loaded('both catch up', async () => {
+        const [node, recording] = await Promise.all([() => this.#isCurrent(absent), backupIsCurrent].map(timed))
+        console.log(`| the follower's and the backup's return | ${node} and ${recording} | |`)
+      })
     })
-    nodes.start(absent)
-    backup = startBackup()
-    await loaded('both catch up', async () => {
-      const waits = [() => this.#isCurrent(absent), () => Promise.race([backup.output, this.#backupIsCurrent()])]
-      const [node, recording] = await Promise.all(waits.map(timed))
-      console.log(`| the follower's and the backup's return | ${node} and ${recording} | |`)
-    })
-    await loaded('a node is replaced', async () => {
-      await nodes.kill(lost)
-      nodes.loseDisk(lost)
-      nodes.start(lost)
-      await waitFor('the empty node', () => statusOf(lost, false))
-      await this.#client('member', 'replace', lost).output
-      await this.#isCurrent(lost)
-    })
-    await loaded('a new index is deployed', () => this.#client('deploy', this.#module).output)
-    await loaded('the backup stops', () => this.#backupIsCurrent().then(backup.stop))
+    await this.#stage('replacement', () =>
+      loaded('a node is replaced', async () => {
+        await nodes.kill(lost)
+        nodes.loseDisk(lost)
+        nodes.start(lost)
+        await waitFor('the empty node', () => statusOf(lost, false))
+        await this.#client('member', 'replace', lost).output
+        await this.#isCurrent(lost)
+      }),
+    )
+    await this.#stage('index', () =>
+      loaded('a new index is deployed', () => this.#client('deploy', this.#module).output),
+    )
+    await loaded('the backup stops', () => backupIsCurrent().then(backup.stop))
+  }
+
+  /** Concurrent transfers commit in any order, so an interruption leaves gaps among the latest numbers. */
+  async #completeInterruptedTransfers(db: Database): Promise<void> {
+    const total = await totalOf(db)
+    // The program aborts a transfer that exists.
+    for (let n = Math.max(0, total - 4 * CALLERS); n < total + CALLERS; n += 1)
+      await db.call('ledger.transfer', this.#transferAt(n), PATIENT)
   }
 
   /** Replaces the cluster with a restored one, and returns the revision of the restored state. */
@@ -183,8 +230,9 @@ class Drill implements AsyncDisposable {
   async #audit(revision: number): Promise<void> {
     await using db: Database = await connect({ servers: this.#nodes.addresses, ...PATIENT })
     const [expected, found] = [new Summary(), new Summary()]
-    for (let n = 0; n < this.#history + this.#revisions.length; n += 1)
-      if ((this.#revisions[n - this.#history] ?? 0) <= revision) expected.add(this.#transferAt(n))
+    const { history, revisions } = this.#progress
+    for (let n = 0; n < history + revisions.length; n += 1)
+      if ((revisions[n - history] ?? 0) <= revision) expected.add(this.#transferAt(n))
     for await (const { key, value } of db.scan<Omit<Transfer, 'id'>>('entry/', PATIENT))
       found.add({ ...value, id: key.slice('entry/'.length) })
     let balances = 0
@@ -211,7 +259,8 @@ class Drill implements AsyncDisposable {
 
   #bytesPerTransfer(): number[] {
     const sizeAt = (address: string) => statSync(join(this.#nodes.dataDirectory(address), 'data.mdb')).size
-    return this.#nodes.addresses.map((address) => sizeAt(address) / (this.#history + this.#revisions.length))
+    const { history, revisions } = this.#progress
+    return this.#nodes.addresses.map((address) => sizeAt(address) / (history + revisions.length))
   }
 
   /** Waits until a full backup exists, and the recorded changes are at most ten seconds old. */
