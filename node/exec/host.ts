@@ -84,8 +84,20 @@ export interface ExecutorHost {
   parse(job: ParseJob): void
 }
 
+/** What the leader needs for any write. */
+interface WriteContext {
+  /**
+   * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
+   * space are rejected.
+   */
+  readonly shortage: string | null
+  readonly memberBelow: MemberBelow
+  /** Must be called every few milliseconds during long work. See `ExecutorHost.keepAlive`. */
+  readonly keepAlive?: (() => void) | undefined
+}
+
 /** What the leader needs to execute a request. */
-export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
+export interface ExecutionContext extends WriteContext, Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
   /** See `RunOptions.onDiscarded`. */
   readonly onDiscarded?: (key: string) => void
   readonly stored: StoredPrograms
@@ -106,27 +118,11 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
    * view never contains expired keys.
    */
   readonly mayExpire?: () => boolean
-  /**
-   * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
-   * space are rejected.
-   */
-  readonly shortage: string | null
-  readonly memberBelow: MemberBelow
-  /** Called periodically during long work, so that the node can show that it is alive. See `ExecutorHost.keepAlive`. */
-  readonly keepAlive?: () => void
 }
 
 /** What the leader needs to change tokens, change modules or restore a backup. */
-export interface ChangeContext extends AccessRules {
+export interface ChangeContext extends WriteContext, AccessRules {
   readonly batchBytesMax: number
-  /**
-   * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
-   * space are rejected.
-   */
-  readonly shortage: string | null
-  readonly memberBelow: MemberBelow
-  /** Called between the steps for a large module, each of which takes milliseconds. See `ExecutorHost.keepAlive`. */
-  readonly keepAlive?: (() => void) | undefined
   /** See `WarmPrograms.stage`. */
   readonly stage?: (module: StoredModule) => boolean
 }
