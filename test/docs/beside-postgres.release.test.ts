@@ -27,5 +27,5 @@ test('the page leads from a table to Decree, and back to a report', async () => 
         expect(await runCommand(['sh', '-c', line], place)).toMatchObject({ status: 0 })
       }
   }
-  expect(results).toEqual(['COPY 2', '2026|1749', expect.stringMatching(/^00:00:/), 'CREATE INDEX'])
+  expect(results).toEqual(['COPY 2', 'CREATE VIEW\n2026|17.49', expect.stringMatching(/^00:00:/), 'CREATE INDEX'])
 })
