@@ -18,7 +18,9 @@ import { timed } from './phases.ts'
 import { WAIT_MS_MAX } from './store.ts'
 import { CALLERS, callDuring } from './trial.ts'
 
-const NEW_VERSION = `${LEDGER_MODULE}\nindex byAmount of entry(cents);\n`
+const TRANSFER_INDEX = 'index byAmount of entry(cents);'
+/** Every transfer moves two entries of this index, including while the index is being built. */
+const ACCOUNT_INDEX = 'index byBalance of account(balance);'
 /** How much a backup may make a data file grow, beyond the new data. */
 const GROWTH_MAX = 0.2
 const PROGRESS_FILE = 'progress.json'
@@ -29,6 +31,7 @@ interface Options {
   readonly quietSeconds: number
   readonly absenceSeconds: number
   readonly clientMebibytes: number
+  readonly indexAccounts?: true
   readonly baseline?: string
   readonly resume?: true
 }
@@ -56,6 +59,7 @@ export const drillCommand = new Command('drill')
   )
   .option('--absence-seconds <number>', 'how long the backup and a follower stop', number(1, 86_400), 600)
   .option('--client-mebibytes <number>', 'the memory that a client command may use', wholeNumber(1, 1e6), 512)
+  .option('--index-accounts', 'deploy an index on the accounts, which is much smaller than one on the transfers')
   .option('--baseline <checkout>', 'finally compare restores of the full backup with those of another build')
   .option('--resume', 'continue an interrupted drill with the stage that it did not finish')
   .action(async (directory: string, options: Options) => {
@@ -95,7 +99,7 @@ class Drill implements AsyncDisposable {
       ? JSON.parse(readFileSync(join(place, PROGRESS_FILE), 'utf8'))
       : { stages: [], history: 0, revisions: [] }
     mkdirSync(this.#backups, { recursive: true })
-    writeFileSync(this.#module, NEW_VERSION)
+    writeFileSync(this.#module, `${LEDGER_MODULE}\n${options.indexAccounts ? ACCOUNT_INDEX : TRANSFER_INDEX}\n`)
   }
 
   async run(): Promise<void> {
