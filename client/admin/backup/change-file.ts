@@ -8,7 +8,7 @@ import { invalid } from '../../arguments.ts'
 import { systemReason } from '../words.ts'
 import type { BackupHead } from './format.ts'
 import { type Coverage, type Frame, frameEncoder, framesIn } from './frames.ts'
-import { OPEN } from './series.ts'
+import { DRAFT, OPEN } from './series.ts'
 import { syncDirectoryAsync, undefinedIfMissing, writeWholeFile } from './whole-file.ts'
 
 // The files of a continuous backup. See "Change files" in docs/internals/formats.md.
@@ -71,34 +71,48 @@ export class ChangeWriter implements ChangeFile {
   hasContent = false
   /** When the first change was appended, by the monotonic clock. */
   changedAtMs: number | undefined
+  /** Readers ignore a draft, and `close` deletes it. */
+  isDraft: boolean
   readonly #encode = frameEncoder()
   #handle: FileHandle | undefined
 
-  constructor(path: string, origin: Origin) {
+  constructor(path: string, origin: Origin, isDraft = false) {
     this.path = path
     this.origin = origin
+    this.isDraft = isDraft
+  }
+
+  get #openPath(): string {
+    return this.path + (this.isDraft ? DRAFT : OPEN)
   }
 
   /** Appends parts of batches and syncs them. The first call creates the file. After an error, only `close` is allowed. */
   async append(batches: WatchBatch[], coverage: Coverage): Promise<void> {
     if (batches.some(({ changes }) => changes.length > 0)) this.changedAtMs ??= performance.now()
     if (this.#handle === undefined) {
-      this.#handle = await open(this.path + OPEN, 'ax', 0o600)
+      this.#handle = await open(this.#openPath, 'ax', 0o600)
       await this.#handle.appendFile(this.#frame(titleOf(OPEN_FORMAT, this.origin.cluster), this.origin))
       await syncDirectoryAsync(dirname(this.path))
     }
     await this.#handle.appendFile(this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
     await this.#handle.datasync()
     this.hasContent = true
-    const found = await stat(this.path + OPEN).catch(undefinedIfMissing)
+    const found = await stat(this.#openPath).catch(undefinedIfMissing)
     if (found?.size !== this.bytes) throw new Error('it was moved, deleted or changed')
+  }
+
+  /** Turns a draft into an ordinary open file. */
+  async publish(): Promise<void> {
+    if (this.#handle !== undefined) await rename(this.path + DRAFT, this.path + OPEN)
+    this.isDraft = false
+    await syncDirectoryAsync(dirname(this.path))
   }
 
   async close(): Promise<void> {
     if (this.#handle === undefined) return
     await this.#handle.close()
     // On a full disk, every retry would otherwise leave another file behind.
-    if (!this.hasContent) await rm(this.path + OPEN, { force: true })
+    if (!this.hasContent || this.isDraft) await rm(this.#openPath, { force: true })
   }
 
   #frame(body: Uint8Array, coverage: Coverage): Buffer {

@@ -51,6 +51,7 @@ export class ChangeRecorder implements FeedConsumer {
   readonly #checkSpace: CheckSpace | undefined
   readonly #feed: Feed
   readonly #retainingWatch: number
+  readonly #retainer: FeedConsumer
   #isRetaining = false
   #watch = 0
   #file: ChangeWriter | undefined
@@ -85,7 +86,7 @@ export class ChangeRecorder implements FeedConsumer {
       },
     })
     // Any watch makes its node retain changes, so use a prefix that matches next to nothing.
-    this.#retainingWatch = this.#feed.add({
+    this.#retainer = {
       prefix: '\u0001\u0001',
       after: 0,
       cluster: undefined,
@@ -95,7 +96,8 @@ export class ChangeRecorder implements FeedConsumer {
       progressed: () => {},
       interrupted: () => {},
       end: (error) => this.end(error),
-    })
+    }
+    this.#retainingWatch = this.#feed.add(this.#retainer)
   }
 
   /**
@@ -110,9 +112,35 @@ export class ChangeRecorder implements FeedConsumer {
     }
   }
 
-  /** The file that receives the changes. Once it has content, all earlier files are closed. */
+  /**
+   * Records into a draft during a full backup that no recording leads up to. Call this after `retain`, and before the
+   * snapshot. After a long backup, the cluster may no longer have the changes that followed its snapshot.
+   */
+  async recordDraft(path: string): Promise<void> {
+    const now = await this.#fetchReading()
+    const { cluster } = this.#retainer
+    if (now !== undefined && cluster !== undefined && this.#file === undefined)
+      this.record(path, { cluster, revision: now.revision, timeMs: now.timeMs - 1 }, true)
+  }
+
+  /** Publishes the draft if it continues `backup`, and returns whether it does. Otherwise deletes the draft. */
+  async publishDraft(backup: Pick<Origin, 'cluster' | 'revision'>): Promise<boolean> {
+    if (this.failure !== undefined || !this.#file?.isDraft) return false
+    const { cluster, revision } = this.#file.origin
+    const continuesBackup = cluster === backup.cluster && revision <= backup.revision
+    if (continuesBackup) this.#enqueue((file) => file.publish())
+    await (continuesBackup ? this.#writing : this.close())
+    return continuesBackup
+  }
+
+  /** If the recorder is writing a draft, stops it and deletes the draft. */
+  async discardDraft(): Promise<void> {
+    if (this.#file?.isDraft) await this.close()
+  }
+
+  /** The file that receives the changes, unless it is a draft. Once it has content, all earlier files are closed. */
   get file(): Pick<ChangeWriter, 'path' | 'origin' | 'hasContent' | 'changedAtMs'> | undefined {
-    return this.#file
+    return this.#file?.isDraft ? undefined : this.#file
   }
 
   /** Whether the file is large or its first change is `fileMs` old, and a new file can begin without a new watch. */
@@ -122,12 +150,12 @@ export class ChangeRecorder implements FeedConsumer {
   }
 
   /** Starts a new file with the changes after `from`. By default, the file continues the previous one. */
-  record(path: string, from?: Origin): void {
+  record(path: string, from?: Origin, isDraft = false): void {
     if (this.failure !== undefined) return
     const keepsWatch = from === undefined && this.#isServed && !this.#isMidBatch
     this.#closeFile(keepsWatch)
     const origin = from ?? { cluster: this.cluster ?? '', revision: this.after, timeMs: this.#coveredMs }
-    this.#file = new ChangeWriter(path, origin)
+    this.#file = new ChangeWriter(path, origin, isDraft)
     this.cluster = origin.cluster
     this.after = origin.revision
     this.#coveredMs = origin.timeMs

@@ -24,7 +24,9 @@ const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
 const CHANGES = /\.changes-(\d+)(\.open)?$/
 /** Follows the name of a change file until the file is finished. */
 export const OPEN = '.open'
-/** Matches files left by a process that was killed while writing a backup, or while finishing a change file. */
+/** Replaces `OPEN` while no backup leads to the file's changes yet. */
+export const DRAFT = '.partial-draft'
+/** Matches files left by a process that was killed while writing a backup or a draft, or while finishing a change file. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz(\.changes-\d+)?\.partial-/
 
 /** Returns the file name for a backup taken at time `ms`. A name looks like `decree-20261221T030000Z.gz`. */

@@ -71,13 +71,20 @@ export interface ScheduledBackup extends Backup {
   readonly warning: string | undefined
 }
 
+/** A change file that does not exist yet. `namedMs` names its backup. */
+interface NextFile {
+  readonly namedMs: number
+  readonly number: number
+  readonly path: string
+}
+
 /** The state of the recording. Full backups run in the background in every state. */
 type State =
   /** The backups are not continuous, or the writer is stopping and records nothing more. */
   | { readonly name: 'off' }
   /** At `atMs`, the writer tries to continue where the directory ends. */
   | { readonly name: 'resuming'; readonly atMs: number }
-  /** The directory cannot be continued. */
+  /** The directory cannot be continued. During the next backup, the changes go into a draft. */
   | { readonly name: 'awaitingBackup' }
   /** `namedMs` names the open file. `sizes` lists the files that the latest state needs; -1 means not yet created. */
   | { readonly name: 'recording'; readonly namedMs: number; readonly sizes: Map<string, number> }
@@ -305,14 +312,22 @@ export class BackupWriter {
 
   /** Records into a new file of the backup named after `namedMs`, starting at `from` or where the open file ends. */
   async #record(namedMs: number, sizes: Map<string, number>, from?: Origin): Promise<void> {
+    const next = await this.#nextFile(namedMs)
+    if (from !== undefined) await this.#connect()
+    this.#recorder?.record(next.path, from)
+    this.#enterRecording(next, sizes)
+  }
+
+  async #nextFile(namedMs: number): Promise<NextFile> {
     const last = (await listFiles(this.#directory)).findLast((file) => file.namedMs === namedMs)
     // If the previous file was moved away, reusing its name would let one of the two overwrite the other.
     let number = 1 + Math.max(last?.number ?? 0, this.#lastFile.namedMs === namedMs ? this.#lastFile.number : 0)
     const pathOf = () => join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
     while (this.#archive?.has(pathOf())) number += 1
-    const path = pathOf()
-    if (from !== undefined) await this.#connect()
-    this.#recorder?.record(path, from)
+    return { namedMs, number, path: pathOf() }
+  }
+
+  #enterRecording({ namedMs, number, path }: NextFile, sizes: Map<string, number>): void {
     this.#lastFile = { namedMs, number }
     this.#hasFilesToFinish = true
     this.#state = { name: 'recording', namedMs, sizes: sizes.set(path, -1) }
@@ -349,6 +364,8 @@ export class BackupWriter {
       else if (this.#state.name === 'awaitingBackup') await this.#connect()
     })
     await this.#recorder?.retain()
+    const draft = this.#state.name === 'awaitingBackup' ? await this.#nextFile(namedMs) : undefined
+    if (draft !== undefined) await this.#recorder?.recordDraft(draft.path)
     const { keys, ...made } = await this.#backUpVerified(file)
     this.#halt.signal.throwIfAborted()
     this.#dueMs = beganMs + this.#options.everyMs
@@ -359,6 +376,7 @@ export class BackupWriter {
           ...state,
           sizes: new Map([...sizes, ...[...state.sizes].filter(([path]) => path.startsWith(file))]),
         }
+      else if (draft !== undefined && (await this.#recorder?.publishDraft(made))) this.#enterRecording(draft, sizes)
       else if (state.name === 'recording' || state.name === 'awaitingBackup')
         await this.#record(namedMs, sizes, { ...made, timeMs: made.time.getTime() })
     })
@@ -392,6 +410,7 @@ export class BackupWriter {
       this.#archive?.fileAdded()
       return { ...made, keys }
     } catch (error) {
+      await this.#recorder?.discardDraft()
       await rm(unverified, { force: true })
       throw this.#abortBackup.signal.reason ?? error
     }

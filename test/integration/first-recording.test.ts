@@ -1,0 +1,109 @@
+// A large store's first backup takes longer than the cluster keeps the changes that follow it.
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { Gap } from '../../client/admin/backup/change-recorder.ts'
+import { openValidBackup } from '../../client/admin/backup/reader.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { DEFAULT_WATCH_OPTIONS } from '../../node/watch/options.ts'
+import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+import { waitFor } from '../support/wait.ts'
+import { get, namesIn, recordings } from './recordings.ts'
+
+vi.mock(import('../../client/admin/backup/reader.ts'), async (original) => {
+  const reader = await original()
+  return { ...reader, openValidBackup: vi.fn(reader.openValidBackup) }
+})
+
+const VALUE_BYTES = 500_000
+let node: NodeWithFrontends
+const { newDirectory, record } = recordings(() => node)
+
+beforeAll(async () => {
+  node = await startWithFrontends()
+  await node.db.put('k', 'old')
+})
+afterAll(() => node.stop())
+
+/** Runs `work` after the next backup's snapshot, and before that backup is complete. */
+function duringBackup(work: () => Promise<void>): void {
+  vi.mocked(openValidBackup).mockImplementationOnce(async (...args) => {
+    await work()
+    return openValidBackup(...args)
+  })
+}
+
+const draftBytes = (directory: string): number =>
+  namesIn(directory, /draft$/).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0)
+
+async function kindsOfPeriods(directory: string): Promise<string[]> {
+  const { periods, problems } = JSON.parse((await runClient(['backups', directory, '--verify', '--json'])).stdout)
+  expect(problems).toEqual([])
+  return periods.map(({ kind }: { kind: string }) => kind)
+}
+
+/** Writes `k` twice, and then more than the node keeps in memory. Returns the revision of the first write. */
+async function outlastNode(directory: string): Promise<string> {
+  const { revision } = await node.db.put('k', 'during')
+  await node.db.put('k', 'latest')
+  for (let count = 1; (count - 4) * VALUE_BYTES < DEFAULT_WATCH_OPTIONS.valueBytesMax; count += 1) {
+    await node.db.put('large', String(count % 10).repeat(VALUE_BYTES))
+    await waitFor('the recording', () => draftBytes(directory) > (count - 4) * VALUE_BYTES)
+  }
+  expect(namesIn(directory, /changes-\d+(\.open)?$/)).toEqual([])
+  return String(revision)
+}
+
+const getAt = async (directory: string, revision: string) =>
+  (await runClient(['get', 'k', '--from', directory, '--at', revision])).stdout
+
+it('every change during the first backup is recorded', async () => {
+  const directory = newDirectory()
+  let revision = ''
+  duringBackup(async () => {
+    revision = await outlastNode(directory)
+  })
+  await using writer = record(directory)
+  expect(await writer.next()).toHaveProperty('file')
+  await node.db.put('k', 'after')
+  await writer.stop()
+  expect([writer.events, namesIn(directory, /partial/)]).toEqual([[], []])
+  expect(await kindsOfPeriods(directory)).toEqual(['exact'])
+  expect([await getAt(directory, revision), await get('k', directory)]).toEqual(['during', 'after'])
+})
+
+it('every change during the backup after a gap is recorded', async () => {
+  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  try {
+    await other.db.put('k', 'elsewhere')
+    await other.admin.backup(join(directory, 'decree-20200101T000000Z.gz'))
+  } finally {
+    await other.stop()
+  }
+  let revision = ''
+  duringBackup(async () => {
+    revision = await outlastNode(directory)
+  })
+  await using writer = record(directory, { everyMs: 1e12 })
+  expect(await writer.next()).toBeInstanceOf(Gap)
+  expect(await writer.next()).toHaveProperty('file')
+  await writer.stop()
+  expect(await kindsOfPeriods(directory)).toEqual(['exact', 'exact'])
+  expect(await getAt(directory, revision)).toBe('during')
+})
+
+it('the changes during a failed first backup are deleted, and the next backup records its own', async () => {
+  const directory = newDirectory()
+  duringBackup(async () => {
+    await node.db.put('k', 'failing')
+    await waitFor('the draft', () => draftBytes(directory) > 0)
+    throw new Error('the disk is broken')
+  })
+  await using writer = record(directory, { fileMs: 3_600_000 })
+  expect(String(await writer.next())).toContain('the disk is broken')
+  expect(await writer.next()).toHaveProperty('file')
+  await node.db.put('k', 'retried')
+  await writer.stop()
+  expect(namesIn(directory, /changes/)).toEqual([`${namesIn(directory, /gz$/)}.changes-1`])
+  expect([await kindsOfPeriods(directory), await get('k', directory)]).toEqual([['exact'], 'retried'])
+})
