@@ -1,9 +1,13 @@
 // A large store's first backup takes longer than the cluster keeps the changes that follow it.
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { backUp } from '../../client/admin/backup/backup.ts'
+import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
 import { Gap } from '../../client/admin/backup/change-recorder.ts'
+import { readDirectory } from '../../client/admin/backup/directory.ts'
 import { openValidBackup } from '../../client/admin/backup/reader.ts'
+import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { DEFAULT_WATCH_OPTIONS } from '../../node/watch/options.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -13,6 +17,11 @@ import { get, namesIn, recordings } from './recordings.ts'
 vi.mock(import('../../client/admin/backup/reader.ts'), async (original) => {
   const reader = await original()
   return { ...reader, openValidBackup: vi.fn(reader.openValidBackup) }
+})
+
+vi.mock(import('../../client/admin/backup/backup.ts'), async (original) => {
+  const backup = await original()
+  return { ...backup, backUp: vi.fn(backup.backUp) }
 })
 
 const VALUE_BYTES = 500_000
@@ -106,4 +115,39 @@ it('the changes during a failed first backup are deleted, and the next backup re
   await writer.stop()
   expect(namesIn(directory, /changes/)).toEqual([`${namesIn(directory, /gz$/)}.changes-1`])
   expect([await kindsOfPeriods(directory), await get('k', directory)]).toEqual([['exact'], 'retried'])
+})
+
+it('a failed draft is reported, and the recording starts from the backup instead', async () => {
+  const directory = newDirectory()
+  const append = vi.spyOn(ChangeWriter.prototype, 'append').mockRejectedValueOnce(new Error('the disk is broken'))
+  onTestFinished(() => append.mockRestore())
+  duringBackup(async () => {
+    await node.db.put('k', 'undrafted')
+    await waitFor('the failed write', () => append.mock.calls.length > 0)
+  })
+  await using writer = record(directory)
+  expect(await writer.next()).toHaveProperty('file')
+  await writer.stop()
+  expect(writer.warnings).toEqual([expect.stringMatching(/were not recorded.*the disk is broken/)])
+  expect([await kindsOfPeriods(directory), await get('k', directory)]).toEqual([['exact'], 'undrafted'])
+})
+
+it('after a rollback of the cluster, no new change file continues the earlier backup', async () => {
+  const directory = newDirectory()
+  const file = join(directory, backupName(Date.now() - 60_000))
+  const { cluster, revision, time } = await node.admin.backup(file)
+  const lost = new ChangeWriter(`${file}.changes-1`, { cluster, revision, timeMs: time.getTime() })
+  await lost.append([], { revision: revision + 100, timeMs: time.getTime() })
+  await lost.close()
+  // This write puts the snapshot after the revision at which a draft would begin.
+  vi.mocked(backUp).mockImplementationOnce(async (...args) => {
+    await node.db.put('k', 'rolled back')
+    return backUp(...args)
+  })
+  await using writer = record(directory)
+  expect(await writer.next()).toBeInstanceOf(Gap)
+  expect(await writer.next()).toHaveProperty('file')
+  await writer.stop()
+  const [earlier] = (await readDirectory(directory)).chains
+  expect(earlier!.changes.map(({ path }) => path)).toEqual([lost.path])
 })

@@ -115,11 +115,15 @@ export class ChangeRecorder implements FeedConsumer {
   /**
    * Records into a draft during a full backup that no recording leads up to. Call this after `retain`, and before the
    * snapshot. After a long backup, the cluster may no longer have the changes that followed its snapshot.
+   * `lastRevisionOf` returns the latest revision that the directory has of a cluster.
    */
-  async recordDraft(path: string): Promise<void> {
-    const now = await this.#fetchReading()
+  async recordDraft(path: string, lastRevisionOf: (cluster: string) => Promise<number>): Promise<void> {
     const { cluster } = this.#retainer
-    if (now !== undefined && cluster !== undefined && this.#file === undefined)
+    if (cluster === undefined) return
+    // After a rollback, the draft would seem to continue the earlier files. No watch can resume from revision 0.
+    const revisionMin = Math.max(1, await lastRevisionOf(cluster))
+    const now = await this.#fetchReading(UNSERVED_MS_MAX)
+    if (now !== undefined && now.revision >= revisionMin && this.#file === undefined)
       this.record(path, { cluster, revision: now.revision, timeMs: now.timeMs - 1 }, true)
   }
 
@@ -240,11 +244,9 @@ export class ChangeRecorder implements FeedConsumer {
     })
   }
 
-  async #fetchReading(): Promise<Coverage | undefined> {
+  async #fetchReading(timeoutMs = Number.POSITIVE_INFINITY): Promise<Coverage | undefined> {
     try {
-      const response = await this.#session.execute(programOf('return now();', {}), false, {
-        timeoutMs: Number.POSITIVE_INFINITY,
-      })
+      const response = await this.#session.execute(programOf('return now();', {}), false, { timeoutMs })
       return { revision: Number(stateOf(response).at), timeMs: Number(asInt(response.value.value)) }
     } catch (error) {
       this.end(DecreeError.from(error))

@@ -55,7 +55,7 @@ export interface WriterOptions {
   /** Only tests override `FILE_MS` and `LAST_COPIES_MS_MAX`. */
   readonly fileMs?: number
   readonly lastCopiesMs?: number
-  /** Receives a message when backups are deleted for lack of space, or a stop has to wait for copies. */
+  /** Receives a message when backups are deleted for lack of space, a draft fails, or a stop has to wait for copies. */
   readonly warn: (warning: string) => void
   /** Receives the progress of both steps of a full backup. */
   readonly onProgress?: (step: 'saved' | 'verified', progress: EntriesProgress) => void
@@ -365,9 +365,11 @@ export class BackupWriter {
     })
     await this.#recorder?.retain()
     const draft = this.#state.name === 'awaitingBackup' ? await this.#nextFile(namedMs) : undefined
-    if (draft !== undefined) await this.#recorder?.recordDraft(draft.path)
+    if (draft !== undefined) await this.#recorder?.recordDraft(draft.path, (cluster) => this.#lastRevisionOf(cluster))
     const { keys, ...made } = await this.#backUpVerified(file)
     this.#halt.signal.throwIfAborted()
+    const failure = draft && this.#recorder?.failure
+    if (failure) this.#options.warn(`the changes during the backup were not recorded: ${failure.message}`)
     this.#dueMs = beganMs + this.#options.everyMs
     await this.#transition(async () => {
       const [state, sizes] = [this.#state, new Map([[file, 0]])]
@@ -388,6 +390,12 @@ export class BackupWriter {
     await this.#writeMetrics()
     this.#options.report({ ...made, file, deleted: this.#deleted, warning })
     this.#deleted = 0
+  }
+
+  async #lastRevisionOf(cluster: string): Promise<number> {
+    const directory = await readDirectory(this.#directory)
+    const chains = directory.chains.filter(({ origin }) => origin.cluster === cluster)
+    return (await findEnd({ ...directory, chains }))?.coverage.revision ?? 0
   }
 
   async #backUpVerified(file: string): Promise<Backup & { readonly keys: number }> {
