@@ -23,6 +23,9 @@ const TRANSFER_INDEX = 'index byAmount of entry(cents);'
 const ACCOUNT_INDEX = 'index byBalance of account(balance);'
 /** How much a backup may make a data file grow, beyond the new data. */
 const GROWTH_MAX = 0.2
+/** The share of the requested rate that a step must reach. In a shorter step, a single pause would decide. */
+const RATE_SHARE_MIN = 0.95
+const STEADY_SECONDS_MIN = 60
 const PROGRESS_FILE = 'progress.json'
 
 interface Options {
@@ -140,7 +143,12 @@ class Drill implements AsyncDisposable {
       progress.revisions[index] = Number(result.revision)
     }
     const loaded = (name: string, work: () => Promise<unknown>) =>
-      this.#step(name, async () => (await callDuring(transfer, work, rate)).text)
+      this.#step(name, async () => {
+        const { text, seconds, calls } = await callDuring(transfer, work, rate)
+        if (seconds < STEADY_SECONDS_MIN || calls >= RATE_SHARE_MIN * rate * seconds) return text
+        process.exitCode = 1
+        return `${text}; **the transfers did not keep up**`
+      })
     const startBackup = () => this.#client('backup', '--every', '7d', '--continuous', this.#backups)
     for (const name of ['warm-up', 'no maintenance']) await loaded(name, () => pause(quietSeconds * 1_000))
 

@@ -127,7 +127,7 @@ export async function callDuring(
     parts.push(`${failures.length} calls failed (${failures[0]})`)
     process.exitCode = 1
   }
-  return { text: parts.join(', '), p99Ms, calls: sorted.length }
+  return { text: parts.join(', '), p99Ms, calls: sorted.length, seconds }
 }
 
 export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
