@@ -2,27 +2,15 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { backUp } from '../../client/admin/backup/backup.ts'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
-import { Gap } from '../../client/admin/backup/change-recorder.ts'
+import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
 import { readDirectory } from '../../client/admin/backup/directory.ts'
-import { openValidBackup } from '../../client/admin/backup/reader.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { DEFAULT_WATCH_OPTIONS } from '../../node/watch/options.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 import { get, namesIn, recordings } from './recordings.ts'
-
-vi.mock(import('../../client/admin/backup/reader.ts'), async (original) => {
-  const reader = await original()
-  return { ...reader, openValidBackup: vi.fn(reader.openValidBackup) }
-})
-
-vi.mock(import('../../client/admin/backup/backup.ts'), async (original) => {
-  const backup = await original()
-  return { ...backup, backUp: vi.fn(backup.backUp) }
-})
 
 const VALUE_BYTES = 500_000
 let node: NodeWithFrontends
@@ -34,11 +22,25 @@ beforeAll(async () => {
 })
 afterAll(() => node.stop())
 
-/** Runs `work` after the next backup's snapshot, and before that backup is complete. */
+const { publishDraft, recordDraft } = ChangeRecorder.prototype
+
+/** Runs `work` just before the next backup's snapshot. */
+function beforeSnapshot(work: (recorder: ChangeRecorder) => Promise<unknown>): void {
+  const spy = vi.spyOn(ChangeRecorder.prototype, 'recordDraft')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementationOnce(async function (this: ChangeRecorder, ...args) {
+    await recordDraft.apply(this, args)
+    await work(this)
+  })
+}
+
+/** Runs `work` after the next backup's snapshot, and before the writer continues from that backup. */
 function duringBackup(work: () => Promise<void>): void {
-  vi.mocked(openValidBackup).mockImplementationOnce(async (...args) => {
+  const spy = vi.spyOn(ChangeRecorder.prototype, 'publishDraft')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementationOnce(async function (this: ChangeRecorder, backup) {
     await work()
-    return openValidBackup(...args)
+    return publishDraft.call(this, backup)
   })
 }
 
@@ -103,16 +105,19 @@ it('every change during the backup after a gap is recorded', async () => {
 
 it('the changes during a failed first backup are deleted, and the next backup records its own', async () => {
   const directory = newDirectory()
-  duringBackup(async () => {
+  beforeSnapshot(async () => {
     await node.db.put('k', 'failing')
     await waitFor('the draft', () => draftBytes(directory) > 0)
+  })
+  const onProgress = vi.fn().mockImplementationOnce(() => {
     throw new Error('the disk is broken')
   })
-  await using writer = record(directory, { fileMs: 3_600_000 })
+  await using writer = record(directory, { fileMs: 3_600_000, onProgress })
   expect(String(await writer.next())).toContain('the disk is broken')
   expect(await writer.next()).toHaveProperty('file')
   await node.db.put('k', 'retried')
   await writer.stop()
+  expect(writer.warnings).toEqual([])
   expect(namesIn(directory, /changes/)).toEqual([`${namesIn(directory, /gz$/)}.changes-1`])
   expect([await kindsOfPeriods(directory), await get('k', directory)]).toEqual([['exact'], 'retried'])
 })
@@ -121,10 +126,8 @@ it('a failed draft is reported, and the recording starts from the backup instead
   const directory = newDirectory()
   const append = vi.spyOn(ChangeWriter.prototype, 'append').mockRejectedValueOnce(new Error('the disk is broken'))
   onTestFinished(() => append.mockRestore())
-  duringBackup(async () => {
-    await node.db.put('k', 'undrafted')
-    await waitFor('the failed write', () => append.mock.calls.length > 0)
-  })
+  beforeSnapshot((recorder) => waitFor('the failed write', () => recorder.failure))
+  duringBackup(async () => void (await node.db.put('k', 'undrafted')))
   await using writer = record(directory)
   expect(await writer.next()).toHaveProperty('file')
   await writer.stop()
@@ -140,10 +143,7 @@ it('after a rollback of the cluster, no new change file continues the earlier ba
   await lost.append([], { revision: revision + 100, timeMs: time.getTime() })
   await lost.close()
   // This write puts the snapshot after the revision at which a draft would begin.
-  vi.mocked(backUp).mockImplementationOnce(async (...args) => {
-    await node.db.put('k', 'rolled back')
-    return backUp(...args)
-  })
+  beforeSnapshot(() => node.db.put('k', 'rolled back'))
   await using writer = record(directory)
   expect(await writer.next()).toBeInstanceOf(Gap)
   expect(await writer.next()).toHaveProperty('file')
