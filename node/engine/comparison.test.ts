@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, expect, it } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 import type { Config, Core } from '../core/index.ts'
 import { openLmdbStore, openMemoryStore, type Store, StoreError } from '../store/index.ts'
 import { marks, merge, type PatchParts } from '../store/testing/conformance.ts'
@@ -26,7 +26,7 @@ class Cluster {
    */
   areOld = false
   usedBytes = 0
-  #nowMs = 0
+  nowMs = 0
 
   readonly #restTicks: number
 
@@ -52,8 +52,8 @@ class Cluster {
     return new Comparison(
       { id, log, merged: store.merged, seed: 7, restTicks: this.#restTicks },
       {
-        nowMs: () => this.#nowMs,
-        wallClockMs: () => 1_000_000 + this.#nowMs,
+        nowMs: () => this.nowMs,
+        wallClockMs: () => 1_000_000 + this.nowMs,
         storedChunk: ({ cursor, slotMin }, done) => {
           const read = async () => {
             const snapshot = await store.snapshot(slotMin)
@@ -74,11 +74,11 @@ class Cluster {
   async until(condition: () => boolean): Promise<void> {
     for (let ticks = 0; !condition(); ticks += 1) {
       if (ticks > 20_000) throw new Error(`condition not met after ${ticks} ticks; ${this.said.join('; ')}`)
-      this.#nowMs += 10
+      this.nowMs += 10
       for (const [index, node] of this.nodes.entries()) {
         for (const from of IDS.filter((id, other) => other !== index && !this.away.has(id))) {
           const accepted = this.areOld ? {} : { acceptedSlot: this.slots, configVersion: 1 }
-          const sentAtUs = this.#nowMs * 1_000
+          const sentAtUs = this.nowMs * 1_000
           node.onPong({ cluster: 'c', from, to: IDS[index] ?? '', sentAtUs, clockMs: 0, response: [], ...accepted })
         }
         node.tick(this.state)
@@ -89,9 +89,9 @@ class Cluster {
 
   /** Lets every node compare all of its data once more. */
   async compareAll(): Promise<void> {
-    const sinceMs = 1_000_000 + this.#nowMs
+    const sinceMs = 1_000_000 + this.nowMs
     await this.until(() => this.nodes.every(({ comparedMs }) => comparedMs > sinceMs))
-    const againMs = 1_000_000 + this.#nowMs
+    const againMs = 1_000_000 + this.nowMs
     await this.until(() => this.nodes.every(({ comparedMs }) => comparedMs > againMs))
   }
 
@@ -218,4 +218,27 @@ it.each([
   const one = cluster([await memoryStore()], 100)
   one.usedBytes = mebibytes * 2 ** 20
   expect(one.nodes.map(({ passMs }) => Math.round(passMs / 60_000))).toEqual([minutes])
+})
+
+it.each([
+  [1, 1, 100],
+  [1, 10, 500],
+  [3, 10, 500],
+  [3, 50, 1_000],
+])('%i nodes with a large store, whose chunks take %i ms, pause for %i ms', async (nodes, chunkMs, pauseMs) => {
+  const stores = await Promise.all(Array.from({ length: nodes }, () => memoryStore()))
+  const large = cluster(stores, 100)
+  large.usedBytes = 2 ** 34
+  const { merged } = stores[0]!
+  const [check, compare] = [merged.check.bind(merged), merged.compare.bind(merged)]
+  let chunks = 0
+  const slowly = <T>(result: T): T => {
+    chunks += 1
+    large.nowMs += chunkMs
+    return result
+  }
+  vi.spyOn(merged, 'check').mockImplementation((...given) => slowly(check(...given)))
+  vi.spyOn(merged, 'compare').mockImplementation((...given) => slowly(compare(...given)))
+  await large.until(() => chunks === 80)
+  expect(large.nodes[0]!.passMs / (large.usedBytes / 2 ** 16) / pauseMs).toBeCloseTo(1, 1)
 })

@@ -13,9 +13,16 @@ type Request = Extract<ComparisonBody, { type: 'compareRequest' }>
 
 /** By default, the comparison pauses for one second after each chunk. */
 const CHUNK_INTERVAL_TICKS = 100
-/** In a large store, the pause shrinks so that a full pass takes an hour. The lower bound limits the CPU time. */
+/** In a large store, the pause shrinks so that a full pass takes an hour. The lower bound limits the disk reads. */
 const PASS_TICKS = 3_600_000 / TICK_MS
 const CHUNK_INTERVAL_TICKS_MIN = 10
+/**
+ * A shortened pause is at least this many times as long as comparing a chunk. Serving a chunk and verifying the storage
+ * each take about as long, so the checks use about 6% of a node's time.
+ */
+const PAUSE_FACTOR_MIN = 50
+/** The weight of the latest chunk in the mean time. */
+const MEAN_WEIGHT = 1 / 16
 /**
  * The timeout for a chunk request, as a multiple of the interval between chunks. The timeout is generous because the
  * peer may have to write a checkpoint before responding.
@@ -102,6 +109,8 @@ export class Comparison {
   #recheckDueAt = 0
   #comparedMs = 0
   #scrubAt = 0
+  /** The mean time for comparing a chunk. It rises if the disk is slow or the machine is overloaded. */
+  #chunkMs = 0
 
   constructor(options: ComparisonOptions, host: ComparisonHost) {
     this.#options = options
@@ -131,7 +140,15 @@ export class Comparison {
   }
 
   get #intervalTicks(): number {
-    return Math.min(this.#restTicks, Math.max(CHUNK_INTERVAL_TICKS_MIN, Math.floor(PASS_TICKS / this.#chunks)))
+    const ticksMin = Math.max(CHUNK_INTERVAL_TICKS_MIN, (PAUSE_FACTOR_MIN * this.#chunkMs) / TICK_MS)
+    return Math.min(this.#restTicks, Math.floor(Math.max(ticksMin, PASS_TICKS / this.#chunks)))
+  }
+
+  #timed<T>(compare: () => T): T {
+    const beganMs = this.#host.nowMs()
+    const result = compare()
+    this.#chunkMs += MEAN_WEIGHT * (this.#host.nowMs() - beganMs - this.#chunkMs)
+    return result
   }
 
   tick(state: State): void {
@@ -181,7 +198,8 @@ export class Comparison {
     this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
     if (this.#postponed !== null) return
     this.#pendingRequest = null
-    const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor, this.#host.keepAlive)
+    const { merged } = this.#options
+    const compared = this.#timed(() => merged.compare(chunk.chunk, asked.behind, chunk.cursor, this.#host.keepAlive))
     this.#dueAt = this.#ticks + this.#intervalTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
     if (compared === null) this.#skipMember()
     else this.#onCompared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)
@@ -243,7 +261,7 @@ export class Comparison {
   /** Checks the next chunk for unreadable records. Used in a single-node cluster, which has no peer to compare with. */
   #checkLocalChunk(): void {
     this.#dueAt = this.#ticks + this.#intervalTicks
-    this.#endChunk(this.#options.merged.check(this.#beginChunk(), CHUNK_BYTES))
+    this.#endChunk(this.#timed(() => this.#options.merged.check(this.#beginChunk(), CHUNK_BYTES)))
   }
 
   #requestChunk(member: Member, behind: string, slotMin: number): void {
