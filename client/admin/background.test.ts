@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import type { ProgramResult } from '../session/call.ts'
-import { BackgroundSession } from './background.ts'
+import { BackgroundPace, BackgroundSession } from './background.ts'
 
 afterEach(() => vi.useRealTimers())
 
@@ -26,4 +26,15 @@ test('rests while other clients are active, or may be, but not because of its ow
   expect([await restAfterASecond(0), await restAfterASecond(1), await restAfterASecond(0)]).toEqual([0, 50, 0])
   isKnown = false
   expect(await restAfterASecond(0)).toBe(50)
+})
+
+test.each([
+  [1_000, 1_000],
+  [30_000, 2_000],
+])('after a call of %i ms on a busy cluster, rests for %i ms', async (tookMs, restMs) => {
+  vi.useFakeTimers({ toFake: ['performance'] })
+  const pause = vi.fn()
+  const pace = new BackgroundPace(undefined, pause)
+  for (let step = 0; step < 2; step += 1) await pace.run(async () => vi.advanceTimersByTime(tookMs))
+  expect(pause.mock.calls).toEqual([[restMs]])
 })

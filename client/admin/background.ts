@@ -10,6 +10,8 @@ const POLL_MS = 250
 const RETRY_MS = 5_000
 /** The share of a call's duration that counts as work. A small batch mostly waits for the network and the disks. */
 const WORK_SHARE = 0.2
+/** Batches grow with the calls' duration, so the rests must too. Otherwise a command would add to an overload. */
+const REST_MS_MAX = 2_000
 
 /** Lends a connection to a bulk command. `cluster` is absent if the store runs in this process. */
 export type WithSession = <T>(
@@ -43,7 +45,7 @@ export class BackgroundPace {
   tookMs = 0
   readonly #countCalls: CountCalls
   readonly #rest: typeof pause
-  readonly #pacer = new Pacer()
+  readonly #pacer = new Pacer(REST_MS_MAX)
   #calls = 0
   #busyCalls = 0
   #pollAtMs = 0

@@ -1,6 +1,6 @@
 /** While clients are active, background work rests this many times as long as it works. */
 const REST_FACTOR = 5
-/** The longest rest. It guarantees progress, and keeps the receiver of a snapshot from trying another node. */
+/** By default, the longest rest. It guarantees progress, and keeps the receiver of a snapshot from trying another node. */
 const REST_MS_MAX = 250
 
 /**
@@ -9,12 +9,17 @@ const REST_MS_MAX = 250
  * busy one.
  */
 export class Pacer {
+  readonly #restMsMax: number
   #activity: number | undefined
+
+  constructor(restMsMax = REST_MS_MAX) {
+    this.#restMsMax = restMsMax
+  }
 
   /** Returns how long to rest after a step. `activity` is any number that changes whenever a client is served. */
   restMs(tookMs: number, activity: number): number {
     const isIdle = activity === (this.#activity ?? activity)
     this.#activity = activity
-    return isIdle ? 0 : Math.min(REST_MS_MAX, REST_FACTOR * tookMs)
+    return isIdle ? 0 : Math.min(this.#restMsMax, REST_FACTOR * tookMs)
   }
 }
