@@ -57,12 +57,15 @@ export class BackgroundPace {
     this.#countCalls = countCalls
   }
 
-  /** Makes a call that the leader counts. Calls must not overlap. */
-  async run<T>(call: () => Promise<T>): Promise<T> {
+  /** Makes a call that the leader counts. Calls must not overlap. `signal` only ends the rest; `call` must observe it too. */
+  async run<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (performance.now() >= this.#pollAtMs) void this.#poll()
     if (this.isBusy) this.#busyCalls += 1
     const restMs = this.#pacer.restMs(WORK_SHARE * this.tookMs, this.#busyCalls)
-    if (restMs > 0) await this.#rest(restMs)
+    if (restMs > 0)
+      await this.#rest(restMs, undefined, { signal }).catch((error: unknown) => {
+        if (!signal?.aborted) throw error
+      })
     const beganMs = performance.now()
     try {
       return await call()
@@ -91,6 +94,6 @@ export class BackgroundSession extends BackgroundPace {
 
   constructor(session: Pick<Session, 'execute'>, countCalls?: CountCalls, rest = pause) {
     super(countCalls, rest)
-    this.execute = (...call) => this.run(() => session.execute(...call))
+    this.execute = (...call) => this.run(() => session.execute(...call), call[2]?.signal)
   }
 }

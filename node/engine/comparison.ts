@@ -18,7 +18,7 @@ const PASS_TICKS = 3_600_000 / TICK_MS
 const CHUNK_INTERVAL_TICKS_MIN = 10
 /**
  * A shortened pause is at least this many times as long as comparing a chunk. Serving a chunk and verifying the storage
- * each take about as long, so the checks use about 6% of a node's time.
+ * each take about as long, so the checks use about 6% of a node's time if its peers are equally fast.
  */
 const PAUSE_FACTOR_MIN = 50
 /** The weight of the latest chunk in the mean time. */

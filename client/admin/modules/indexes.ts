@@ -221,7 +221,8 @@ export class Indexes {
     let fitting = Number.POSITIVE_INFINITY
     for (let after: string | undefined = ''; after !== undefined; ) {
       const step = { ...request, after, limit: Math.min(size.keys, fitting) }
-      const report: IndexReport = await this.#pace.run(() => this.#request(step).finally(() => (this.#steps += 1)))
+      const send = () => this.#request(step).finally(() => (this.#steps += 1))
+      const report: IndexReport = await this.#pace.run(send, this.#options.signal)
       size.succeeded(report.count, this.#pace.tookMs, this.#pace.isBusy)
       fitting = Math.ceil(1.25 * report.count)
       if (report.checksums !== undefined) checksums?.add(report.checksums)
