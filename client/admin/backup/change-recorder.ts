@@ -115,15 +115,15 @@ export class ChangeRecorder implements FeedConsumer {
   /**
    * Records into a draft during a full backup that no recording leads up to. Call this after `retain`, and before the
    * snapshot. After a long backup, the cluster may no longer have the changes that followed its snapshot.
-   * `lastRevisionOf` returns the latest revision that the directory has of a cluster.
+   * `lastRevisionOf` returns the latest revision that the directory has of a cluster, or 0.
    */
   async recordDraft(path: string, lastRevisionOf: (cluster: string) => Promise<number>): Promise<void> {
     const { cluster } = this.#retainer
     if (cluster === undefined) return
     // After a rollback, the draft would seem to continue the earlier files. No watch can resume from revision 0.
-    const revisionMin = Math.max(1, await lastRevisionOf(cluster))
+    const lastRevision = await lastRevisionOf(cluster)
     const now = await this.#fetchReading(UNSERVED_MS_MAX)
-    if (now !== undefined && now.revision >= revisionMin && this.#file === undefined)
+    if (now !== undefined && now.revision > lastRevision && this.#file === undefined)
       this.record(path, { cluster, revision: now.revision, timeMs: now.timeMs - 1 }, true)
   }
 
