@@ -1,11 +1,13 @@
 // A large store's first backup takes longer than the cluster keeps the changes that follow it.
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
 import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
 import { readDirectory } from '../../client/admin/backup/directory.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
+import { SpaceBudget } from '../../client/admin/backup/space.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { DEFAULT_WATCH_OPTIONS } from '../../node/watch/options.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -24,11 +26,12 @@ afterAll(() => node.stop())
 
 const { publishDraft, recordDraft } = ChangeRecorder.prototype
 
-/** Runs `work` just before the next backup's snapshot. */
-function beforeSnapshot(work: (recorder: ChangeRecorder) => Promise<unknown>): void {
+/** Runs `work` just before the next backup's snapshot, and `prepare` before its draft begins. */
+function beforeSnapshot(work: (recorder: ChangeRecorder) => Promise<unknown>, prepare?: () => Promise<unknown>): void {
   const spy = vi.spyOn(ChangeRecorder.prototype, 'recordDraft')
   onTestFinished(() => spy.mockRestore())
   spy.mockImplementationOnce(async function (this: ChangeRecorder, ...args) {
+    await prepare?.()
     await recordDraft.apply(this, args)
     await work(this)
   })
@@ -83,6 +86,27 @@ it('every change during the first backup is recorded', async () => {
   expect([await getAt(directory, revision), await get('k', directory)]).toEqual(['during', 'after'])
 })
 
+it('a stop saves the last changes, even if the compression of the draft would take too long', async () => {
+  const directory = newDirectory()
+  let revision = ''
+  duringBackup(async () => {
+    revision = await outlastNode(directory)
+  })
+  // The compression takes a second for each of the draft's frames.
+  const check = vi.spyOn(SpaceBudget.prototype, 'checkCompression').mockImplementation(async () => {
+    if (namesIn(directory, /changes-1\.open$/).length > 0) await pause(1_000)
+  })
+  onTestFinished(() => check.mockRestore())
+  await using writer = record(directory)
+  expect(await writer.next()).toHaveProperty('file')
+  await waitFor('the compression', () => check.mock.calls.length > 0)
+  await node.db.put('k', 'last')
+  await writer.stop()
+  expect(writer.events.map(String)).toEqual([expect.stringMatching(/changes-1 was not compressed: the backup is stop/)])
+  expect(await kindsOfPeriods(directory)).toEqual(['exact'])
+  expect([await getAt(directory, revision), await get('k', directory)]).toEqual(['during', 'last'])
+})
+
 it('every change during the backup after a gap is recorded', async () => {
   const [directory, other] = [newDirectory(), await startWithFrontends()]
   try {
@@ -135,15 +159,16 @@ it('a failed draft is reported, and the recording starts from the backup instead
   expect([await kindsOfPeriods(directory), await get('k', directory)]).toEqual([['exact'], 'undrafted'])
 })
 
-it('after a rollback of the cluster, no new change file continues the earlier backup', async () => {
+it.each([1, 100])('after a rollback by %i revisions, no new file continues the earlier backup', async (lostCount) => {
   const directory = newDirectory()
   const file = join(directory, backupName(Date.now() - 60_000))
   const { cluster, revision, time } = await node.admin.backup(file)
   const lost = new ChangeWriter(`${file}.changes-1`, { cluster, revision, timeMs: time.getTime() })
-  await lost.append([], { revision: revision + 100, timeMs: time.getTime() })
+  await lost.append([], { revision: revision + lostCount, timeMs: time.getTime() })
   await lost.close()
-  // This write puts the snapshot after the revision at which a draft would begin.
-  beforeSnapshot(() => node.db.put('k', 'rolled back'))
+  // A draft would begin at the first write, and the snapshot follows the second.
+  const write = () => node.db.put('k', 'rolled back')
+  beforeSnapshot(write, write)
   await using writer = record(directory)
   expect(await writer.next()).toBeInstanceOf(Gap)
   expect(await writer.next()).toHaveProperty('file')

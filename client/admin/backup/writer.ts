@@ -36,6 +36,8 @@ const GAP_AGE_MS_MAX = 600_000
 /** The time for recording the last changes, and then for cleaning up. Docker kills a process after 10 s. */
 const FINISH_MS_MAX = 7_000
 const CLEANUP_MS_MAX = 2_000
+/** The part of `FINISH_MS_MAX` for which the compression of a large file may delay the last changes. */
+const COMPRESSION_MS_MAX = 2_000
 /** The additional time for the last copies. systemd and our Kubernetes manifest kill a process after 90 s. */
 const LAST_COPIES_MS_MAX = 70_000
 /** The wait for the last copies also ends after this many failures. */
@@ -118,6 +120,7 @@ export class BackupWriter {
   #hasFilesToFinish = true
   /** Set if the writer is stopping, and has given up on the latest changes. */
   #unrecorded: DecreeError | undefined
+  #stoppedAtMs = Number.POSITIVE_INFINITY
   #copyFailures = 0
   #abortBackup = new AbortController()
 
@@ -175,6 +178,7 @@ export class BackupWriter {
   async #limitStop(stop: AbortSignal): Promise<void> {
     const { signal } = this.#halt
     if (!stop.aborted) await once(stop, 'abort', { signal })
+    this.#stoppedAtMs = performance.now()
     await pause(FINISH_MS_MAX, undefined, { signal })
     if (this.#state.name !== 'off') {
       this.#unrecorded = new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
@@ -262,8 +266,8 @@ export class BackupWriter {
       for (const [index, { path, isOpen }] of files.entries()) {
         if (!isOpen || path === current?.path) continue
         const neighbours = { previous: nameAt(index - 1), next: nameAt(index + 1) }
-        const checkSpace = (bytes: number) => this.#space.checkCompression(bytes)
-        await finishChangeFile(path, neighbours, checkSpace).finally(() => this.#archive?.fileAdded())
+        const check = (bytes: number) => this.#checkCompression(bytes)
+        await finishChangeFile(path, neighbours, check).finally(() => this.#archive?.fileAdded())
       }
       this.#hasFilesToFinish = false
     }
@@ -271,6 +275,13 @@ export class BackupWriter {
     // An idle cluster's finished files stay current without any new file.
     const recordedMs = current?.changedAtMs === undefined ? this.#recordedMs : current.origin.timeMs
     this.#archive.finishedMs = Math.max(this.#archive.finishedMs, recordedMs, this.#latestMs ?? 0)
+  }
+
+  /** Throws if a file must stay uncompressed, because space or time is running out. */
+  async #checkCompression(bytes: number): Promise<void> {
+    if (this.#state.name !== 'off' && performance.now() - this.#stoppedAtMs > COMPRESSION_MS_MAX)
+      throw invalid('the backup is stopping; the file is complete, and can be restored')
+    await this.#space.checkCompression(bytes)
   }
 
   async #measureSpace(): Promise<void> {
