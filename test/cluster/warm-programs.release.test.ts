@@ -2,6 +2,7 @@ import { transform } from 'esbuild'
 import { afterAll, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { typeScriptOf } from '../../client/cli/modules/typescript.ts'
+import { GREETING_TEXT } from '../../client/session/call.ts'
 import { compileModule } from '../../lang/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
@@ -37,6 +38,8 @@ it.each(['a cluster', 'PostgreSQL'])('no call is parsed after a deployment, cras
   const expectWarm = async (addresses: readonly string[]) => {
     const misses = () => Promise.all(addresses.map(async (one) => (await cacheOf(one)).misses))
     await using db = await connect({ servers: addresses })
+    // `connect` can return before the server has compiled its greeting, which would then count as a miss.
+    await db.run(GREETING_TEXT)
     const before = await misses()
     expect(await db.call('app.run', { n: 1 })).toMatchObject({ value: 1 })
     expect(await app(db).run({ n: 2 })).toMatchObject({ value: 2 })
@@ -55,6 +58,6 @@ it.each(['a cluster', 'PostgreSQL'])('no call is parsed after a deployment, cras
 
   await cluster.killAll()
   await startAll()
-  // Connecting sends a greeting program. On PostgreSQL each server can compile it, possibly after `connect` has returned.
+  // On PostgreSQL, each server compiles the greeting for itself.
   for (const group of isCluster ? [servers] : servers.map((one) => [one])) await expectWarm(group)
 })
