@@ -9,6 +9,7 @@ import {
   type LanguageError,
   limits,
   type Program,
+  type ProgramView,
   type RunResult,
   type Value,
   valueBytes,
@@ -23,7 +24,12 @@ import { caseOf } from './examples.ts'
 import { runNaively } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 
-let released: { compile: typeof compile; toEncoded: typeof toEncoded }
+/** A program of 0.5.0, which reports its cost through a callback. */
+interface ReleasedProgram {
+  run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: { onCost(units: number): void }): RunResult
+}
+
+let released: { compile(text: string): ReleasedProgram; toEncoded: typeof toEncoded }
 beforeAll(async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-interpreter-'))
   released = await import(unpackInterpreter('0.5.0', directory))
@@ -127,6 +133,16 @@ function run(program: Program, values: readonly Value[]): { result?: RunResult; 
   return outcome.result === null ? { error: outcome.error as LanguageError, cost } : { result: outcome.result, cost }
 }
 
+function runReleased(program: ReleasedProgram, values: readonly Value[]): ReturnType<typeof run> {
+  const { state, parameters } = dataOf(values)
+  let cost = 0
+  try {
+    return { result: program.run(viewOf(state), parameters, { onCost: (units) => (cost = units) }), cost }
+  } catch (error) {
+    return { error: error as LanguageError, cost }
+  }
+}
+
 const outputsOf = ({ value, writes }: RunResult) => [
   value,
   ...[...writes.keys()].sort().flatMap((key) => [key, writes.get(key)!.value]),
@@ -143,7 +159,7 @@ test('programs on encoded records agree with the second interpreter, and cost no
       const values = [randomRow(random), randomRow(random), randomRow(random)]
       const naive = runNaively({ ...tree, ...dataOf(values) })
       const { result, error, cost } = run(program, values.map(toEncoded))
-      const before = run(old, values.map(released.toEncoded))
+      const before = runReleased(old, values.map(released.toEncoded))
       const context = `seed ${seed}, turn ${turn}: ${text}`
       expect(error?.message, context).toBe(before.error?.message)
       counts.runs += 1
