@@ -4,8 +4,8 @@ import { Pacer } from '../proto/util/pacer.ts'
 import { encoded, encodedBy } from '../proto/wire/encode.ts'
 import { isIndexKey } from '../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from './access/index.ts'
+import { readEpochs, readRestore } from './codec/lineage.ts'
 import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
-import { isOfKind, latestSource, sessionId, sessionName } from './codec/session-name.ts'
 import { after, rest } from './shared/event-loop.ts'
 import {
   DamagedRowError,
@@ -37,14 +37,14 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
   try {
     const { count, features, ...head } = snapshot.state()
     // Damage must not prevent the backup. Without a source, a restore asks the operator to choose.
-    const restoredFrom = unlessDamaged(
-      () => readSource(store, head.revision),
-      () => undefined,
-    )
+    const unlessLost = <T>(read: () => T) => unlessDamaged(read, () => undefined)
+    const restoredFrom = unlessLost(() => readRestore(store.view, head.revision)?.source)
+    const epochs = unlessLost(() => readEpochs(store.view).filter(({ first }) => first <= head.revision))
     const state = {
       ...head,
       cluster,
       restoredFrom,
+      epochs: epochs && { epochs },
       entries: count,
       expires: features.has('expiry'),
       tokens: features.has('tokens'),
@@ -68,16 +68,6 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
   } finally {
     snapshot.release()
   }
-}
-
-/** Returns the source of the last restore that was complete at `revision`. */
-export function readSource({ view }: Store, revision: number): BackupState['restoredFrom'] {
-  const ids: string[] = []
-  for (const [id] of view.sessionTimes(sessionName('source', ''))) {
-    if (!isOfKind('source', id)) break
-    if (Number(sessionId(id)) <= revision) ids.push(id)
-  }
-  return latestSource(ids.map((id) => [id, view.session(id)]))
 }
 
 /** Like `readBackup` with `skipDamaged`, but reads the directory of a stopped node. See `Salvage`. */

@@ -1,5 +1,13 @@
-import type { Program, WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import type {
+  Epoch,
+  Program,
+  WatchBatch,
+  WatchBegin,
+  WatchRequest,
+  WatchResponse,
+} from '../../proto/gen/decree/v1/store.ts'
 import { unshared } from '../../proto/wire/encode.ts'
+import { epochAt } from '../../proto/wire/epochs.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Ending, FrameStream } from '../session/channel.ts'
@@ -7,6 +15,7 @@ import type { Connection } from '../session/connection.ts'
 import { RENEWALS_MAX } from '../session/renewable-session.ts'
 import { Silence } from '../session/silence.ts'
 import type { Stream } from '../session/stream.ts'
+import { lineageOf, splitLineage } from './position.ts'
 import { createServerPicker } from './servers.ts'
 
 /** The interface that a watch implements to receive changes from a feed (see `openFeed`). */
@@ -14,8 +23,8 @@ export interface FeedConsumer {
   readonly prefix: string
   /** Deliver changes after this revision. */
   readonly after: number
-  /** The id of the cluster that the `after` revision belongs to, if known. */
-  cluster: string | undefined
+  /** The `Position.lineage` of the `after` revision. The feed keeps it current. */
+  lineage: string | undefined
   /**
    * By default, the server may combine transactions when a watch lags. If this flag is set, transactions are delivered
    * one by one, provided that they are still in the server's history. See `WatchBegin` in store.proto.
@@ -99,6 +108,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let failures = 0
   /** The cluster id that the current stream's server has reported. */
   let latestCluster: string | undefined
+  /** The epochs that the current stream's server has reported. */
+  let latestEpochs: readonly Epoch[] = []
   /** While a stream is open, this timer schedules the next liveness check. Otherwise it schedules the reconnect. */
   let timer: NodeJS.Timeout | undefined
 
@@ -125,10 +136,18 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     for (const id of begins) {
       const watch = all.get(id)
       if (watch === undefined) continue
-      const { prefix, after, cluster, exact, previous, program } = watch.consumer
+      const { prefix, after, lineage, exact, previous, program } = watch.consumer
       const size = program === undefined ? 0 : programBytes(program)
       if (begin.length === WATCHES_PER_REQUEST_MAX || bytes + size > LIMITS.frameBytesMax) send()
-      begin.push({ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }), program })
+      begin.push({
+        id,
+        prefix,
+        after,
+        ...splitLineage(lineage),
+        ...(exact && { exact }),
+        ...(previous && { previous }),
+        program,
+      })
       bytes += size
     }
     send()
@@ -151,6 +170,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     })
     line = opened
     latestCluster = undefined
+    latestEpochs = []
     isServed = false
     write(opened)
     monitorServer(server, new Silence())
@@ -178,9 +198,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     }, LIMITS.watchLookMs)
   }
 
-  const received = ({ batches, revision, cluster }: WatchResponse): void => {
+  const received = ({ batches, revision, cluster, epochs }: WatchResponse): void => {
     responses += 1
     latestCluster = cluster ?? latestCluster
+    latestEpochs = epochs?.epochs ?? latestEpochs
     if (!isServed && (batches.length > 0 || revision > 0)) {
       isServed = true
       failures = 0
@@ -215,11 +236,12 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(watch)
     watch.rejections = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // Record which cluster the watch's revision belongs to. We do this at the end of a batch, because that is when the
-    // revision advances.
-    if (!part.more) watch.consumer.cluster = latestCluster
+    // The watch's revision advances only at the end of a batch.
+    if (!part.more) watch.consumer.lineage = lineageAt(part.revision)
     watch.consumer.received(part)
   }
+
+  const lineageAt = (revision: number) => latestCluster && lineageOf(latestCluster, epochAt(latestEpochs, revision))
 
   /**
    * Advances a watch to the revision in the server's latest progress report. The watch must have been idle since the
@@ -228,7 +250,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * This function runs on demand, because updating every watch on every response would be slow.
    */
   const credit = ({ consumer, idleSince }: ActiveWatch): void => {
-    if (progress.response >= idleSince) consumer.progressed(progress.revision)
+    if (progress.response < idleSince) return
+    if (progress.revision > consumer.after) consumer.lineage = lineageAt(progress.revision)
+    consumer.progressed(progress.revision)
   }
 
   const lost = (server: Stream, ending: Ending): void => {
@@ -297,6 +321,11 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
      */
     get revision(): number {
       return progress.revision
+    },
+
+    /** The cluster's latest epochs, as far as the current server has reported them. */
+    get epochs(): readonly Epoch[] {
+      return latestEpochs
     },
 
     get isFull(): boolean {

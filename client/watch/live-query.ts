@@ -73,7 +73,7 @@ export class LiveQuery implements FeedConsumer {
   readonly prefix = LIVE_PREFIX
   readonly after = 0
   readonly program: Program
-  cluster: string | undefined
+  lineage: string | undefined
   /** An error explains why the latest result may be out of date. */
   status: 'starting' | 'current' | DecreeError = 'starting'
   isStopped = false

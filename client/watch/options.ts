@@ -7,8 +7,8 @@ import { parsePosition } from './position.ts'
 export interface WatchOptions {
   /**
    * Start with the changes after this revision, or after the `position` of the last batch handled. Pass 0 to start with
-   * all existing entries. Another cluster's position, or a revision that the cluster has not reached, counts as 0. By
-   * default, only future changes are delivered.
+   * all existing entries. A position from another history, or a revision that the cluster has not reached, counts as 0.
+   * By default, only future changes are delivered.
    */
   readonly after?: bigint | number | string | undefined
   /** Whether each change includes the key's old value in its `previous` field. Defaults to false. */
@@ -48,7 +48,7 @@ export interface WatchChange<T = Value> {
 export interface WatchBatch<T = Value> {
   /** The revision that the watch has reached with this batch. */
   readonly revision: bigint
-  /** Names the revision and its cluster, in up to 100 ASCII characters. To resume the watch later, pass it as `after`. */
+  /** Names the revision and its history, in up to 100 ASCII characters. To resume the watch later, pass it as `after`. */
   readonly position: string
   /** The changes, with at most one per key. */
   readonly changes: readonly WatchChange<T>[]

@@ -37,13 +37,13 @@ export class BatchAssembler {
   }
 
   /** Adds a part. Returns the complete batch if this was the last part, and undefined otherwise. */
-  add({ revision, changes, merged, reset, more, again }: Part, cluster?: string): WholeBatch | undefined {
+  add({ revision, changes, merged, reset, more, again }: Part, lineage?: string): WholeBatch | undefined {
     if (again) this.clear()
     // Fast path: the batch arrived in one part and comes from a single transaction, so it has no duplicate keys.
     if (!merged && !reset && !more && !this.#reset && this.#changes.size === 0) {
       let bytes = 0
       for (const change of changes) bytes += changeBytes(change)
-      return { revision, cluster, changes, merged, reset, bytes }
+      return { revision, lineage, changes, merged, reset, bytes }
     }
     this.#merged ||= merged
     this.#reset ||= reset
@@ -60,7 +60,7 @@ export class BatchAssembler {
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
-      cluster,
+      lineage,
       // A reset batch is a full listing of the existing keys. Drop any key that was deleted while the server was
       // producing the listing.
       changes: this.#reset ? latest.filter(({ value }) => value !== undefined) : latest,
@@ -100,7 +100,7 @@ export class PartMarker {
     const resumable = this.#isReset ? 0 : known.revision
     return {
       revision: more ? resumable : revision,
-      cluster: known.cluster,
+      lineage: known.lineage,
       changes,
       merged: merged && !this.#isReset,
       reset: reset && first,

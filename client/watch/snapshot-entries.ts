@@ -52,7 +52,7 @@ function firstBatch(feed: Feed, prefix: string): Promise<WholeBatch> {
     const id = feed.add({
       prefix,
       after: 0,
-      cluster: undefined,
+      lineage: undefined,
       received: (part) => {
         timer.refresh()
         const whole = parts.add(part)

@@ -59,7 +59,7 @@ export class Subscription implements FeedConsumer {
   readonly subscribers = new Set<Subscriber>()
   /** All changes up to this revision have arrived. */
   after = 0
-  cluster: string | undefined
+  lineage: string | undefined
   readonly #feed: Feed
   readonly #pacer: Pacer
   readonly #parts = new BatchAssembler()
@@ -96,8 +96,8 @@ export class Subscription implements FeedConsumer {
   }
 
   /** Starts watching for changes after the given revision. */
-  start(after: number, cluster: string | undefined): void {
-    this.cluster = cluster
+  start(after: number, lineage: string | undefined): void {
+    this.lineage = lineage
     this.after = after
     this.#serve()
   }
@@ -118,7 +118,7 @@ export class Subscription implements FeedConsumer {
   received(part: WatchBatch): void {
     if (this.#marker !== undefined) return this.#deliverPart(part, this.#marker)
     const isLarge = this.#parts.changes >= UNPACKED_CHANGES_MAX
-    const batch = this.#parts.add(isLarge ? { ...part, changes: part.changes.map(packChange) } : part, this.cluster)
+    const batch = this.#parts.add(isLarge ? { ...part, changes: part.changes.map(packChange) } : part, this.lineage)
     if (batch !== undefined) this.#complete(batch)
     if (batch !== undefined && part.also.length > 0 && !this.progress) {
       const first = FIRST_RECEIVERS.get(part)
@@ -132,7 +132,7 @@ export class Subscription implements FeedConsumer {
   progressed(revision: number): void {
     this.after = Math.max(this.after, revision)
     if (!this.progress || !this.#isAwaited || performance.now() - this.#lastBatchMs < PROGRESS_MS_MIN) return
-    const empty = { revision: this.after, cluster: this.cluster, changes: [], merged: false, reset: false, bytes: 0 }
+    const empty = { revision: this.after, lineage: this.lineage, changes: [], merged: false, reset: false, bytes: 0 }
     this.#complete({ ...empty, ...(this.#marker && { part: { first: true, last: true } }) }, true)
   }
 
@@ -151,7 +151,7 @@ export class Subscription implements FeedConsumer {
     // Otherwise each reconnection would add to the backlog.
     if (part.more && !marker.isMidBatch && isFull()) return this.#pause()
     const isNeeded = part.more || marker.isUnfinished
-    this.#complete(marker.mark(part, { revision: this.after, cluster: this.cluster }), isNeeded)
+    this.#complete(marker.mark(part, { revision: this.after, lineage: this.lineage }), isNeeded)
     if (!isFull()) return
     if (part.more) this.#feed.setPaused(this.#id, true)
     else this.#pause()
@@ -205,7 +205,7 @@ export class Subscription implements FeedConsumer {
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after
-    own.cluster = this.cluster
+    own.lineage = this.lineage
     own.#state = 'paused'
     subscriber.backlog.moveTo(own.batches)
     this.#moveSubscriber(subscriber, own)

@@ -12,8 +12,8 @@ import { Watching } from './watching.ts'
 export interface WatchStart {
   /** Deliver changes after this revision. */
   readonly after: Promise<number>
-  /** The cluster that `after` belongs to, if known. */
-  readonly cluster?: string | undefined
+  /** See `Position.lineage`. */
+  readonly lineage?: string | undefined
   /** Whether to deliver the first batch of changes even if nothing has changed. */
   readonly deliversEmptyFirstBatch: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
@@ -52,14 +52,14 @@ export class Watches {
   }
 
   /** Returns where a watch starts: at `position`, or else at the current revision. */
-  startAt(position: Position | undefined, signal?: AbortSignal): Pick<WatchStart, 'after' | 'cluster' | 'signal'> {
+  startAt(position: Position | undefined, signal?: AbortSignal): Pick<WatchStart, 'after' | 'lineage' | 'signal'> {
     const after = position === undefined ? this.currentRevision(signal) : Promise.resolve(position.revision)
-    return { after, cluster: position?.cluster, signal }
+    return { after, lineage: position?.lineage, signal }
   }
 
   /** Starts a watch. The caller must end it. */
   begin(prefix: string, start: WatchStart): Watching {
-    const { after, cluster, deliversEmptyFirstBatch, signal, previous = false, parts, progress } = start
+    const { after, lineage, deliversEmptyFirstBatch, signal, previous = false, parts, progress } = start
     const watching: Watching = new Watching(
       this.feed,
       this.#pacer,
@@ -75,7 +75,7 @@ export class Watches {
       watching.end(new DecreeError('cancelled', 'the watch was cancelled', { cause: signal?.reason }))
     const forget = signal && onAbort(signal, cancel)
     after.then(
-      (revision) => watching.start(revision, cluster),
+      (revision) => watching.start(revision, lineage),
       (error: unknown) => watching.end(DecreeError.from(error)),
     )
     if (this.#isClosed) watching.end(closed())

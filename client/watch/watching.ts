@@ -49,10 +49,10 @@ export class Watching implements Subscriber {
   }
 
   /** Starts watching for changes after the given revision. */
-  start(after: number, cluster: string | undefined): void {
+  start(after: number, lineage: string | undefined): void {
     if (this.#hasEnded) return
     this.#deliveredRevision = after
-    this.subscription.start(after, cluster)
+    this.subscription.start(after, lineage)
   }
 
   /**

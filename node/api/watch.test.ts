@@ -79,12 +79,46 @@ test('a watch that is ahead of its node resets only if it is also ahead of the l
   await tickUntil(() => expect(submit).toHaveBeenCalledTimes(2))
   expect(batches()).toHaveLength(1)
   submit.mock.lastCall?.[1]({ type: 'committed', revision: 50, value: null, reads: new Map(), complete: true })
-  await tickUntil(() =>
-    expect(batches().slice(1)).toMatchObject([
-      { watch: 1, revision: 50, reset: false, changes: [] },
-      { watch: 2, reset: true, changes: [{ key: 'a' }] },
-    ]),
-  )
+  await tickUntil(() => expect(batches().slice(1)).toMatchObject([{ watch: 2, reset: true, changes: [{ key: 'a' }] }]))
+  // Only a node that has reached the revision knows its epoch.
+  node.write(...Array.from({ length: 49 }, () => ({ b: 'x' })))
+  await until(() => expect(batches().slice(2)).toMatchObject([{ watch: 1, revision: 50, reset: false, changes: [] }]))
+})
+
+test.each([
+  [2, 'old', false],
+  [3, 'new', false],
+  [3, undefined, false],
+  [3, 'old', true],
+  [2, 'lost', true],
+  [1, 'forgotten', true],
+])('a watch after revision %i of the epoch %s resets: %s', async (after, epoch, reset) => {
+  node.epochs = [
+    { id: 'old', first: 2 },
+    { id: 'new', first: 3 },
+  ]
+  node.write({ a: '1' }, { a: '2' }, { a: '3' }, { a: '4' })
+  const client = open()
+  client.call.send({ begin: [{ ...begin(1, 'a', after), cluster: 'c', epoch }], end: [] })
+  await until(() => expect(client.responses[0]?.batches[0]).toMatchObject({ reset }))
+})
+
+test('a client receives each epoch once, before its first change', async () => {
+  node.epochs = [{ id: 'old', first: 1 }]
+  node.write({ a: '1' })
+  const client = open()
+  client.call.send({ begin: [begin(1, 'a', 0)], end: [] })
+  await until(() => expect(client.responses).toHaveLength(1))
+  for (const count of [2, 3]) {
+    if (count === 3) node.epochs = [...node.epochs, { id: 'new', first: 3 }]
+    node.write({ a: String(count) })
+    await until(() => expect(client.responses).toHaveLength(count))
+  }
+  expect(client.responses.map(({ epochs }) => epochs?.epochs.map(({ id }) => id))).toEqual([
+    ['old'],
+    undefined,
+    ['old', 'new'],
+  ])
 })
 
 test('a request with many watches is processed over several event loop turns', async () => {

@@ -1,10 +1,10 @@
 import { status } from '@grpc/grpc-js'
 import { limits } from '../../lang/limits.ts'
-import { WatchBeginTag, WatchRequestTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
+import { WatchBeginTag, WatchRequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { type WatchBegin, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
-import { encodedBy } from '../../proto/wire/encode.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
@@ -48,7 +48,8 @@ export class WatchCalls {
     if (this.#watches === null) return reject(status.UNIMPLEMENTED, 'this server does not serve watches.')
     if (this.#isClosed) return reject(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
-    let isGreeted = false
+    /** What the client knows about the cluster. */
+    let sent: Pick<WatchService, 'cluster' | 'epochs'> = {}
     let guard = this.#authenticate(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
@@ -56,15 +57,12 @@ export class WatchCalls {
         // known permissions.
         guard = this.#authenticate(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
-        const { cluster } = watches
-        if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
-        isGreeted = true
-        // Add the cluster id to the first response. There is no need to re-encode the response, because protobuf allows
-        // a field to be appended to an encoded message.
-        return call.write(
-          Buffer.concat([response, encodedBy((writer) => writer.uint32(WatchResponseTag.cluster).string(cluster))]),
-          written,
-        )
+        const { cluster, epochs } = watches
+        if (cluster === sent.cluster && epochs === sent.epochs) return call.write(asBuffer(response), written)
+        sent = { cluster, epochs }
+        // There is no need to re-encode the response, because protobuf allows fields to be appended to a message.
+        const news = { batches: [], revision: 0, cluster, epochs: epochs && { epochs: [...epochs] } }
+        return call.write(Buffer.concat([response, encoded(WatchResponse, news)]), written)
       },
       reject: (why) => {
         end()
@@ -182,11 +180,14 @@ function* processRequest(
     yield
   }
   const probe = new RevisionProbe((done) => programOf(new Uint8Array()).run(done))
-  for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous, program } of begins) {
+  for (const { id, prefix, after: known = null, cluster, epoch, exact, previous, program } of begins) {
     // The client's last known revision may belong to a different cluster, e.g. one that used to run at this address. In
     // that case, restart the watch from 0, because revisions are not comparable across clusters.
-    const after = known !== null && cluster !== watches.cluster ? 0 : known
-    const detail = exact ? { exact: after === known, previous } : { previous, probe }
+    const own = epoch === undefined ? watches.cluster : watches.cluster?.slice(0, cluster?.length)
+    const after = known !== null && (cluster ?? own) !== own ? 0 : known
+    const detail = exact
+      ? { exact: after === known, previous }
+      : { previous, probe, epoch: known === null ? undefined : epoch }
     const problem = stream.has(id) ? `the call already has a watch ${id}.` : program ? null : validatePrefix(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
@@ -211,6 +212,7 @@ function readBegin(reader: WireReader, end: number): Begin {
     else if (tag === WatchBeginTag.prefix) begin.prefix = reader.string()
     else if (tag === WatchBeginTag.after) begin.after = reader.count()
     else if (tag === WatchBeginTag.cluster) begin.cluster = reader.string()
+    else if (tag === WatchBeginTag.epoch) begin.epoch = reader.string()
     else if (tag === WatchBeginTag.exact) begin.exact = reader.bool()
     else if (tag === WatchBeginTag.previous) begin.previous = reader.bool()
     else if (tag === WatchBeginTag.program) begin.program = reader.bytes()

@@ -1,15 +1,14 @@
-import { RestoreSource } from '../../proto/gen/decree/v1/store.ts'
-
 /**
- * A session records the results of requests, so that a retry gets the same response. There are six kinds:
+ * A session records the results of requests, so that a retry gets the same response. There are seven kinds:
  * - `client`: opened explicitly and used for many requests.
  * - `execute`: covers a single `Execute` call.
  * - `lattiStore`: covers a single call to the LattiStore compatibility API.
  * - `reads`: a placeholder for a stream that has not opened a session. It records nothing.
  * - `restore`: records the progress of restoring a backup.
  * - `source`: records which backup a complete restore has read. It never expires.
+ * - `epoch`: names an epoch. It is dropped when `EPOCHS_MAX` later ones exist.
  */
-export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore' | 'source'
+export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore' | 'source' | 'epoch'
 
 /** The one-letter name prefix for each kind of session, as used in stored records and in messages between nodes. */
 const LETTERS: Readonly<Record<SessionKind, string>> = {
@@ -19,6 +18,7 @@ const LETTERS: Readonly<Record<SessionKind, string>> = {
   reads: 'r',
   restore: 'b',
   source: 'o',
+  epoch: 'e',
 }
 
 /**
@@ -36,13 +36,4 @@ export function isOfKind(kind: SessionKind, name: string): boolean {
 /** Extracts the id from a name created by `sessionName`. */
 export function sessionId(name: string): string {
   return name.slice(1)
-}
-
-/** Decodes the newest of the `source` sessions. Each stores its record as the result of request 1. */
-export function latestSource(
-  sessions: readonly (readonly [string, { readonly results: ReadonlyMap<number, Uint8Array> } | undefined])[],
-): RestoreSource | undefined {
-  const [latest] = sessions.toSorted(([a], [b]) => Number(sessionId(b)) - Number(sessionId(a)))
-  const result = latest?.[1]?.results.get(1)
-  return result && RestoreSource.decode(result)
 }

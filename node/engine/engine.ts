@@ -1,4 +1,6 @@
 import type { ParseOutcome } from '../../lang/index.ts'
+import { epochIdFrom } from '../../proto/wire/epochs.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
 import type { Caller, Holder } from '../access/index.ts'
 import { failed } from '../codec/result.ts'
 import type { Backing, Config, Core, Message, NodeId } from '../core/index.ts'
@@ -24,6 +26,7 @@ import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
 import { KeepAlive } from './keep-alive.ts'
+import { Lineage } from './lineage.ts'
 import { changeText, decideMemberChange, type MemberRequest, type MemberResponse, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
@@ -74,6 +77,7 @@ export class Engine {
   /** Compares this node's data with that of the other members. */
   readonly comparison: Comparison
   readonly time: Uptime
+  readonly lineage: Lineage
   readonly #options: EngineOptions
   readonly #host: EngineHost
   readonly #executor: Executor
@@ -98,6 +102,7 @@ export class Engine {
     this.#host = host
     this.#log = new EventLog(options.log)
     this.#durable = new DurableWrites(options.restored)
+    this.lineage = new Lineage(options.view)
     this.#addresses = new Addresses(options.id)
     this.#newcomers = new Newcomers(options, this, this.#addresses, (to, form) => host.send(to, { type: 'form', form }))
     this.#access = new AccessControl(options.view, options.id, options.localAdmin)
@@ -135,6 +140,8 @@ export class Engine {
       soon,
       nowMs: this.#nowMs,
       workClock: host.workClock,
+      epochs: () => this.lineage.epochs,
+      clockMs: () => this.time.read(false),
     })
     this.#peerStatus = new PeerStatusExchange(options.id, options.localAdmin, host.nowMs(), {
       access: this.#access,
@@ -149,14 +156,17 @@ export class Engine {
     )
     const onRespondError = (error: unknown): void => options.log.error({ err: error }, 'answering a request failed')
     this.forwarded = new ForwardedRequests(options.view, onRespondError)
+    const memberBelow = (level: number) =>
+      this.config === null ? null : this.#peerStatus.findMemberBelow(level, this.config, host.nowMs())
     this.#executor = new Executor(
       options.view,
       {
         // Our own clock may be wrong, so we fall back on it only if no decree provides a timestamp. Even a decree that
         // is accepted but not yet applied rules out the fallback, because the leader will re-propose that decree.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.core?.state.accepted === null),
-        memberBelow: (level) =>
-          this.config === null ? null : this.#peerStatus.findMemberBelow(level, this.config, host.nowMs()),
+        memberBelow,
+        // An older member would neither keep the epochs nor check them.
+        newEpochId: () => (memberBelow(FEATURES.epochs.level)?.isOutdated ? undefined : epochIdFrom(host.uuid())),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
@@ -166,6 +176,7 @@ export class Engine {
         keepAlive: () => this.#keepAlive.check(),
         logFailures: (fields, message) => options.log.warn(fields, message),
         logRedacted: (failure) => options.log.warn(failure, 'a stored program failed'),
+        onRestored: () => this.time.skipGracePeriod(),
         uuid: () => host.uuid(),
         parse: (job) => host.parse(job, (outcome) => this.#onParsed(outcome)),
       },
@@ -573,6 +584,7 @@ export class Engine {
       addresses: this.#addresses,
       timing: this.#distances.timing,
       time: this.time,
+      lineage: this.lineage,
       log: this.#log,
       ticks: () => this.#ticks,
       freeBytes: () => this.capacity.usage.freeBytes,

@@ -2,6 +2,7 @@ import { type Config, Core, type Effects, type Event, type Message, type NodeId,
 import type { Distances } from '../distance/index.ts'
 import type { Executor, ForwardedRequests, Leader } from '../exec/index.ts'
 import type { MemberBody, PeerMessage } from '../peer/index.ts'
+import { revisionOf } from '../watch/index.ts'
 import type { Addresses } from './addresses.ts'
 import type { Comparison } from './comparison.ts'
 import type { Continuity } from './continuity.ts'
@@ -11,6 +12,7 @@ import { FileReceiver } from './file-receiver.ts'
 import { FileSource } from './file-source.ts'
 import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 import type { KeepAlive } from './keep-alive.ts'
+import type { Lineage } from './lineage.ts'
 import type { Proposing } from './proposing.ts'
 import { Repair } from './repair.ts'
 import type { Uptime } from './uptime.ts'
@@ -31,6 +33,7 @@ export interface EngineParts {
   readonly addresses: Addresses
   readonly timing: Distances['timing']
   readonly time: Uptime
+  readonly lineage: Lineage
   readonly log: EventLog
   ticks(): number
   freeBytes(): number
@@ -58,6 +61,8 @@ export class Replica {
   #config: Config
   /** The tick at which the deferred merge must be persisted, or null if there is none. See `isDeferrable`. */
   #flushAtTick: number | null = null
+  /** The counter of the ballot with which this node has tried to take over at the leader's request. */
+  #handoffBallot = 0
   #isStepping = false
   #isStopped = false
 
@@ -136,6 +141,7 @@ export class Replica {
       if (isForThisNode) this.fileReceiver.receive(from, body)
     } else if (!this.fileReceiver.isActive || body.type === 'heartbeat' || body.type === 'config') {
       const message = { cluster, from, to, body: body.type === 'syncChunk' ? this.#shorten(body) : body }
+      if (body.type === 'handoff') this.#handoffBallot = body.ballot.counter + 1
       this.step({ type: 'message', message })
     }
   }
@@ -217,15 +223,22 @@ export class Replica {
   }
 
   #onNotice(notice: Notice): void {
-    const { executor, timing, log, time, forwarded } = this.#parts
+    const { executor, timing, log, time, forwarded, lineage } = this.#parts
     switch (notice.type) {
       case 'role':
         if (notice.role === 'candidate') executor.candidate()
         if (notice.role === 'follower') executor.deposed(this.#leader(notice.leader))
         return log.onRoleChanged(notice.role, this.#leader(notice.leader), this.core.state.promised.counter)
-      case 'leading':
-        if (notice.reproposed === null) time.onClusterCreated()
-        return executor.leading(notice.slot, notice.reproposed?.body ?? null, this.#host.nowMs())
+      case 'leading': {
+        const { slot, ballot, reproposed } = notice
+        if (reproposed === null || lineage.restore?.revision === revisionOf(reproposed.body)) time.skipGracePeriod()
+        return executor.leading(
+          slot,
+          reproposed?.body ?? null,
+          this.#host.nowMs(),
+          ballot.counter === this.#handoffBallot,
+        )
+      }
       case 'established':
         return executor.established()
       case 'proposed':

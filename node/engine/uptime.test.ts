@@ -41,7 +41,7 @@ test("a cluster without any decree falls back to this node's clock", () => {
 
 test('a new cluster needs no grace period for renewing keys', () => {
   nowMs = 1_000
-  time.onClusterCreated()
+  time.skipGracePeriod()
   ledAt(1_010)
   expect(uptimeAt(1_010)).toBe(Number.POSITIVE_INFINITY)
 })
@@ -83,7 +83,7 @@ test('a response from before an outage is ignored', () => {
 })
 
 test('a clock jump counts as an outage, because the machines and their clients were suspended', () => {
-  time.onClusterCreated()
+  time.skipGracePeriod()
   expect(uptimeAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
     ledAt(ms)

@@ -67,10 +67,10 @@ export class Uptime {
   }
 
   /**
-   * Called when this node becomes the leader of a new cluster. Clients normally get a grace period after startup to
-   * renew their keys. A new cluster has no keys, so we skip that period.
+   * Skips the grace period in which clients can renew their keys after an outage. Called on the leader of a new or newly
+   * restored cluster, whose keys no client has been renewing. The period would revive the expired keys of a backup.
    */
-  onClusterCreated(): void {
+  skipGracePeriod(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
     this.#lastAvailableAtMs = this.#nowMs()
   }

@@ -1,12 +1,13 @@
 import type { Core, NodeId, Write } from '../core/index.ts'
 import { checkNotRestoring, latestRestore } from '../exec/index.ts'
 import { History, type HistoryHost, HistoryWindow } from '../history/index.ts'
-import { type MergeProgress, revisionOf, Watches } from '../watch/index.ts'
+import { type MergeProgress, revisionOf, Watches, type WatchesHost } from '../watch/index.ts'
 import type { EngineOptions } from './host.ts'
 import { Retention } from './retention.ts'
 
 type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
+type Host = Omit<HistoryHost, 'rejection'> & Pick<WatchesHost, 'epochs' | 'clockMs'>
 
 /** Serves watches and historical reads on this node, and decides how long to keep the tombstones that they need. */
 export class Watching {
@@ -21,7 +22,7 @@ export class Watching {
   #tombstones = 0
 
   /** `state` returns the Paxos core's state, or null if the core has not started yet or has stopped. */
-  constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'rejection'>) {
+  constructor(options: Options, state: () => State | null, loop: Host) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)

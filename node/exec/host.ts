@@ -75,6 +75,10 @@ export interface ExecutorHost {
   logRedacted?(failure: RedactedFailure): void
   /** Logs how often a program has failed. */
   readonly logFailures?: LogFailure
+  /** Returns a random ID for an epoch, or undefined if the cluster cannot have epochs yet. */
+  newEpochId?(): string | undefined
+  /** Called when a batch completes a restore. */
+  onRestored?(): void
   /** Generates a new UUID. */
   uuid(): string
   /**
@@ -125,6 +129,8 @@ export interface ChangeContext extends WriteContext, AccessRules {
   readonly batchBytesMax: number
   /** See `WarmPrograms.stage`. */
   readonly stage?: (module: StoredModule) => boolean
+  /** See `ExecutorHost.onRestored`. */
+  readonly onRestored?: () => void
 }
 
 /** A finished batch of transactions that is ready to be proposed. */

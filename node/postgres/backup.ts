@@ -3,7 +3,7 @@ import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy } from '../../proto/wire/encode.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
-import { latestSource } from '../codec/session-name.ts'
+import { latestCompleteRestore } from '../codec/lineage.ts'
 import { prefixUpperBound } from '../shared/sorted-keys.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
@@ -34,7 +34,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
     const [meta] = await connection.run(statements.meta)
     const state = {
       cluster: connector.store,
-      restoredFrom: latestSource((await connection.run(statements.sources)).map(decodeSessionRow)),
+      restoredFrom: latestCompleteRestore((await connection.run(statements.sources)).map(decodeSessionRow))?.source,
       slot: PLACEHOLDER_SLOT,
       revision: Number(found?.revision),
       timeMs: Number(found?.ms),

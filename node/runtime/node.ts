@@ -11,7 +11,7 @@ import {
   type ProcessStatus,
   type RequestForwarder,
 } from '../api/index.ts'
-import { readSource } from '../backup.ts'
+import { readRestore } from '../codec/lineage.ts'
 import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
@@ -106,7 +106,7 @@ export class Node implements ApiHandler {
     if (self !== undefined && self.address !== options.address && (isTaken || options.mayMove !== true)) {
       throw new Error(`this data belongs to the node at ${self.address}, not to one at ${options.address}.`)
     }
-    const wasRestored = () => readSource(store, store.view.revision) !== undefined
+    const wasRestored = () => readRestore(store.view) !== undefined
     if (config !== null && self !== undefined) checkMembership(config, self, options, wasRestored)
     if (options.preloadsTimeZones) loadTimeZones()
     return new Node(options, id)

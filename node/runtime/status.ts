@@ -67,6 +67,7 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
         () => countHiddenEntries(view),
         () => 0,
       ),
+    sessions: view.rowCounts.sessions - engine.lineage.epochs.length,
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
     memoryBytes: ownMemoryBytes(),

@@ -70,6 +70,7 @@ export class StateOverlay {
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   #observer: MergeObserver | undefined
+  #lineageChanges = 0
   readonly #damage: Damage
   /** The slots of the pending patches that were newer than everything in the store when they arrived. */
   readonly #newestSlots = new Set<number>()
@@ -139,6 +140,7 @@ export class StateOverlay {
       this.#damage,
     )
     const [entries, pending, current] = [this.#entries, this.#pending, this.#state]
+    const lineageChanges = () => this.#lineageChanges
     this.view = {
       get: (key) => {
         this.#pending.mergeEntry(key)
@@ -162,6 +164,9 @@ export class StateOverlay {
         return !pending.isEmpty
       },
       features: entries.features,
+      get lineageChanges() {
+        return lineageChanges()
+      },
       get rowCounts() {
         const { living, dead: tombstones } = settled().#entries
         const { living: sessions, dead: expiredSessions } = settled().#sessions
@@ -369,7 +374,7 @@ export class StateOverlay {
       this.#advance(prepared.patch.revision, prepared.patch.timeMs)
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
       this.#collected.merged(slot, prepared.patch.revision)
-      this.#detectRestore(prepared.patch)
+      this.#noteSessions(prepared.patch)
       this.#learnConfig(decree.header.next ?? decree.header.config)
       return this.#recentDecrees.choose(slot, decree)
     }
@@ -377,7 +382,7 @@ export class StateOverlay {
       this.#observer?.close()
       this.mergePending()
       this.#collected.received(prepared.chunk.revision)
-      this.#detectRestore(prepared.chunk)
+      this.#noteSessions(prepared.chunk)
       this.#mergeChunk(prepared.chunk, prepared.write)
       this.#state.sync = prepared.write.sync
       return
@@ -421,10 +426,14 @@ export class StateOverlay {
    * Forces watchers to reload the full state if this write is part of restoring a backup. Restored entries keep their
    * old revisions, so watchers would otherwise miss them.
    *
-   * Raising `#collected` to `revision` prevents watchers from resuming at an earlier revision.
+   * Raising `#collected` to `revision` prevents watchers from resuming at an earlier revision. Also counts
+   * `lineageChanges`.
    */
-  #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
-    for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
+  #noteSessions({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
+    for (const [id] of sessions) {
+      if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
+      else if (isOfKind('epoch', id) || isOfKind('source', id)) this.#lineageChanges += 1
+    }
   }
 
   #learnConfig(config: Config): void {

@@ -66,6 +66,8 @@ export interface ReadView {
    * steps.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
+  /** Increases whenever the sessions that record epochs or complete restores change. */
+  readonly lineageChanges?: number
   /** Whether any chosen decrees are still waiting to be merged into the store. */
   readonly isMerging?: boolean
 }

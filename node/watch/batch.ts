@@ -3,6 +3,9 @@ import { encodedBy } from '../../proto/wire/encode.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
+/** A smaller difference between a decree's time and the members' clocks is normal skew. */
+const AHEAD_MS_MIN = 1_000
+
 /** The contents of a `WatchBatch` message, except for the watch id, which `EncodedBatches.encodeFor` adds later. */
 export interface Batch {
   readonly revision: number
@@ -45,9 +48,10 @@ export class EncodedBatches {
 
   /**
    * Copies the batches into a new buffer. Otherwise each change would keep the whole decree that it came from in
-   * memory. `timeMs` is sent only if the watch's `prefix` asks for it.
+   * memory. `timeMs` is sent only if the watch's `prefix` asks for it. `clockMs` is the time on the members' clocks.
    */
-  constructor(batches: readonly Batch[], prefix = '', timeMs = 0) {
+  constructor(batches: readonly Batch[], prefix = '', timeMs = 0, clockMs: number | null = null) {
+    const aheadMs = prefix === ALL_ENTRIES && clockMs !== null ? timeMs - clockMs : 0
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0
     this.more = batches.at(-1)?.more === true
@@ -61,6 +65,7 @@ export class EncodedBatches {
         if (again) writer.uint32(WatchBatchTag.again).bool(true)
         if (result) writer.uint32(WatchBatchTag.result).bytes(result)
         if (prefix === ALL_ENTRIES) writer.uint32(WatchBatchTag.timeMs).uint64(timeMs)
+        if (aheadMs > AHEAD_MS_MIN) writer.uint32(WatchBatchTag.timeAheadMs).uint64(aheadMs)
         writer.join()
       }
     })

@@ -5,6 +5,7 @@ import { BatchCache } from './batch-cache.ts'
 import type { CatchUp } from './catch-up.ts'
 import { KEY_COST_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps, timeOf } from './decree-changes.ts'
+import type { Timeline } from './hub-state.ts'
 import { LiveQueries } from './live.ts'
 import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
@@ -42,6 +43,7 @@ export class WatchHub {
   recent: RecentChanges
   readonly rows: WatchedRows
   readonly history: History | undefined
+  readonly timeline: Timeline
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
   readonly catchUps = new Set<CatchUp>()
@@ -80,7 +82,9 @@ export class WatchHub {
     soon: (run: () => void) => void,
     options: Partial<WatchOptions> = {},
     history?: History,
+    timeline: Timeline = {},
   ) {
+    this.timeline = timeline
     this.history = history
     this.options = { ...DEFAULT_WATCH_OPTIONS, ...options }
     this.rows = rows

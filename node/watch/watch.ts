@@ -1,12 +1,13 @@
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
+import { epochAt } from '../../proto/wire/epochs.ts'
 import type { Cursor, History } from '../history/index.ts'
-import { EncodedBatches, type Progress } from './batch.ts'
+import { type Batch, EncodedBatches, type Progress } from './batch.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { CatchUp } from './catch-up.ts'
 import { KEY_COST_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import { readHistory } from './history-batches.ts'
-import type { HubState } from './hub-state.ts'
+import type { HubState, Timeline } from './hub-state.ts'
 import type { MergedBatches, MergedReader } from './merged-batches.ts'
 import type { RevisionProbe } from './revision-probe.ts'
 
@@ -14,6 +15,7 @@ import type { RevisionProbe } from './revision-probe.ts'
 interface WatchSource extends HubState {
   readonly cache: BatchCache
   readonly history: History | undefined
+  readonly timeline: Timeline
   readonly mergedBatches: MergedBatches
   /** The unfinished catch-ups of all watches. */
   readonly catchUps: Set<CatchUp>
@@ -27,6 +29,8 @@ export interface WatchDetail {
   readonly previous?: boolean | undefined
   /** Without a probe, a watch that starts at a future revision skips the changes up to it, as in etcd. */
   readonly probe?: RevisionProbe | undefined
+  /** The epoch of the starting revision. It is checked only if there is a probe. */
+  readonly epoch?: string | undefined
 }
 
 /**
@@ -48,6 +52,7 @@ export class Watch {
   #wantsAll: boolean
   /** Undefined once the starting revision has been checked. */
   #probe: RevisionProbe | undefined
+  readonly #epoch: string | undefined
   readonly #detail: WatchDetail
   /**
    * How many of the current transaction's changes we have read from the history. A large transaction takes several
@@ -89,6 +94,7 @@ export class Watch {
     this.#unreadRevision = unreadRevision
     this.#wantsAll = after === 0
     this.#probe = detail.probe
+    this.#epoch = detail.epoch
     // A continuous backup needs the time of each change, so it cannot be served from the history, which records none.
     this.#detail = prefix === ALL_ENTRIES ? {} : detail
     this.#openedTick = source.ticks
@@ -142,18 +148,18 @@ export class Watch {
   }
 
   /**
-   * Starts over with all entries if the cluster has not reached the client's revision, which must then come from another
-   * store. Returns false while it is unknown whether this node merely lags.
+   * Starts over with all entries if the cluster has not reached the client's revision, or has it in another epoch. The
+   * revision must then come from another history. Returns false while this node may merely lag, and cannot know the epoch.
    */
   #checkStart(): boolean {
     const probe = this.#probe
     if (probe === undefined) return true
+    const { recent, ticks, timeline } = this.#source
     const after = this.#revision ?? 0
-    if (after > this.#source.recent.revision) {
-      probe.ask(this.#source.ticks)
-      if (probe.revision === undefined) return false
-    }
-    if (after > (probe.revision ?? after)) {
+    if (after > recent.revision) probe.ask(ticks)
+    const isUnreached = after > (probe.revision ?? after)
+    if (after > recent.revision && !isUnreached) return false
+    if (isUnreached || (this.#epoch !== undefined && this.#epoch !== epochAt(timeline.epochs?.() ?? [], after))) {
       this.#revision = 0
       this.#wantsAll = true
     }
@@ -248,7 +254,7 @@ export class Watch {
       const indexes = block.matching(this.prefix, this.#work)
       this.#work.rows += indexes.length
       const batches = decree.batchesOf(block, indexes, known, this.#isBatchOpen)
-      return batches.length === 0 ? null : new EncodedBatches(batches, this.prefix, decree.timeMs)
+      return batches.length === 0 ? null : this.#encode(batches, decree.timeMs)
     }
     if (!this.#source.isShared(this.prefix)) return encode()
     return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isBatchOpen} ${this.prefix}`, encode)
@@ -310,6 +316,10 @@ export class Watch {
       this.#block = 0
       this.#revision = progress.revision
     }
-    return new EncodedBatches([progress], this.prefix, this.#source.recent.timeMs)
+    return this.#encode([progress], this.#source.recent.timeMs)
+  }
+
+  #encode(batches: readonly Batch[], timeMs: number): EncodedBatches {
+    return new EncodedBatches(batches, this.prefix, timeMs, this.#source.timeline.clockMs?.())
   }
 }

@@ -1,7 +1,9 @@
+import type { Epoch } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { History } from '../history/index.ts'
 import { type MergeProgress, WatchHub } from './hub.ts'
+import type { Timeline } from './hub-state.ts'
 import type { LiveProgram, LiveQueries } from './live.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'
@@ -15,7 +17,7 @@ import type { WatchDetail } from './watch.ts'
 const HEARTBEAT_TICKS = 90
 
 /** The node services that `Watches` depends on. */
-export interface WatchesHost {
+export interface WatchesHost extends Timeline {
   readonly rows: WatchedRows
   readonly history?: History | undefined
   /** Returns the cluster id, or undefined if the node is not in a cluster yet. */
@@ -39,6 +41,8 @@ export interface WatchService {
   readonly servesBackups?: true
   /** The id of the cluster being watched, if known. */
   readonly cluster?: string | undefined
+  /** See `Timeline.epochs`. */
+  readonly epochs?: readonly Epoch[] | undefined
   /**
    * Accepts a client's streaming call. If this server cannot serve watches, returns an error message instead, and the
    * client should try another server.
@@ -70,12 +74,16 @@ export class Watches implements WatchService {
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host
-    this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options, host.history)
+    this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options, host.history, host)
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
   }
 
   get cluster(): string | undefined {
     return this.#host.cluster()
+  }
+
+  get epochs(): readonly Epoch[] | undefined {
+    return this.#host.epochs?.()
   }
 
   get size(): number {

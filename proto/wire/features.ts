@@ -53,12 +53,14 @@ export const FEATURES = {
     marker: '\0module calendars',
     name: 'calendar functions and large modules',
   },
+  /** Let the epochs expire, and mistake a restore that skips few revisions for a write. The formats are unchanged. */
+  epochs: { level: 10, entries: 10, disk: 14, postgres: 7, name: 'epochs' },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.calendars
+export const LATEST = FEATURES.epochs
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
 

@@ -41,6 +41,7 @@ export class ChangeRecorder implements FeedConsumer {
   readonly prefix = ALL_ENTRIES
   after = 0
   cluster: string | undefined
+  lineage: string | undefined
   /** Why the recorder has stopped, if it has. */
   failure: DecreeError | undefined
   /** The cluster time up to which this recorder has synced all changes. */
@@ -89,7 +90,7 @@ export class ChangeRecorder implements FeedConsumer {
     this.#retainer = {
       prefix: '\u0001\u0001',
       after: 0,
-      cluster: undefined,
+      lineage: undefined,
       received: () => {
         this.#isRetaining = true
       },
@@ -118,7 +119,7 @@ export class ChangeRecorder implements FeedConsumer {
    * `lastRevisionOf` returns the latest revision that the directory has of a cluster, or 0.
    */
   async recordDraft(path: string, lastRevisionOf: (cluster: string) => Promise<number>): Promise<void> {
-    const { cluster } = this.#retainer
+    const cluster = this.#retainer.lineage?.split('_')[0]
     if (cluster === undefined) return
     // After a rollback, the draft would seem to continue the earlier files. No watch can resume from revision 0.
     const lastRevision = await lastRevisionOf(cluster)
@@ -161,6 +162,7 @@ export class ChangeRecorder implements FeedConsumer {
     const origin = from ?? { cluster: this.cluster ?? '', revision: this.after, timeMs: this.#coveredMs }
     this.#file = new ChangeWriter(path, origin, isDraft)
     this.cluster = origin.cluster
+    this.lineage = origin.cluster
     this.after = origin.revision
     this.#coveredMs = origin.timeMs
     if (!keepsWatch) this.#watch = this.#feed.add(this)
@@ -175,7 +177,7 @@ export class ChangeRecorder implements FeedConsumer {
     const { revision, changes, reset, more } = part
     // A watch from revision 0 always begins with a reset.
     const isGap = reset && (this.after > 0 || revision > 0 || changes.length > 0)
-    if (isGap || this.cluster !== this.#file?.origin.cluster)
+    if (isGap || this.lineage?.split('_')[0] !== this.#file?.origin.cluster)
       return this.end(new Gap('the cluster was replaced, or no longer has all changes since the previous one'))
     this.#isServed = true
     this.#isMidBatch = more

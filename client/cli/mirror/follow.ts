@@ -3,7 +3,7 @@ import { Rate } from '../../admin/rate.ts'
 import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
-import { parsePosition } from '../../watch/position.ts'
+import { isSameCluster, parsePosition } from '../../watch/position.ts'
 import type { Progress } from '../command-result.ts'
 import type { Copy } from './copy.ts'
 import { PendingRows } from './rows.ts'
@@ -77,7 +77,7 @@ export async function* follow(
 }
 
 function isOtherCluster(before: string, now: string): boolean {
-  return before !== '0' && parsePosition(before)?.cluster !== parsePosition(now)?.cluster
+  return before !== '0' && !isSameCluster(parsePosition(before), parsePosition(now))
 }
 
 function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<boolean> | false {

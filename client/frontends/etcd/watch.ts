@@ -36,7 +36,7 @@ interface WatchContext {
 export class EtcdWatch implements FeedConsumer {
   /** The revision up to which all events have been queued for the client. */
   after: number
-  cluster: string | undefined
+  lineage: string | undefined
   readonly exact = true
   readonly previous: boolean
   readonly #id: bigint

@@ -64,7 +64,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams
     const after =
       parseLastEventId(request.headers['last-event-id']) ?? parseLastEventId(lastEventId) ?? parsePosition(given)
     // Applications may parse an id as a number, and nodes up to 0.7.0 reject any other id.
-    const { ids = after?.cluster === undefined ? 'revision' : 'position' } = request.query
+    const { ids = after?.lineage === undefined ? 'revision' : 'position' } = request.query
     const previous = (request.query.previous ?? 'false') !== 'false'
     const parts = (request.query.parts ?? 'false') !== 'false'
     checkWatch(prefix, { after: given === undefined ? undefined : String(given) })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Value } from '../../../lang/index.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
-import { latestSource } from '../../codec/session-name.ts'
+import { readRestore } from '../../codec/lineage.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { encodePatch } from '../../store/index.ts'
 import type { Response } from '../requests.ts'
@@ -283,7 +283,7 @@ describe('restoring a backup', () => {
         cluster.choose()
         cluster.mergeAll()
       }
-      return latestSource(Array.from(cluster.view.sessionTimes('o'), ([id]) => [id, cluster.view.session(id)]))
+      return readRestore(cluster.view)?.source
     }
     submitChunk(cluster, chunk(0, 2, { cluster: 'undone' }))
     submitChunk(cluster, null)

@@ -28,6 +28,7 @@ import { withScopedSession } from '../sessions/scoped-session.ts'
 import { Backlog } from './backlog.ts'
 import { BatchFilling } from './batch-filling.ts'
 import { DecreeTime } from './decree-time.ts'
+import { EpochRecorder } from './epoch-recorder.ts'
 import { ReadStreak } from './read-streak.ts'
 
 /** How often a node looks for changed modules. Polling also finds those that arrive in a snapshot or a repair. */
@@ -91,6 +92,7 @@ export class Executor {
   #isWatched = false
   readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
+  readonly #epochs: EpochRecorder
   readonly monitor: ProgramMonitor
   readonly warm: WarmPrograms
 
@@ -104,6 +106,7 @@ export class Executor {
     this.#streak = new ReadStreak(this.#options.readStreakMsMax)
     this.#filling = new BatchFilling(this.#options.fillMsMax)
     this.#backlog = new Backlog(this.#options)
+    this.#epochs = new EpochRecorder(host)
     const { programCacheBytes, storedCacheBytes } = this.#options
     this.warm = new WarmPrograms(new Compiler(programs ?? new ProgramCache(0)), storedCacheBytes, host.workClock)
     const compiler = new Compiler(programs ?? new ProgramCache(programCacheBytes), this.warm)
@@ -290,12 +293,14 @@ export class Executor {
 
   /**
    * Called when this node has won an election and has merged all slots before `slot`. `reproposed` is the body of the
-   * decree that the node re-proposes for `slot`, or null if there is none. `nowMs` is the monotonic time.
+   * decree that the node re-proposes for `slot`, or null if there is none. `nowMs` is the monotonic time. `isHandoff`
+   * is true if the previous leader has asked this node to take over.
    *
    * New requests see the changes made by the re-proposed decree, but get no response until `established` is called.
    */
-  leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
+  leading(slot: number, reproposed: Uint8Array | null, nowMs: number, isHandoff = false): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
+    this.#epochs.leading(isHandoff)
     if (this.#mode.type === 'leading') this.#dropLeaderState(this.#mode.leaderState, null)
     const leaderState = unlessDamaged(
       () => new LeaderState(this.#view, slot, reproposed, this.#nowMs),
@@ -368,6 +373,7 @@ export class Executor {
     this.#expiry.drop(leaderState.layers, this.#options, leaderState.restore)
     if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#backlog.unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
+    this.#epochs.record(leaderState.layers)
     this.#backlog.retryInNewBatch()
     this.#filling.restart(this.#nowMs)
     return leaderState.seal(isLearnedByAll)
@@ -400,6 +406,7 @@ export class Executor {
     // is chosen, we can start responding to clients.
     if (!leaderState.established) return this.established()
     leaderState.choose()
+    this.#epochs.chosen()
     this.#drain(leaderState)
   }
 
@@ -521,8 +528,18 @@ export class Executor {
   #changeContext({ layers }: LeaderState): ChangeContext {
     const { options, shortage, memberBelow, isLocalAdmin, keepAlive } = this.#context
     const timeMs = (): number => this.#timeMs(layers.building.timeMs)
+    const onRestored = () => this.#host.onRestored?.()
     const stage: ChangeContext['stage'] = (module) => this.warm.stage(module, this.#nowMs)
-    return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs, stage, keepAlive }
+    return {
+      batchBytesMax: options.batchBytesMax,
+      shortage,
+      memberBelow,
+      isLocalAdmin,
+      timeMs,
+      stage,
+      keepAlive,
+      onRestored,
+    }
   }
 
   get #leaderState(): LeaderState | null {

@@ -104,7 +104,7 @@ export class SessionExpiry {
 
 /** How long a session may be idle before it expires. */
 export function idleTimeoutMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
-  if (isOfKind('source', id)) return Number.POSITIVE_INFINITY
+  if (isOfKind('source', id) || isOfKind('epoch', id)) return Number.POSITIVE_INFINITY
   return isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs
 }
 

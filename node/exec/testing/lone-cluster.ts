@@ -25,6 +25,8 @@ export class LoneCluster {
   isStorageSlow = false
   /** Set this to simulate a member whose software version is outdated or not yet known. */
   lagging: LaggingMember | null = null
+  /** Set this to let the leader begin epochs. */
+  newEpochId: () => string | undefined = () => undefined
   /** The slot of the latest batch. `inFlight` holds the batch's body until the slot is chosen. */
   slot = 0
   inFlight: Uint8Array | null = null
@@ -50,6 +52,7 @@ export class LoneCluster {
       isStorageSlow: () => this.isStorageSlow,
       workClock: () => ++workMs,
       uuid: () => `uuid ${++uuids}`,
+      newEpochId: () => this.newEpochId(),
       parse: (job) => void this.jobs.push(job),
     }
     this.executor = new Executor(
@@ -69,7 +72,7 @@ export class LoneCluster {
   }
 
   /** Deposes and re-elects this node. The in-flight decree is re-proposed if `survives` is set, and lost otherwise. */
-  reelect(survives: boolean): void {
+  reelect(survives: boolean, isHandoff = false): void {
     this.executor.deposed(null)
     this.mergeAll()
     if (!survives && this.inFlight !== null) {
@@ -77,7 +80,7 @@ export class LoneCluster {
       this.slot -= 1
     }
     this.executor.candidate()
-    this.executor.leading(this.inFlight === null ? this.slot + 1 : this.slot, this.inFlight, this.nowMs)
+    this.executor.leading(this.inFlight === null ? this.slot + 1 : this.slot, this.inFlight, this.nowMs, isHandoff)
     if (this.inFlight === null) this.executor.established()
   }
 

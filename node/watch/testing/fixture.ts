@@ -1,4 +1,4 @@
-import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { type Epoch, type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { decodeValue } from '../../codec/testing/wire-value.ts'
 import type { DecreeHeader } from '../../core/index.ts'
 import { History, type HistoryBounds, HistoryWindow } from '../../history/index.ts'
@@ -17,6 +17,7 @@ export class TestNode {
   nowMs = 0
   slot = 0
   revision = 0
+  epochs: readonly Epoch[] = []
   #complete = 0
   #applied = 0
   readonly #bodies = new Map<number, Uint8Array>()
@@ -31,6 +32,7 @@ export class TestNode {
     const host = {
       rows: store.merged,
       cluster: () => 'c',
+      epochs: () => this.epochs,
       soon: (run: () => void) => void this.#turns.push(run),
       workClock: () => 0,
       nowMs: () => this.nowMs,
