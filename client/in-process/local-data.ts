@@ -55,10 +55,11 @@ export async function openRestoreTarget(directory: string) {
 async function restoreOnNode(directory: string, request: RestoreRequest): Promise<void> {
   const data = await openLocalData(directory)
   try {
-    await data.restore(request)
-    // Opening a session takes another decree, and a backup waits until the node has merged it.
+    // Opening a session takes the first decree. The restore comes last, so that the node's next start is no outage.
     const session = await data.connect()
     await session.execute({ text: '', parameters: [] }, true, { timeoutMs: 60_000 }).finally(() => session.close())
+    await data.restore(request)
+    // A backup waits until the node has merged the restore.
     for await (const _ of data.backup());
   } finally {
     await data.close()

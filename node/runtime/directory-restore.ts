@@ -5,7 +5,7 @@ import { asBuffer } from '../codec/records.ts'
 import { decodeRestoreChunk } from '../exec/index.ts'
 import { BulkLoad, beginStaging, encodePatch, type Staging } from '../store/index.ts'
 
-/** Starts a single node in a new directory, has it merge the request and one further decree without entries, and stops it. */
+/** Starts a single node in a new directory, has it merge a decree without entries and then the request, and stops it. */
 type RestoreOnNode = (directory: string, request: RestoreRequest) => Promise<unknown>
 
 /**

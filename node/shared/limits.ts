@@ -1,5 +1,4 @@
 import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
-import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 import { KiB, MiB } from '../../proto/util/size.ts'
 
 /**
@@ -54,13 +53,6 @@ export const LIMITS = {
    * decrees. Further messages are dropped. That is safe, because a lagging peer later requests the data that it missed.
    */
   peerBufferBytesMax: 16 * MiB,
-  /**
-   * How many revisions a restore skips as a safety margin. A very busy cluster uses about this many revisions in a day.
-   *
-   * A restored cluster must not reuse the original cluster's revisions. The original may have kept running after the
-   * backup, so we can only estimate its last revision. Watches also use the large gap to detect a restore.
-   */
-  restoreRevisions: RESTORE_REVISIONS,
   /** Maximum number of backups that a node serves concurrently. Each one occupies one of lmdb's 126 readers. */
   backupsMax: 16,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */

@@ -1,7 +1,7 @@
 import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.ts'
+import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { LIMITS } from '../shared/limits.ts'
 import type { Batch } from './batch.ts'
 import { type Change, ChangeBlock } from './change-block.ts'
 import type { WatchOptions } from './options.ts'
@@ -74,7 +74,7 @@ export class DecreeChanges implements DecreePosition {
     this.tick = tick
     this.revision = Math.max(before, revision)
     this.isWhole = isWhole
-    this.beginsRestore = revision - before > LIMITS.restoreRevisions
+    this.beginsRestore = revision - before > RESTORE_REVISIONS
     this.blocks = blocks
     this.keyBytes = DECREE_BYTES
     for (const { keys } of blocks) for (const key of keys) this.keyBytes += KEY_BYTES + key.length

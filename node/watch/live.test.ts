@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { encodeFullResult } from '../codec/result.ts'
-import { LIMITS } from '../shared/limits.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import type { RunOutcome } from './live.ts'
 import type { WatchOptions } from './options.ts'
@@ -83,7 +83,7 @@ test.each(['snapshot', 'restore'])('a %s repeats both clean and running queries'
   subscribe('clean')
   answer('a')
   subscribe('running')
-  if (cause === 'restore') node.revision += 2 * LIMITS.restoreRevisions
+  if (cause === 'restore') node.revision += 2 * RESTORE_REVISIONS
   node.merge([node.decree([{ other: 'v' }])], { isSnapshot: cause === 'snapshot' })
   answer('a')
   expect(runs.map(({ id }) => id)).toEqual(['clean', 'running'])

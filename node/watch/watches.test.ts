@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
-import { LIMITS } from '../shared/limits.ts'
+import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 import { TestClient, TestNode } from './testing/fixture.ts'
 
 test('a watch receives each transaction on its keys, complete and in order', async () => {
@@ -136,7 +136,7 @@ test('a restore resets every watch, because its revision may come from another c
   const clients = [1, 11].map((after) => new TestClient(node).watch('a', after))
   for (const client of clients) client.takeBatches()
   const late = new TestClient(node)
-  node.revision += LIMITS.restoreRevisions + 50
+  node.revision += RESTORE_REVISIONS + 50
   node.merge([node.decree([{ b: 'x' }], false)])
   for (const client of clients) expect(client.takeBatches()).toEqual([`${node.revision} reset: a=1`])
   expect(late.watch('b', 11).takeBatches()).toEqual([`${node.revision} reset: b=x`])
@@ -146,7 +146,7 @@ test('a restore resets every watch, because its revision may come from another c
 
 test('a watch that has seen the restored entries gets nothing while an empty node catches up', async () => {
   const node = await TestNode.open()
-  node.revision += LIMITS.restoreRevisions + 50
+  node.revision += RESTORE_REVISIONS + 50
   const known = node.revision + 3
   const client = new TestClient(node).watch('', known)
   expect(client.takeBatches()).toEqual([`${known}:`])

@@ -1,2 +1,2 @@
-/** The minimum number of revisions that a restore skips. See `restoreRevisions` in node/shared/limits.ts. */
-export const RESTORE_REVISIONS = 86_400_000_000
+/** A restore skips more than this many revisions, which no other decree does. Watches detect a restore by this gap. */
+export const RESTORE_REVISIONS = 10_000_000

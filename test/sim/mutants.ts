@@ -1007,7 +1007,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'watches mistake a restored cluster for the lost one',
     'node/watch/decree-changes.ts',
-    'revision - before > LIMITS.restoreRevisions',
+    'revision - before > RESTORE_REVISIONS',
     'false',
   ),
   mutant(

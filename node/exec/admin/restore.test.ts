@@ -2,21 +2,17 @@ import { describe, expect, it } from 'vitest'
 import type { Value } from '../../../lang/index.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { readRestore } from '../../codec/lineage.ts'
-import { LIMITS } from '../../shared/limits.ts'
 import { encodePatch } from '../../store/index.ts'
 import type { Response } from '../requests.ts'
-import { FIRST_UNRECORDED } from '../sessions/read-only-callers.ts'
 import { LoneCluster } from '../testing/lone-cluster.ts'
 import type { RestoreChunk, RestoreCommand } from './restore.ts'
+import { REVISION_MAX } from './restored-revision.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
-/**
- * The revision of the first restored chunk. A restore skips at least `LIMITS.restoreRevisions` revisions, so that
- * clients of the original cluster never see revisions go backwards.
- */
-const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
+/** The revision of the first restored chunk. The test's clock precedes 2026, so a restore skips a day's revisions. */
+const FIRST_REVISION = REVISION + 86_400_000_000 + 1
 
 /** Builds a backup chunk that contains the entries for `KEYS.slice(from, to)`. */
 function chunk(
@@ -183,7 +179,7 @@ describe('restoring a backup', () => {
     expect(String(next.revision).length).toBeLessThan(15)
     expect(restored(Number.MAX_SAFE_INTEGER, TIME_MS).end).toContain('is too high')
     expect(restored(1, Number.MAX_SAFE_INTEGER).end).toContain('is too high')
-    const { cluster: exhausted } = restored(FIRST_UNRECORDED / 2, TIME_MS)
+    const { cluster: exhausted } = restored(REVISION_MAX, TIME_MS)
     expect(submitChunk(exhausted, chunk(0, 1, { backup: 'another' }))).toContain("the cluster's revision is too high")
   })
 

@@ -5,11 +5,11 @@ import type { Value } from '../../../lang/value.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { isIndexKey, isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
+import { FEATURES } from '../../../proto/wire/features.ts'
 import { ACCESS_KEY, Tokens } from '../../access/index.ts'
 import { readUntrusted } from '../../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { withSubject } from '../../codec/result.ts'
-import { LIMITS } from '../../shared/limits.ts'
 import { decodePatch, type Patch } from '../../store/index.ts'
 import { checkEntryFeatures, checkFeature, mayTrackCreation } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
@@ -18,8 +18,8 @@ import type { LeaderState } from '../leader-state.ts'
 import type { Layers } from '../pending/layers.ts'
 import { entryBytes } from '../pending/patch-size.ts'
 import { type Failure, failed, type Respond, type Response } from '../requests.ts'
-import { FIRST_UNRECORDED } from '../sessions/read-only-callers.ts'
 import { isRestoreInProgress, type Restore, recordRestore, recordSource } from '../sessions/restore-progress.ts'
+import { REVISION_MAX, revisionForRestore } from './restored-revision.ts'
 
 /** Identifies the command that sent a request, so that a retry does not undo a later command. */
 export interface RestoreCommand {
@@ -48,18 +48,6 @@ const UNDO_KEYS_PER_STEP = 1_000
 const RECORD_BYTES = 256
 /** The number of commands whose retries are recognized. */
 const REQUEST_IDS_MAX = 8
-/** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
-const REVISIONS_PER_MS = 1_000
-/**
- * The maximum age that we assume for a backup: one year. A backup's timestamp can be wildly wrong. For example, a
- * backup of an unused cluster is dated 1970.
- */
-const BACKUP_AGE_MS_MAX = 366 * 86_400_000
-/**
- * The highest revision allowed in a backup. Revisions are also used as session numbers, and must never reach the range
- * reserved for read-only sessions, which starts at `FIRST_UNRECORDED`.
- */
-const REVISION_MAX = FIRST_UNRECORDED / 2
 /** The latest time that a `Date` can hold. Decree time continues from a backup's time, and must stay a safe integer. */
 const TIME_MS_MAX = 8.64e15
 /** Retry delay for a chunk that does not fit into the batch. */
@@ -129,7 +117,8 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   }
   if (building.bytes + bytes > limits.batchBytesMax) return respondWhenChosen(BATCH_FULL)
   if (current === null) {
-    building.revision = Math.max(building.revision, sourceRevisionMax(patch, limits.timeMs())) + LIMITS.restoreRevisions
+    const hasOldMember = limits.memberBelow(FEATURES.epochs.level) !== null
+    building.revision = revisionForRestore(building.revision, patch, limits.timeMs(), hasOldMember)
   }
   // Assign a new revision to each chunk, so that a node's revision shows how much of the restore it has applied.
   building.revision += 1
@@ -146,6 +135,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   const restored = from + patch.entries.size
   if (isLast && cluster) recordSource(building, { cluster, revision: patch.revision })
   if (isLast) activateRestoredTokens(leaderState)
+  if (isLast) limits.onRestored?.()
   leaderState.restore = recordRestore(building, current, {
     backup,
     entries,
@@ -274,15 +264,6 @@ function mayPreexist(key: string): boolean {
 function isAlreadyRestored({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
   return [...entries].every(([key, { revision }]) => mayPreexist(key) || layers.get(key)?.revision === revision)
-}
-
-/**
- * Returns the highest revision that the backup's source cluster could have reached by now. That cluster may have kept
- * running after the backup. The restored cluster must start above this revision, or clients that switch over could see
- * revisions go backwards.
- */
-function sourceRevisionMax({ revision, timeMs }: Patch, nowMs: number): number {
-  return revision + Math.min(BACKUP_AGE_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
 }
 
 /** Decodes and validates a chunk's patch. Returns a failure if the chunk cannot be restored. */
