@@ -29,8 +29,8 @@ export class DirectoryRestore {
   /** Takes the chunks in order, from the first one. Returns the number of entries so far. */
   async write(request: RestoreRequest): Promise<number> {
     if (request.undo) {
-      if (!this.#staging.wasInterrupted) throw new Error('no restore is in progress, so there is nothing to undo.')
       this.#staging.undo()
+      if (!this.#staging.wasInterrupted) throw new Error('no restore is in progress, so there is nothing to undo.')
       return 0
     }
     const patch = decodeRestoreChunk(request)
@@ -51,10 +51,9 @@ export class DirectoryRestore {
     return restored
   }
 
+  /** Unless the restore has finished or was undone, no node can start in the directory afterwards. */
   async close(): Promise<void> {
     await this.#load?.close()
-    // As in a cluster, a backup that is rejected at the outset needs no undo.
-    if (this.#load === undefined && !this.#staging.wasInterrupted) this.#staging.undo()
     await this.#staging.close()
   }
 }

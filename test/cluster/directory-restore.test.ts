@@ -128,12 +128,15 @@ it('an interrupted restore leaves nothing to serve, and can be repeated or undon
   expect(contentOf(`${directory}.gz`).entries).toEqual(contentOf(backup).entries)
 })
 
-it('leaves a directory with other files alone, and needs no undo after a missing backup', async () => {
+it('leaves a directory with other files alone, and lets no node start after a restore that has failed at the outset', async () => {
   const before = readdirSync(place)
   const foreign = await runClient(['restore', backup, '--directory', place])
   expect(foreign).toMatchObject({ status: 1, stderr: expect.stringContaining('do not belong to Decree') })
   expect(readdirSync(place)).toEqual(before)
-  for (const argument of [`${backup}.typo`, '--undo'])
-    expect(await runClient(['restore', argument, '--directory', join(place, 'new')])).toMatchObject({ status: 1 })
+  const restore = async (argument: string) =>
+    (await runClient(['restore', argument, '--directory', join(place, 'new')])).status
+  expect(await restore(`${backup}.typo`)).toBe(1)
+  await expect(openLocal({ directory: join(place, 'new') })).rejects.toThrow('has not finished')
+  expect([await restore('--undo'), await restore('--undo')]).toEqual([0, 1])
   expect(readdirSync(join(place, 'new'))).toEqual([])
 })
