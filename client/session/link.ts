@@ -7,7 +7,7 @@ import type { FrameStream } from './channel.ts'
 
 /** The connection to one server, established on demand and re-established after it closes. */
 export class Link {
-  readonly #address: string
+  readonly address: string
   readonly #credentials: ChannelCredentials
   /** The open connections. All but the latest are draining: they stay open only so that existing calls can finish. */
   readonly #connections = new Set<OutgoingConnection>()
@@ -30,7 +30,7 @@ export class Link {
   #isClosed = false
 
   constructor(address: string, credentials: ChannelCredentials) {
-    this.#address = address
+    this.address = address
     this.#credentials = credentials
   }
 
@@ -76,7 +76,7 @@ export class Link {
    */
   #ensureConnection(): OutgoingConnection {
     if (this.#latest?.isUsable === true) return this.#latest
-    const connection: OutgoingConnection = new OutgoingConnection(this.#address, this.#credentials, {
+    const connection: OutgoingConnection = new OutgoingConnection(this.address, this.#credentials, {
       ready: () => {
         clearTimeout(this.#timer)
         this.#connectMs = LIMITS.connectMs

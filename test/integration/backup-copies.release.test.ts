@@ -195,9 +195,9 @@ describe('the archive command', () => {
     const directory = newDirectory()
     const file = join(directory, backupName(0))
     writeFileSync(file, 'data')
-    const [archive, halt] = [new Archive(directory, ['sh', '-c', script, '{path}']), new AbortController()]
-    const outcome = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
-    return outcome.catch((error) => ({ file, error: String(error), isCopied: archive.has(file) }))
+    const archive = new Archive(directory, ['sh', '-c', script, '{path}'])
+    const outcome = archive.copyNext(0, new AbortController().signal).catch((error: unknown) => error)
+    return outcome.then((error) => ({ file, error: String(error), isCopied: archive.has(file) }))
   }
 
   it('fails by its exit status, even if a child keeps its output open', async () => {
@@ -257,9 +257,8 @@ describe('the archive command', () => {
     const file = join(directory, backupName(0))
     writeFileSync(file, '')
     truncateSync(file, bytes)
-    const [archive, halt] = [new Archive(directory, [process.execPath, '-e', '']), new AbortController()]
-    const copying = archive.run(halt.signal, halt.signal, (copy) => copy().then(() => halt.abort()))
-    await expect(copying).rejects.toMatchObject({ name: 'AbortError' })
+    const archive = new Archive(directory, [process.execPath, '-e', ''])
+    await archive.copyNext(0, new AbortController().signal)
     expect(archive.has(file)).toBe(true)
   })
 

@@ -4,8 +4,10 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
-import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
+import { ChangeRecorder } from '../../client/admin/backup/change-recorder.ts'
 import { readDirectory } from '../../client/admin/backup/directory.ts'
+import { followChain } from '../../client/admin/backup/periods.ts'
+import { Gap } from '../../client/admin/backup/recorder-state.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { SpaceBudget } from '../../client/admin/backup/space.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -174,5 +176,5 @@ it.each([1, 100])('after a rollback by %i revisions, no new file continues the e
   expect(await writer.next()).toHaveProperty('file')
   await writer.stop()
   const [earlier] = (await readDirectory(directory)).chains
-  expect(earlier!.changes.map(({ path }) => path)).toEqual([lost.path])
+  expect((await followChain(earlier!)).periods).toMatchObject([{ to: { revision: revision + lostCount } }])
 })

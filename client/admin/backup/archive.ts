@@ -7,15 +7,12 @@ import { platform } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../../arguments.ts'
 import { durationText, systemReason } from '../words.ts'
 import { listFiles } from './directory.ts'
 import { isInFuture } from './series.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 
-const POLL_MS = 200
-const RETRY_DELAY_MS_MAX = 30_000
 /** A command is killed after this time, plus the time that its file takes at `BYTES_PER_MS_MIN`. */
 const COMMAND_MS_MAX = 300_000
 const BYTES_PER_MS_MIN = 100
@@ -30,8 +27,6 @@ const ERROR_CHARACTERS_MAX = 500
  * changes come first, so that a long backlog does not delay the newest state.
  */
 export class Archive {
-  /** The time up to which the directory's finished files are complete. The writer keeps this current. */
-  finishedMs = 0
   /** The time up to which the copies are complete, or 0 if that is not known yet. */
   copiedMs = 0
   readonly #directory: string
@@ -65,33 +60,24 @@ export class Archive {
     return this.#handled === this.#added && this.#backlog.length === 0
   }
 
-  /** Call this when a file has been finished, before raising `finishedMs`. */
+  /** Call this when a file has been finished. */
   fileAdded(): void {
     this.#added += 1
   }
 
-  /** Copies files until `signal` fires. `stop` ends the wait for a retry. `attempt` must catch and report a failure. */
-  async run(
-    signal: AbortSignal,
-    stop: AbortSignal,
-    attempt: (act: () => Promise<void>) => Promise<void>,
-  ): Promise<never> {
-    for (let delayMs = POLL_MS; ; ) {
-      delayMs = Math.min(2 * Math.max(delayMs, POLL_MS), RETRY_DELAY_MS_MAX)
-      await attempt(async () => {
-        const [added, finishedMs] = [this.#added, this.finishedMs]
-        if (this.#handled !== added) await this.#copyRecent(signal)
-        this.#handled = added
-        this.copiedMs = finishedMs
-        const old = this.#backlog.at(-1)
-        // A full disk may have removed the file.
-        if (old !== undefined && (await stat(old).catch(undefinedIfMissing))) await this.#copy(old, signal)
-        this.#backlog.pop()
-        delayMs = old === undefined ? POLL_MS : 1
-      })
-      for (let leftMs = delayMs; leftMs > 0; leftMs = stop.aborted ? 0 : leftMs - POLL_MS)
-        await pause(Math.min(leftMs, POLL_MS), undefined, { signal })
-    }
+  /**
+   * Copies the recent files, and then one file of the backlog. Returns whether there was one. `finishedMs` is the time up
+   * to which the finished files are complete. Calls must not overlap.
+   */
+  async copyNext(finishedMs: number, signal: AbortSignal): Promise<boolean> {
+    const added = this.#added
+    if (this.#handled !== added) await this.#copyRecent(signal)
+    this.#handled = added
+    this.copiedMs = finishedMs
+    const old = this.#backlog.at(-1)
+    // A full disk may have removed the file.
+    if (old !== undefined && (await stat(old).catch(undefinedIfMissing))) await this.#copy(old, signal)
+    return this.#backlog.pop() !== undefined
   }
 
   async #copyRecent(signal: AbortSignal): Promise<void> {

@@ -2,12 +2,20 @@ import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { WatchResponseTag } from '../../../proto/gen/decree/v1/store.tags.ts'
+import {
+  type Epoch,
+  Epochs,
+  type KeyChange,
+  type WatchBatch,
+  WatchResponse,
+} from '../../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../../proto/wire/reader.ts'
 import { invalid } from '../../arguments.ts'
 import { systemReason } from '../words.ts'
 import type { BackupHead } from './format.ts'
 import { type Coverage, type Frame, frameEncoder, framesIn } from './frames.ts'
+import { joinSpans, type Span, spansOf } from './histories.ts'
 import { DRAFT, OPEN } from './series.ts'
 import { syncDirectoryAsync, undefinedIfMissing, writeWholeFile } from './whole-file.ts'
 
@@ -19,10 +27,12 @@ const FINISHED_FORMAT = 2
 const BATCH_BYTES_MAX = 8 * 2 ** 20
 /** The memory that a decoded change needs besides its key, owner and value. */
 const CHANGE_BYTES = 200
+/** More spans might not fit into the first frame, which readers limit to 1 KiB. */
+const TITLE_SPANS_MAX = 8
 
 export type { Coverage }
 /** The state that a backup contains, or after which a change file begins. */
-export type Origin = Coverage & Pick<BackupHead, 'cluster'>
+export type Origin = Coverage & Pick<BackupHead, 'cluster'> & { readonly epoch?: string | undefined }
 
 /** The names of the change files that were before and after a file when it was finished. */
 export interface Neighbours {
@@ -39,12 +49,17 @@ export interface ChangeFile {
   readonly origin: Origin
   /** Whether the file belongs to a later backup. Retention may have deleted the files before it. */
   readonly isOptional?: boolean
+  /** The last revision to read. What an open file has received since it was assigned to a history is unchecked. */
+  readonly lastRevision?: number | undefined
 }
+
+type Title = Neighbours & Omit<ChangeFile, 'path'> & { readonly spans: readonly Span[] }
 
 export const compareCoverage = (a: Coverage, b: Coverage): number => a.revision - b.revision || a.timeMs - b.timeMs
 
-export function furthest(a: Coverage, b: Coverage): Coverage {
-  return { revision: Math.max(a.revision, b.revision), timeMs: Math.max(a.timeMs, b.timeMs) }
+/** The time of a lower revision does not count. After a rollback, it can be later. */
+export function furthest(known: Coverage, { revision, timeMs }: Coverage): Coverage {
+  return revision < known.revision ? known : { revision, timeMs: Math.max(known.timeMs, timeMs) }
 }
 
 /** The changes that lead to the state at `revision`. None of them is later than `timeMs`. */
@@ -55,12 +70,15 @@ export interface ChangeBatch extends Coverage {
   readonly count: number
   /** Whether the batch may combine several transactions. */
   readonly merged: boolean
+  /** How far `timeMs` was ahead of the members' clocks when the batch was recorded. */
+  readonly aheadMs: number
   /** What was covered before this batch. */
   readonly since: Coverage
 }
 
-const titleOf = (format: number, cluster: string, neighbours?: Neighbours): Buffer =>
-  Buffer.from(JSON.stringify({ decree: 'changes', format, cluster, ...neighbours }))
+/** Without `spans`, the title refers the reader to the frames. */
+const titleOf = (format: number, cluster: string, neighbours?: Neighbours, spans?: readonly Span[]): Buffer =>
+  Buffer.from(JSON.stringify({ decree: 'changes', format, cluster, ...neighbours, epochs: spans ?? 'in frames' }))
 
 /** Writes a new, open change file. Calls must not overlap. */
 export class ChangeWriter implements ChangeFile {
@@ -69,32 +87,38 @@ export class ChangeWriter implements ChangeFile {
   bytes = 0
   /** Whether an `append` has succeeded. */
   hasContent = false
-  /** When the first change was appended, by the monotonic clock. */
-  changedAtMs: number | undefined
   /** Readers ignore a draft, and `close` deletes it. */
   isDraft: boolean
   readonly #encode = frameEncoder()
   #handle: FileHandle | undefined
+  /** The first revision whose epoch the file does not name yet. */
+  #unnamedRevision: number
 
   constructor(path: string, origin: Origin, isDraft = false) {
     this.path = path
     this.origin = origin
     this.isDraft = isDraft
+    this.#unnamedRevision = origin.revision
   }
 
   get #openPath(): string {
     return this.path + (this.isDraft ? DRAFT : OPEN)
   }
 
-  /** Appends parts of batches and syncs them. The first call creates the file. After an error, only `close` is allowed. */
-  async append(batches: WatchBatch[], coverage: Coverage): Promise<void> {
-    if (batches.some(({ changes }) => changes.length > 0)) this.changedAtMs ??= performance.now()
+  /**
+   * Appends parts of batches and syncs them. `epochs` are the cluster's. The first call creates the file. After an error,
+   * only `close` is allowed.
+   */
+  async append(batches: WatchBatch[], coverage: Coverage, epochs: readonly Epoch[] = []): Promise<void> {
+    const spans = spansOf(epochs, this.#unnamedRevision, coverage.revision)
+    if (spans.length > 0) this.#unnamedRevision = coverage.revision + 1
+    const body = WatchResponse.encode({ batches, revision: 0, epochs: spans[0] && { epochs: [...spans] } }).finish()
     if (this.#handle === undefined) {
       this.#handle = await open(this.#openPath, 'ax', 0o600)
       await this.#handle.appendFile(this.#frame(titleOf(OPEN_FORMAT, this.origin.cluster), this.origin))
       await syncDirectoryAsync(dirname(this.path))
     }
-    await this.#handle.appendFile(this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
+    await this.#handle.appendFile(this.#frame(body, coverage))
     await this.#handle.datasync()
     this.hasContent = true
     const found = await stat(this.#openPath).catch(undefinedIfMissing)
@@ -127,7 +151,13 @@ export class ChangeWriter implements ChangeFile {
  * renames the file as it is, and rethrows the error.
  */
 export async function finishChangeFile(path: string, neighbours: Neighbours, checkSpace?: CheckSpace): Promise<void> {
-  const frames = async function* (cluster: string): AsyncGenerator<Buffer> {
+  const frames = async function* ({ origin, spans }: Title): AsyncGenerator<Buffer> {
+    const title = titleOf(
+      FINISHED_FORMAT,
+      origin.cluster,
+      neighbours,
+      spans.length > TITLE_SPANS_MAX ? undefined : spans,
+    )
     const encode = frameEncoder()
     /** Of several frames without changes, only the last one matters. */
     let idle: Frame | undefined
@@ -135,17 +165,15 @@ export async function finishChangeFile(path: string, neighbours: Neighbours, che
       if (frame.body.length > 0) await checkSpace?.(frame.body.length)
       if (frame.body.length > 0 && idle !== undefined) yield encode(idle.body, idle)
       idle = frame.body.length === 0 ? frame : undefined
-      if (idle === undefined)
-        yield encode(frame.isFirst ? titleOf(FINISHED_FORMAT, cluster, neighbours) : frame.body, frame)
+      if (idle === undefined) yield encode(frame.isFirst ? title : frame.body, frame)
     }
     if (idle !== undefined) yield encode(idle.body, idle)
   }
   // After a crash, both forms can exist.
   if ((await stat(path).catch(undefinedIfMissing)) === undefined) {
     try {
-      const cluster = (await readTitle(path))?.origin.cluster
-      if (cluster !== undefined)
-        await writeWholeFile(path, (to) => pipeline(frames(cluster), createGzip({ level: 1 }), to))
+      const title = await readTitle(path)
+      if (title !== undefined) await writeWholeFile(path, (to) => pipeline(frames(title), createGzip({ level: 1 }), to))
     } catch (error) {
       await rename(path + OPEN, path)
       throw invalid(`${path} was not compressed: ${systemReason(error)}`)
@@ -155,17 +183,39 @@ export async function finishChangeFile(path: string, neighbours: Neighbours, che
 }
 
 /** Reads a change file's header. Returns undefined if it is torn, and throws a `DecreeError` if it is unreadable. */
-export async function readTitle(path: string): Promise<(Neighbours & { readonly origin: Origin }) | undefined> {
+export async function readTitle(path: string): Promise<Title | undefined> {
   try {
     for await (const { body, revision, timeMs } of framesIn(path, true)) {
-      const { format, cluster, previous, next } = JSON.parse(body.toString())
+      const { format, cluster, previous, next, epochs = [] } = JSON.parse(body.toString())
       if (format !== OPEN_FORMAT && format !== FINISHED_FORMAT) throw new Error('it is from a newer release')
-      return { origin: { cluster: String(cluster), revision, timeMs }, previous, next }
+      const evidence = Array.isArray(epochs) ? { spans: epochs } : await readSpans(path)
+      return { origin: { cluster: String(cluster), revision, timeMs }, previous, next, ...evidence }
     }
     return undefined
   } catch (error) {
     throw invalid(`${path} cannot be used: ${systemReason(error)}`)
   }
+}
+
+async function readSpans(path: string): Promise<Pick<Title, 'spans' | 'lastRevision'>> {
+  let spans: readonly Span[] = []
+  let lastRevision = 0
+  try {
+    for await (const { isFirst, body, revision } of framesIn(path)) {
+      lastRevision = revision
+      // Skip the batches, because decoding them takes several times as long as reading them.
+      for (const reader = new WireReader(body); !isFirst && reader.pos < body.length; ) {
+        const tag = reader.uint32()
+        if (tag !== WatchResponseTag.epochs) reader.skipUnknownField(tag, body.length)
+        else spans = joinSpans([...spans, ...spansOf(Epochs.decode(reader.bytes()).epochs, 0, revision)])
+      }
+    }
+  } catch (error) {
+    if ('errno' in Object(error)) throw error
+    // The file is usable up to the damage, which `ChangeReader` reports.
+    return { spans }
+  }
+  return { spans, lastRevision }
 }
 
 /** Reads the changes after a backup, once. The files must be sorted by origin, and may overlap. */
@@ -197,7 +247,7 @@ export class ChangeReader {
       const newBatch = () => ({ firstPart: partsRead, held: [] as KeyChange[][], count: 0, bytes: 0 })
       let batch = newBatch()
       for await (const body of this.#bodiesIn(file)) {
-        for (const { revision, timeMs = 0, merged, more, again, changes } of partsIn(body)) {
+        for (const { revision, timeMs = 0, timeAheadMs: aheadMs = 0, merged, more, again, changes } of partsIn(body)) {
           if (again) batch = newBatch()
           partsRead += 1
           batch.count += changes.length
@@ -217,7 +267,7 @@ export class ChangeReader {
           if (revision > since.revision && count > 0) {
             this.coverage = furthest(since, { revision, timeMs: timeCoveredBy({ merged, timeMs }) })
             const parts = bytes <= BATCH_BYTES_MAX ? held : rereadParts(file.path, firstPart, partsRead)
-            yield { revision, timeMs, merged, parts, count, since }
+            yield { revision, timeMs, aheadMs, merged, parts, count, since }
           }
           batch = newBatch()
         }
@@ -225,11 +275,17 @@ export class ChangeReader {
     }
   }
 
-  async *#bodiesIn({ path, origin, isOptional }: ChangeFile): AsyncGenerator<Buffer> {
+  async *#bodiesIn({
+    path,
+    origin,
+    isOptional,
+    lastRevision = Number.POSITIVE_INFINITY,
+  }: ChangeFile): AsyncGenerator<Buffer> {
     if (isOptional && origin.revision > this.coverage.revision) return
     try {
       if (origin.revision > this.coverage.revision) throw new Error('the file before it is missing or truncated')
       for await (const frame of framesIn(path)) {
+        if (frame.revision > lastRevision) return
         if (!frame.isFirst) yield frame.body
         if (compareCoverage(frame, this.coverage) > 0) this.blocker = undefined
         this.coverage = furthest(this.coverage, frame)

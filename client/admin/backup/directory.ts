@@ -5,6 +5,7 @@ import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 import { type ChangeFile, type Coverage, compareCoverage, type Neighbours, readTitle } from './change-file.ts'
 import type { BackupHead } from './format.ts'
+import { type History, type Span, spansOf, splitHistories } from './histories.ts'
 import { openValidBackup, readBackupHead } from './reader.ts'
 import { OPEN, parseName } from './series.ts'
 
@@ -21,15 +22,20 @@ interface Named {
   readonly isOpen: boolean
 }
 
-type Readable = Named & ChangeFile & Neighbours
+type Readable = Named &
+  ChangeFile &
+  Neighbours &
+  Pick<BackupHead, 'restoredFrom' | 'timeAheadMs'> & { readonly spans: readonly Span[] }
 
 /** A directory can have a file for every minute of several days, and may be on a network share. */
 const CONCURRENT_READS = 16
 
 /** A full backup, and the change files that lead from it to the next one. */
-export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom'> {
+export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom' | 'timeAheadMs'> {
+  /** Shared by the chains whose files can be combined. A cluster has several histories only after a rollback. */
+  readonly history: Pick<History<Readable>, 'spans'>
   readonly changes: readonly Readable[]
-  /** The state in the cluster's next backup. */
+  /** The state in the history's next backup. */
   readonly next: Coverage | undefined
   /** The backup's last change file, if it is absent or still open. Retention never deletes such a file alone. */
   readonly unfinished: string | undefined
@@ -39,7 +45,7 @@ export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom
 export interface Directory {
   readonly path: string
   readonly files: readonly Named[]
-  /** Grouped by cluster, oldest first. */
+  /** Grouped by history, oldest first. */
   readonly chains: readonly Chain[]
   readonly unusable: readonly (Named & { readonly problem: string })[]
 }
@@ -69,13 +75,10 @@ export async function readDirectory(path: string, shouldVerify = (_backup: strin
   for (const file of headless)
     if (readable.some(({ next }) => next === basename(file.path)))
       unusable.push({ ...file, problem: `${file.path} cannot be used: it is truncated` })
-  readable.sort((a, b) => a.origin.timeMs - b.origin.timeMs)
-  const newestFirst = new Set(readable.map(({ origin }) => origin.cluster).reverse())
-  const chains = [...newestFirst].reverse().flatMap((cluster) => {
-    const own = readable.filter(({ origin }) => origin.cluster === cluster)
-    const found = chainsOf(own.sort((a, b) => compareCoverage(a.origin, b.origin)))
-    for (const file of found.length === 0 ? own : [])
-      unusable.push({ ...file, problem: `${file.path} is from another cluster, or its backup is missing` })
+  const chains = historiesOf(readable).flatMap((history) => {
+    const found = chainsOf(history)
+    for (const file of found.length === 0 ? history.files : [])
+      unusable.push({ ...file, problem: `${file.path} is from another cluster or history, or its backup is missing` })
     return found
   })
   return { path, files, chains, unusable }
@@ -97,18 +100,33 @@ export async function listFiles(directory: string): Promise<readonly Named[]> {
   return files.sort((a, b) => a.namedMs - b.namedMs || a.number - b.number)
 }
 
-async function readBackup(
-  { path, namedMs }: Named,
-  shouldVerify: boolean,
-): Promise<Pick<Chain, 'origin' | 'restoredFrom'>> {
+/** Reads a backup's header, and with `shouldVerify` the whole backup. */
+export async function readBackup(
+  { path, namedMs }: Pick<Named, 'path' | 'namedMs'>,
+  shouldVerify = false,
+): Promise<Omit<Readable, keyof Named>> {
   if (shouldVerify) await (await openValidBackup(path)).close()
-  const { cluster, revision, timeMs, restoredFrom } = await readBackupHead(path)
-  // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
-  return { origin: { cluster, revision, timeMs: timeMs || namedMs }, restoredFrom }
+  const { cluster, revision, timeMs, timeAheadMs, restoredFrom, epochs } = await readBackupHead(path)
+  // Change files use the cluster's time. A cluster without decrees has none yet, and its backup must not stand for the
+  // time before it existed.
+  const origin = { cluster, revision, timeMs: timeMs === 0 ? namedMs : timeMs + (timeAheadMs ?? 0) }
+  const spans = spansOf(epochs?.epochs ?? [], 0, revision)
+  return { origin: { ...origin, epoch: spans.at(-1)?.id }, timeAheadMs, restoredFrom, spans }
 }
 
-/** Links the sorted files of one cluster. */
-function chainsOf(files: readonly Readable[]): readonly Chain[] {
+/** Divides the files, which are sorted by name, into histories. The one that was in use last comes last. */
+function historiesOf(files: readonly Readable[]): readonly History<Readable>[] {
+  const aheadMs = new Map(files.flatMap(({ namedMs, timeAheadMs }) => (timeAheadMs ? [[namedMs, timeAheadMs]] : [])))
+  const lastMs = (history: History<Readable>) =>
+    history.files.reduce((ms, { namedMs, origin }) => Math.max(ms, origin.timeMs - (aheadMs.get(namedMs) ?? 0)), 0)
+  return [...new Set(files.map(({ origin }) => origin.cluster))]
+    .flatMap((cluster) => splitHistories(files.filter(({ origin }) => origin.cluster === cluster)))
+    .sort((a, b) => lastMs(a) - lastMs(b))
+}
+
+/** Links the files of one history. */
+function chainsOf(history: History<Readable>): readonly Chain[] {
+  const files = history.files.toSorted((a, b) => compareCoverage(a.origin, b.origin))
   const [backups, changes] = [files.filter(({ number }) => number === 0), files.filter(({ number }) => number > 0)]
   const revisionByName = new Map(backups.map(({ namedMs, origin }) => [namedMs, origin.revision]))
   const unfinished = unfinishedFiles(changes)
@@ -128,7 +146,7 @@ function chainsOf(files: readonly Readable[]): readonly Chain[] {
       if (itsRevision === revision) return file
       return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: itsRevision > revision }
     })
-    return { ...backup, next, changes: linked, unfinished: unfinished.get(backup.namedMs) }
+    return { ...backup, history, next, changes: linked, unfinished: unfinished.get(backup.namedMs) }
   })
 }
 
@@ -145,10 +163,11 @@ function unfinishedFiles(changes: readonly Readable[]): ReadonlyMap<number, stri
 }
 
 /**
- * Whether a change file only seems to follow `backup`. If all nodes are started from older copies of their data, the
- * cluster keeps its ID and reuses revisions for other transactions.
+ * Whether a change file only seems to follow `backup`, because all nodes were started from older copies of their data.
+ * The names and times are the only evidence if the files have no epochs.
  */
 function isAcrossRollback(file: Readable, backup: Readable, backups: readonly Readable[]): boolean {
+  if (file.spans.length > 0 && backup.spans.length > 0) return false
   // A file that begins at the backup's last transaction does not cover that millisecond yet.
   if (file.namedMs < backup.namedMs) return file.origin.timeMs < backup.origin.timeMs - 1
   return backups.some(

@@ -3,7 +3,7 @@ import { keyProblem } from '../../../lang/keys.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/value-operations.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import type { BackupEntry, BackupState, Epoch } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES, featuresWhere, newestOf } from '../../../proto/wire/features.ts'
 import { encodeJson } from '../../json/encoder.ts'
 import { formatValue, parseEncoding } from '../../json/value.ts'
@@ -42,11 +42,12 @@ export class LineError extends Error {
 }
 
 export function formatHead(head: BackupHead): string {
-  const { cluster, slot, revision, timeMs, restoredFrom } = head
+  const { cluster, slot, revision, timeMs, restoredFrom, timeAheadMs } = head
   const time = new Date(timeMs).toISOString()
   const { expires: expiry, tokens, tracked: owners, modules } = head
   const format = newestOf(featuresWhere({ expiry, tokens, owners, modules })).entries
-  return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time, restoredFrom })}\n`
+  const lineage = { restoredFrom, epochs: head.epochs?.epochs }
+  return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time, timeAheadMs, ...lineage })}\n`
 }
 
 export function formatEntry({ key, value, version, revision, expiresMs, created, owner }: BackupEntry): string {
@@ -68,7 +69,7 @@ export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)
   if (head?.decree !== 'backup' || typeof head.format !== 'number') return null
   if (head.format < FEATURES.base.entries || head.format > FEATURES.types.entries) return head.format
-  const { cluster, slot, revision, time } = head
+  const { cluster, slot, revision, time, timeAheadMs, epochs } = head
   const timeMs = Date.parse(String(time))
   if (typeof cluster !== 'string' || !isCount(slot) || !isCount(revision) || !isCount(timeMs)) return null
   const { cluster: source, revision: at }: Record<string, unknown> = Object(head.restoredFrom)
@@ -82,7 +83,14 @@ export function parseHead(line: string): BackupHead | number | null {
     tracked: head.format >= FEATURES.owners.entries,
     ...(head.format >= FEATURES.modules.entries && { modules: true }),
     ...(typeof source === 'string' && isCount(at) && { restoredFrom: { cluster: source, revision: at } }),
+    ...(isCount(timeAheadMs) && { timeAheadMs }),
+    ...(Array.isArray(epochs) && epochs.every(isEpoch) && { epochs: { epochs } }),
   }
+}
+
+function isEpoch(value: unknown): value is Epoch {
+  const { id, first }: Record<string, unknown> = Object(value)
+  return typeof id === 'string' && isCount(first)
 }
 
 /** Parses the trailer line. Returns null if the line is not a trailer. */

@@ -4,12 +4,16 @@ import { compareKeys } from '../../../lang/value-operations.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { ChangeSorter, mergeCursors } from '../change-sorter.ts'
-import type { Coverage } from './change-file.ts'
+import type { Origin } from './change-file.ts'
 import { type BackupCheck, type BackupFile, openBackup } from './reader.ts'
 import { Recount } from './recount.ts'
+import { shiftExpiry } from './source.ts'
 
 const PAGE_ENTRIES = 1_000
 const PAGE_BYTES = 2 ** 20
+
+/** A state in the cluster's time, which was `aheadMs` ahead of the clocks. */
+type Reached = Omit<Origin, 'cluster'> & { readonly aheadMs: number }
 
 /** The changes since a full backup. */
 export class Overlay {
@@ -25,7 +29,7 @@ export class Overlay {
   }
 
   /** Opens the full backup as the one that would have been made at `reached`. Closing the result closes the overlay. */
-  async open(path: string, reached: Coverage, onChecked: BackupCheck['onChecked']): Promise<BackupFile> {
+  async open(path: string, reached: Reached, onChecked: BackupCheck['onChecked']): Promise<BackupFile> {
     let [added, hasOwners, isCorrected] = [0, false, false]
     const correct = (counter: KeyChange): void => {
       isCorrected = true
@@ -57,13 +61,14 @@ export class Overlay {
     }
     // The hash identifies the state, so that an interrupted restore resumes only with the same one. A client of 0.6.0
     // sends the state without corrections, in which the entries can have other positions.
-    const identity = `${base.head.cluster} ${reached.revision}${isCorrected ? ' corrected' : ''}`
+    const { revision, timeMs, epoch, aheadMs } = reached
+    const identity = `${epoch ?? base.head.cluster} ${revision}${isCorrected ? ' corrected' : ''}`
     return {
-      recovered: { revision: reached.revision, time: new Date(reached.timeMs) },
-      head: { ...base.head, ...reached, expires: true, tracked: true },
+      recovered: { revision, time: new Date(timeMs) },
+      head: { ...base.head, revision, timeMs: timeMs - aheadMs, timeAheadMs: aheadMs, expires: true, tracked: true },
       trailer: { entries: base.trailer.entries + added, sha256: hash('sha256', identity) },
       mayHaveOwners: base.mayHaveOwners || hasOwners,
-      read: () => this.#read(base),
+      read: () => this.#read(base, aheadMs),
       close: () => base.close().finally(() => this.close()),
     }
   }
@@ -73,21 +78,23 @@ export class Overlay {
     this.#corrections.close()
   }
 
-  async *#read(base: BackupFile): AsyncGenerator<readonly PatchEntry[]> {
+  /** The changes have expiry times in the cluster's time, and the backup has those of the clocks when it was taken. */
+  async *#read(base: BackupFile, aheadMs: number): AsyncGenerator<readonly PatchEntry[]> {
+    const baseShiftMs = (base.head.timeAheadMs ?? 0) - aheadMs
     const next = mergeCursors([this.#changes.cursor(), this.#corrections.cursor()])
     let change = next()
     const page: PatchEntry[] = []
     let bytes = 0
     /** Returns whether the page is full. */
-    const fill = (entry: PatchEntry): boolean => {
+    const fill = (entry: PatchEntry, shiftMs = -aheadMs): boolean => {
       if (entry.value === undefined) return false
       bytes = (page.length === 0 ? 0 : bytes) + entry.value.length
-      return page.push(entry) >= PAGE_ENTRIES || bytes >= PAGE_BYTES
+      return page.push(shiftExpiry(entry, shiftMs)) >= PAGE_ENTRIES || bytes >= PAGE_BYTES
     }
     for await (const entries of base.read()) {
       for (const entry of entries) {
         for (; change && compareKeys(change.key, entry.key) < 0; change = next()) if (fill(change)) yield page.splice(0)
-        if (change?.key !== entry.key && fill(entry)) yield page.splice(0)
+        if (change?.key !== entry.key && fill(entry, baseShiftMs)) yield page.splice(0)
       }
     }
     for (; change; change = next()) if (fill(change)) yield page.splice(0)

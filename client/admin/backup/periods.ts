@@ -9,6 +9,7 @@ import { isInFuture } from './series.ts'
 export interface Period {
   readonly kind: 'exact' | 'approximate' | 'gap'
   readonly cluster: string
+  readonly history: Chain['history']
   readonly from: Coverage
   readonly to: Coverage
 }
@@ -21,7 +22,7 @@ interface Description {
 
 /** Describes what one chain can restore. Passes each batch to `visit`, and stops when `visit` returns false. */
 export async function followChain(
-  { origin, changes, next, unfinished }: Chain,
+  { origin, history, changes, next, unfinished }: Chain,
   visit = async (_batch: ChangeBatch) => true,
 ): Promise<Description> {
   const { cluster } = origin
@@ -32,8 +33,8 @@ export async function followChain(
     if (batch.merged) {
       const to = { revision: batch.revision, timeMs: batch.timeMs }
       periods.push(
-        { kind: 'exact', cluster, from, to: batch.since },
-        { kind: 'approximate', cluster, from: batch.since, to },
+        { kind: 'exact', cluster, history, from, to: batch.since },
+        { kind: 'approximate', cluster, history, from: batch.since, to },
       )
       from = to
     }
@@ -46,28 +47,29 @@ export async function followChain(
   periods.push({
     kind: 'exact',
     cluster,
+    history,
     from,
     to: next?.revision === coverage.revision ? furthest(coverage, next) : coverage,
   })
   return { periods, problems }
 }
 
-/** Describes what a directory can restore, as consecutive periods for each cluster. `visit` receives each chain's batches. */
+/** Describes what a directory can restore, as consecutive periods for each history. `visit` receives each chain's batches. */
 export async function describeDirectory(
   { chains, unusable }: Directory,
-  visit = async (_batch: ChangeBatch, _cluster: string) => {},
+  visit = async (_batch: ChangeBatch, _history: Chain['history']) => {},
 ): Promise<Description> {
   const problems = new Set(unusable.map(({ problem }) => problem))
-  const clusters = new Map<string, readonly Period[]>()
+  const histories = new Map<Chain['history'], readonly Period[]>()
   for (const chain of chains) {
     const found = await followChain(chain, async (batch) => {
-      await visit(batch, chain.origin.cluster)
+      await visit(batch, chain.history)
       return true
     })
     for (const problem of found.problems) problems.add(problem)
-    clusters.set(chain.origin.cluster, found.periods.concat(clusters.get(chain.origin.cluster) ?? []))
+    histories.set(chain.history, found.periods.concat(histories.get(chain.history) ?? []))
   }
-  return { periods: [...clusters.values()].flatMap(joinPeriods), problems: [...problems] }
+  return { periods: [...histories.values()].flatMap(joinPeriods), problems: [...problems] }
 }
 
 function joinPeriods(all: readonly Period[]): readonly Period[] {
@@ -94,7 +96,7 @@ function joinPeriods(all: readonly Period[]): readonly Period[] {
  * overlaps with its successor, and may be more detailed or reach further.
  */
 export function lastChains(chains: readonly Chain[]): readonly Chain[] {
-  const own = chains.filter(({ origin }) => origin.cluster === chains.at(-1)?.origin.cluster).reverse()
+  const own = chains.filter(({ history }) => history === chains.at(-1)?.history).reverse()
   // The backups of an idle cluster have the same revision and share their change files.
   const recorded = own.filter(({ changes }, index) => changes.length > 0 && changes[0] !== own[index - 1]?.changes[0])
   return [...new Set([...own.slice(0, 1), ...recorded.slice(0, 2)])]
@@ -108,7 +110,7 @@ interface End {
   readonly problem: string | undefined
 }
 
-/** Finds the end of the newest cluster's last period, without decoding changes. Undefined if there is no backup. */
+/** Finds the end of the newest history's last period, without decoding changes. Undefined if there is no backup. */
 export async function findEnd({ chains, unusable }: Directory): Promise<End | undefined> {
   let end: End | undefined
   for (const chain of lastChains(chains)) {
@@ -121,10 +123,10 @@ export async function findEnd({ chains, unusable }: Directory): Promise<End | un
   // Without a header, only the name indicates whether a file is recent.
   const isPassed = (ms: number) => ms < coverage.timeMs && chain.changes.some(({ namedMs }) => namedMs >= ms)
   const unread = unusable.find(({ namedMs, number }) => namedMs >= chain.namedMs && (number > 0 || !isPassed(namedMs)))
-  // A cluster keeps its ID if all nodes are started from older copies of their data.
+  // In files without epochs, only the times reveal a rollback of all nodes.
   const rewound = chains.find(
-    ({ origin: { cluster, timeMs }, namedMs }) =>
-      cluster === chain.origin.cluster &&
+    ({ origin: { timeMs }, history, namedMs }) =>
+      history === chain.history &&
       timeMs > coverage.timeMs &&
       namedMs > chain.namedMs &&
       !isInFuture(timeMs, Date.now()),

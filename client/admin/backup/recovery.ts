@@ -6,10 +6,11 @@ import { DecreeError } from '../../errors.ts'
 import { TemporaryFileError } from '../change-sorter.ts'
 import { type ChangeBatch, type Coverage, furthest } from './change-file.ts'
 import { type Chain, type Directory, readDirectory } from './directory.ts'
+import { epochOf } from './histories.ts'
 import { Overlay } from './overlay.ts'
 import { describeDirectory, findEnd, followChain, type Period, periodText, pointText } from './periods.ts'
 import { type BackupCheck, type BackupFile, openBackup } from './reader.ts'
-import { type ClusterEnd, distanceFrom, type Point, selectChains } from './selection.ts'
+import { distanceFrom, type HistoryEnd, type Point, selectChains } from './selection.ts'
 import { parseName } from './series.ts'
 
 /** Selects a state in a directory of backups. */
@@ -21,7 +22,7 @@ export interface RecoveryPoint {
    * Return true to use the earlier state that the warning names. By default, the call fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
-  /** Called if the latest state is that of a restored cluster, and lacks later revisions of the cluster's source. */
+  /** Called if the latest state follows a restore or a rollback, and lacks later revisions of the earlier history. */
   readonly onPassedOver?: ((warning: string) => void) | undefined
 }
 
@@ -47,40 +48,48 @@ export async function openBackupAt(path: string, point: Selection = {}): Promise
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
-/** Opens the latest state. Throws a `DecreeError` that lists the candidates if several clusters could have it. */
+/** Opens the latest state. Throws a `DecreeError` that lists the candidates if several histories could have it. */
 async function recoverLatest(path: string, selection: Selection): Promise<BackupFile> {
   const directory = await readDirectory(path)
-  const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
-  const ends = new Map<string, ClusterEnd & { readonly text: string }>()
-  for (const cluster of clusters.size > 1 ? clusters : []) {
-    const chains = directory.chains.filter(({ origin }) => origin.cluster === cluster)
-    // An unreadable file may belong to any cluster, unless it is named after a readable backup.
+  const histories = new Set(directory.chains.map(({ history }) => history))
+  const ends = new Map<Chain['history'], HistoryEnd & { readonly cluster: string; readonly text: string }>()
+  for (const history of histories.size > 1 ? histories : []) {
+    const chains = directory.chains.filter((chain) => chain.history === history)
+    // An unreadable file may belong to any history, unless it is named after a readable backup.
     const unusable = directory.unusable.filter((file) =>
-      directory.chains.every(({ namedMs, origin }) => namedMs !== file.namedMs || origin.cluster === cluster),
+      directory.chains.every((chain) => chain.namedMs !== file.namedMs || chain.history === history),
     )
     const own = { ...directory, chains, unusable }
     const end = await findEnd(own)
     if (end === undefined) continue
     const { chain, coverage, problem } = end
+    const { cluster } = chain.origin
     const text = `${chain.path} --at ${coverage.revision}  (cluster ${cluster}, until ${new Date(coverage.timeMs).toISOString()}${problem ? `; ${problem}` : ''})`
-    ends.set(cluster, { ...coverage, text, isDamaged: problem !== undefined, isUnused: await isUnused(own) })
+    const timeMs = coverage.timeMs - (chain.timeAheadMs ?? 0)
+    const state = { isDamaged: problem !== undefined, isUnused: await isUnused(own) }
+    ends.set(history, { ...coverage, timeMs, cluster, text, ...state })
   }
-  const found = selectChains(directory.chains, undefined, ends).flatMap(({ chains }) => chains[0]?.origin.cluster ?? [])
-  if (found.length <= 1) {
-    const isSelected = ({ origin }: Chain) => origin.cluster === found[0]
-    const source = directory.chains.findLast((chain) => isSelected(chain) && chain.restoredFrom)?.restoredFrom
-    const end = source && source.cluster !== found[0] && ends.get(source.cluster)
-    if (end && end.revision > source.revision)
+  const found = selectChains(directory.chains, undefined, ends)
+  if (found.length > 1) {
+    const why = `${path} has backups of several clusters or histories, and does not show which is current; specify one of these instead:`
+    throw invalid([why, ...found.map(({ chains: [chain] }) => chain && ends.get(chain.history)?.text)].join('\n'))
+  }
+  const chains = found[0]?.chains ?? []
+  const source = chains.findLast(({ restoredFrom }) => restoredFrom)?.restoredFrom
+  for (const [history, { cluster, revision, text }] of ends) {
+    if (history === chains[0]?.history) continue
+    if (cluster === chains[0]?.origin.cluster)
+      selection.onPassedOver?.(`the cluster was rolled back; to use its abandoned history instead, specify ${text}`)
+    else if (cluster === source?.cluster && revision > source.revision)
       selection.onPassedOver?.(
-        `the selected cluster was restored from revision ${source.revision}, and lacks its source's later changes; to use the source instead, specify ${end.text}`,
+        `the selected cluster was restored from revision ${source.revision}, and lacks its source's later changes; to use the source instead, specify ${text}`,
       )
-    return recover(path, selection, isSelected, directory)
   }
-  const why = `${path} has backups of several clusters, and does not show which is current; specify one of these instead:`
-  throw invalid([why, ...found.map((cluster) => ends.get(cluster)?.text)].join('\n'))
+  // `recover` may read the directory again, and would then find other objects.
+  return recover(path, selection, (chain) => chains.some((each) => each.path === chain.path), directory)
 }
 
-/** See `ClusterEnd`. `own` has the chains of one cluster. */
+/** See `HistoryEnd`. `own` has the chains of one history. */
 async function isUnused(own: Directory): Promise<boolean> {
   if (own.chains.some(({ restoredFrom }) => restoredFrom)) return false
   try {
@@ -128,9 +137,10 @@ export async function recover(
     }
     try {
       const allowed = { ...all, chains: all.chains.filter(isAllowed) }
-      const { chain, changes, reached, period, following } = await selectState(allowed, at, wanted, replay)
+      const { chain, changes, reached, aheadMs, period, following } = await selectState(allowed, at, wanted, replay)
       if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
-      const backup = await changes.open(chain.path, reached, onChecked).catch(DecreeError.from)
+      const state = { ...reached, aheadMs, epoch: epochOf(chain.history.spans, reached.revision) }
+      const backup = await changes.open(chain.path, state, onChecked).catch(DecreeError.from)
       if (backup instanceof DecreeError) {
         if (suspects.has(chain.path) || backup instanceof TemporaryFileError) throw backup
         // The change files can also lead from an earlier backup to the point.
@@ -177,7 +187,7 @@ async function selectState(
   if (state !== undefined && other === undefined) return state
   const why =
     other !== undefined
-      ? `has ${wanted} of several clusters; specify a time, or a backup file and a point`
+      ? `has ${wanted} of several clusters or histories; specify a time, or a backup file and a point`
       : `does not cover ${wanted}`
   const { periods, problems } = await describeDirectory(directory)
   const ranges = periods.filter(({ kind }) => kind === 'exact').map((period) => `available: ${periodText(period)}`)
@@ -190,6 +200,8 @@ interface Replay {
   readonly chain: Chain
   readonly changes: Overlay
   readonly reached: Coverage
+  /** How far the cluster's time was ahead of the clocks at that point. */
+  readonly aheadMs: number
   /** The period that contains the point. */
   readonly period: Period
   /** The first batch that was not applied. In an approximate period, some of its changes may precede the point. */
@@ -214,6 +226,7 @@ async function replayChain(
   { prefix, onReplayed }: Selection,
 ): Promise<Replay | undefined> {
   let reached: Coverage = chain.origin
+  let aheadMs = chain.timeAheadMs ?? 0
   let following: Replay['following']
   let count = 0
   const shareAt = (point: Coverage) => 1 - distanceFrom(at, point) / (distanceFrom(at, chain.origin) || 1)
@@ -229,9 +242,10 @@ async function replayChain(
       onReplayed?.(count, from + ((to - from) * (count - before)) / batch.count)
     }
     reached = furthest(reached, batch)
+    aheadMs = batch.aheadMs
     return true
   })
   const around = periods.filter(({ from, to }) => distanceFrom(at, from) <= 0 && distanceFrom(at, to) >= 0)
   const period = around.find(({ kind }) => kind === 'exact') ?? around.at(-1)
-  return period && { chain, changes, reached, period, following }
+  return period && { chain, changes, reached, aheadMs, period, following }
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { entriesText } from '../words.ts'
 import type { Backup } from './backup.ts'
-import { type Directory, readDirectory } from './directory.ts'
+import { type Chain, type Directory, readDirectory } from './directory.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
 import { countKeysAndClose } from './recovery.ts'
@@ -11,7 +11,7 @@ import { backupName, isInFuture, OPEN, outdatedBackups } from './series.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 
 /** `keys` excludes the hidden entries, whose number changes with every index that is added or removed. */
-type Summary = Pick<Backup, 'cluster'> & { readonly keys: number }
+type Summary = Pick<Backup, 'cluster'> & { readonly keys: number; readonly history?: Chain['history'] | undefined }
 
 /**
  * Checks for signs of data loss between two backups. Returns a phrase that describes the later backup, such as "is from
@@ -19,6 +19,7 @@ type Summary = Pick<Backup, 'cluster'> & { readonly keys: number }
  */
 function describeLoss(earlier: Summary, later: Summary): string | undefined {
   if (later.cluster !== earlier.cluster) return 'is from a different cluster'
+  if (later.history !== earlier.history) return 'is from after a rollback of the cluster'
   return 2 * later.keys < earlier.keys ? 'has fewer than half as many entries' : undefined
 }
 
@@ -86,10 +87,11 @@ export class Retention {
   /** Records a new backup. Returns a warning if the cluster seems to have lost data since the previous backup. */
   async add(ms: number, made: Summary): Promise<string | undefined> {
     this.#summaries.set(ms, made)
-    const previousMs = countedBackups(await readDirectory(this.#directory)).find((each) => each !== ms)
+    const directory = await readDirectory(this.#directory)
+    const previousMs = countedBackups(directory).find((each) => each !== ms)
     if (previousMs === undefined) return undefined
-    const previous = await this.#summaryOf(previousMs)
-    const loss = previous && describeLoss(previous, made)
+    const previous = await this.#summaryOf(directory, previousMs)
+    const loss = previous && describeLoss(previous, (await this.#summaryOf(directory, ms)) ?? made)
     if (previous === undefined || loss === undefined) return undefined
     const name = `${backupName(previousMs)} (${entriesText(previous.keys)})`
     return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
@@ -120,7 +122,7 @@ export class Retention {
     )
     const old = new Set(
       await this.#safeToDelete(
-        times,
+        directory,
         byAge.filter((ms) => !recent.has(ms)),
       ),
     )
@@ -140,7 +142,7 @@ export class Retention {
     let freedBytes = 0
     for (const ms of countedBackups(directory).toReversed()) {
       if (freedBytes >= bytes) break
-      if (needed.has(ms) || (await this.#safeToDelete(countedBackups(directory), [ms])).length === 0) continue
+      if (needed.has(ms) || (await this.#safeToDelete(directory, [ms])).length === 0) continue
       freedBytes += await remove(directory, new Set([ms]))
       directory = { ...directory, chains: directory.chains.filter(({ namedMs }) => namedMs !== ms) }
       deleted.push(join(this.#directory, backupName(ms)))
@@ -149,20 +151,22 @@ export class Retention {
   }
 
   /**
-   * Returns the backups in `outdated` that are safe to delete. `times` lists all backups. Both arguments are sorted
-   * newest first.
+   * Returns the backups in `outdated` that are safe to delete, newest first.
    *
    * We keep the last backup before a suspected data loss, because it contains the lost data. We also keep the next
    * backup as evidence of the loss. Suppose that successive backups have 1,000, 10 and 900 entries. Without the second
    * backup, a later check would see no sharp drop and would delete the first.
    */
-  async #safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
+  async #safeToDelete(directory: Directory, outdated: readonly number[]): Promise<readonly number[]> {
+    const times = countedBackups(directory)
     const due = new Set(outdated)
     const remaining: number[] = []
     const found: number[] = []
     for (const [index, ms] of times.entries()) {
       const mayGo =
-        due.has(ms) && (await this.#isSuperseded(ms, remaining)) && !(await this.#followsLoss(ms, times[index + 1]))
+        due.has(ms) &&
+        (await this.#isSuperseded(directory, ms, remaining)) &&
+        !(await this.#followsLoss(directory, ms, times[index + 1]))
       if (mayGo) found.push(ms)
       else remaining.push(ms)
     }
@@ -171,17 +175,17 @@ export class Retention {
     return found
   }
 
-  async #followsLoss(ms: number, earlierMs: number | undefined): Promise<boolean> {
-    const later = await this.#summaryOf(ms)
-    const earlier = earlierMs === undefined ? undefined : await this.#summaryOf(earlierMs)
+  async #followsLoss(directory: Directory, ms: number, earlierMs: number | undefined): Promise<boolean> {
+    const later = await this.#summaryOf(directory, ms)
+    const earlier = earlierMs === undefined ? undefined : await this.#summaryOf(directory, earlierMs)
     return earlier !== undefined && later !== undefined && describeLoss(earlier, later) !== undefined
   }
 
-  async #isSuperseded(ms: number, laterTimes: readonly number[]): Promise<boolean> {
-    const earlier = await this.#summaryOf(ms)
+  async #isSuperseded(directory: Directory, ms: number, laterTimes: readonly number[]): Promise<boolean> {
+    const earlier = await this.#summaryOf(directory, ms)
     if (earlier === undefined) return false
     for (const laterMs of laterTimes.toReversed()) {
-      const later = await this.#summaryOf(laterMs)
+      const later = await this.#summaryOf(directory, laterMs)
       if (later !== undefined) return describeLoss(earlier, later) === undefined
     }
     return false
@@ -191,7 +195,12 @@ export class Retention {
    * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. We keep an unreadable
    * backup, because the error may be transient. However, an unreadable backup never supersedes an older one.
    */
-  async #summaryOf(ms: number): Promise<Summary | undefined> {
+  async #summaryOf({ chains }: Directory, ms: number): Promise<Summary | undefined> {
+    const counted = await this.#count(ms)
+    return counted && { ...counted, history: chains.find(({ namedMs }) => namedMs === ms)?.history }
+  }
+
+  async #count(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)
     try {
       const backup = await openBackup(join(this.#directory, backupName(ms)))

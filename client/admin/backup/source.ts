@@ -7,7 +7,7 @@ import { onAbort } from '../../session/cancellation.ts'
 import { describeConnectError } from '../../session/connect-errors.ts'
 import { correctMissingRoute } from '../../session/unary.ts'
 import { withCluster } from '../diagnosis.ts'
-import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from '../fetch-status.ts'
+import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus, type ServerStatus } from '../fetch-status.ts'
 import { assessHealth } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
@@ -36,9 +36,7 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
     const revision = response.$case === 'committed' ? response.value.revision : 0
     const found = await fetchClusterStatus(all, { timeoutMs })
     const { leader } = assessHealth(found)
-    const addresses = found.flatMap((server) =>
-      server.reached && server.status.cluster !== '' ? [server.address] : [],
-    )
+    const addresses = membersIn(found).map(({ address }) => address)
     return { addresses: addresses.sort((a, b) => Number(a === leader) - Number(b === leader)), revision }
   })
 }
@@ -49,11 +47,18 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
  */
 export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
   const found = await fetchClusterStatus(access, { timeoutMs })
-  const formed = found.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server] : []))
-  if (formed.length === 0) throw new DecreeError('unreachable', assessHealth(found).summary)
+  const formed = membersIn(found)
   const addresses = formed.sort((a, b) => b.status.complete - a.status.complete).map(({ address }) => address)
   const newest = addresses.filter((_, index) => formed[index]?.status.complete === formed[0]?.status.complete)
   return { addresses, newest, revision: 0 }
+}
+
+/** Returns the servers that have responded, and belong to a cluster. Throws a DecreeError if there are none. */
+function membersIn(found: readonly ServerStatus[]) {
+  const members = found.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server] : []))
+  if (members.length > 0) return members
+  const reasons = found.flatMap((server) => (server.reached ? [] : `${server.address}: ${server.why}`))
+  throw new DecreeError('unreachable', [assessHealth(found).summary, ...reasons].join('; '))
 }
 
 /**
@@ -84,8 +89,7 @@ async function* receiveFrom(
       clearTimeout(timer)
       // While the node verifies its entries, it sends empty chunks to show that it is still working.
       const { state, damage, entries } = chunk as BackupPiece
-      if (!request.verifyFirst || state || damage || entries.length > 0)
-        yield shiftChunkTimes(chunk as BackupPiece, -aheadMs)
+      if (!request.verifyFirst || state || damage || entries.length > 0) yield toRealTime(chunk as BackupPiece, aheadMs)
       timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
     }
   } catch (error) {
@@ -167,19 +171,19 @@ export function isUnreachable(error: unknown): error is DecreeError {
   return error instanceof DecreeError && error.code === 'unreachable'
 }
 
-/** Adds `ms` to the timestamps in a backup chunk. */
-export function shiftChunkTimes(chunk: BackupPiece, ms: number): BackupPiece {
-  if (ms === 0) return chunk
+/** Converts the timestamps in a chunk from a cluster whose time is `aheadMs` ahead of the clocks. */
+export function toRealTime(chunk: BackupPiece, aheadMs: number): BackupPiece {
+  if (aheadMs === 0) return chunk
   const { state, entries } = chunk
   return {
     ...chunk,
-    state: state && { ...state, timeMs: Math.max(0, state.timeMs + ms) },
-    entries: entries.map((entry) => shiftExpiry(entry, ms)),
+    state: state && { ...state, timeMs: Math.max(0, state.timeMs - aheadMs), timeAheadMs: aheadMs },
+    entries: entries.map((entry) => shiftExpiry(entry, -aheadMs)),
   }
 }
 
 /** Returns the entry with its expiry shifted by `ms`. */
 export function shiftExpiry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  if (lifecycleOf(entry) !== 'expiring') return entry
+  if (ms === 0 || lifecycleOf(entry) !== 'expiring') return entry
   return { ...entry, expiresMs: Math.max(BEING_DELETED_EXPIRY + 1, entry.expiresMs + ms) }
 }

@@ -3,7 +3,7 @@ import { basename } from 'node:path'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import type { ChangeBatch, Coverage } from '../../admin/backup/change-file.ts'
-import { type Directory, readDirectory } from '../../admin/backup/directory.ts'
+import { type Chain, type Directory, readDirectory } from '../../admin/backup/directory.ts'
 import { describeDirectory, findEnd, periodText, pointText } from '../../admin/backup/periods.ts'
 import { distanceFrom } from '../../admin/backup/selection.ts'
 import { ChangeSorter } from '../../admin/change-sorter.ts'
@@ -52,26 +52,36 @@ async function printBackups(path: string, { verify, json }: ListOptions, { stdou
   const directory = await readBackups(path, verify)
   const [{ periods, ...found }, end] = [await describeDirectory(directory), await findEnd(directory)]
   const problems = [...new Set(found.problems.concat(end?.problem ?? []))]
+  const histories = [...new Set(periods.map(({ history }) => history))]
   if (json) {
     const pointOf = ({ revision, timeMs }: Coverage) => ({ revision, time: new Date(timeMs) })
     const fields = {
       status: problems.length === 0 ? 'done' : 'damaged',
-      backups: directory.chains.map(({ path: file, origin }) => ({
+      backups: directory.chains.map(({ path: file, origin, history }) => ({
         file,
         cluster: origin.cluster,
+        history: histories.indexOf(history) + 1,
         ...pointOf(origin),
       })),
-      periods: periods.map((period) => ({ ...period, from: pointOf(period.from), to: pointOf(period.to) })),
+      periods: periods.map((period) => ({
+        ...period,
+        history: histories.indexOf(period.history) + 1,
+        from: pointOf(period.from),
+        to: pointOf(period.to),
+      })),
       problems,
     }
     stdout.write(`${JSON.stringify(fields)}\n`)
   } else {
     const print = (label: string, text: string) => stdout.write(`${label.padEnd(13)}${text}\n`)
-    for (const cluster of new Set(periods.map((period) => period.cluster))) {
-      print('cluster', cluster)
-      for (const { path: file, origin } of directory.chains)
-        if (origin.cluster === cluster) print('backup', `${pointText(origin)} in ${basename(file)}`)
-      for (const period of periods) if (period.cluster === cluster) print(period.kind, periodText(period))
+    const listed = new Set<string>()
+    for (const history of histories) {
+      const chains = directory.chains.filter((chain) => chain.history === history)
+      const cluster = chains[0]?.origin.cluster ?? ''
+      print('cluster', listed.has(cluster) ? `${cluster}, after a rollback` : cluster)
+      listed.add(cluster)
+      for (const { path: file, origin } of chains) print('backup', `${pointText(origin)} in ${basename(file)}`)
+      for (const period of periods) if (period.history === history) print(period.kind, periodText(period))
     }
     for (const problem of problems) stderr.write(`error: ${problem}\n`)
     if (verify && problems.length === 0) stdout.write('no file is damaged\n')
@@ -84,11 +94,11 @@ async function printChanges(key: string, given: ChangesOptions, { stdout, stderr
   const matches = (change: KeyChange) =>
     prefix ? change.key.startsWith(key) && !change.key.startsWith('\0') : change.key === key
   const warnings: string[] = []
-  /** The last revision read for each cluster. The chains of consecutive backups overlap. */
-  const read = new Map<string, number>()
-  const { periods, problems } = await describeDirectory(await readBackups(from), async (batch, cluster) => {
-    const known = read.get(cluster) ?? 0
-    read.set(cluster, Math.max(known, batch.revision))
+  /** The last revision read for each history. The chains of consecutive backups overlap. */
+  const read = new Map<Chain['history'], number>()
+  const { periods, problems } = await describeDirectory(await readBackups(from), async (batch, history) => {
+    const known = read.get(history) ?? 0
+    read.set(history, Math.max(known, batch.revision))
     if (distanceFrom(since, batch) < 0) return
     let isListed = false
     for await (const change of latestChanges(batch, matches)) {
@@ -106,8 +116,10 @@ async function printChanges(key: string, given: ChangesOptions, { stdout, stderr
     if (period.kind === 'gap' && distanceFrom(since, period.to) >= 0)
       warnings.push(`no changes were recorded from ${periodText(period)}`)
     if (next === undefined) stderr.write(`recorded until ${pointText(period.to)}\n`)
-    else if (next.cluster !== period.cluster && distanceFrom(since, next.from) >= 0)
-      warnings.push(`the cluster was replaced in the gap from ${periodText({ from: period.to, to: next.from })}`)
+    else if (next.history !== period.history && distanceFrom(since, next.from) >= 0)
+      warnings.push(
+        `the cluster was ${next.cluster === period.cluster ? 'rolled back' : 'replaced'} in the gap from ${periodText({ from: period.to, to: next.from })}`,
+      )
   }
   for (const warning of warnings) stderr.write(`warning: ${warning}\n`)
   if (problems.length > 0) throw invalid(problems.join('\n'))

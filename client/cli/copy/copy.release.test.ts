@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
-import { shiftChunkTimes } from '../../admin/backup/source.ts'
+import { toRealTime } from '../../admin/backup/source.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { encodeValue } from '../../value.ts'
@@ -117,7 +117,7 @@ describe('client copy', () => {
         timeAheadMs: async () => aheadMs,
         async *read() {
           aheadMs -= 500
-          for await (const chunk of store.read()) yield shiftChunkTimes(chunk, -aheadMs)
+          for await (const chunk of store.read()) yield toRealTime(chunk, aheadMs)
         },
       }
       return copy(stores.source, stores.target, NO_PROGRESS)

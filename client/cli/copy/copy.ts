@@ -147,7 +147,8 @@ export async function copyEntries(
   const { state, chunks } = await openSnapshot(from)
   const read = () => entriesIn(chunks)
   // Fingerprint the snapshot, so that an interrupted copy can resume only if the source is unchanged.
-  const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
+  const lineage = state.epochs?.epochs.at(-1)?.id ?? state.cluster
+  const hash = createHash('sha256').update(JSON.stringify([lineage, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
