@@ -1,10 +1,11 @@
 import { ClientFrameTag, ClientHelloTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { KnownRestore } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { type Caller, managingLeases } from '../access/index.ts'
 import { sessionName } from '../codec/session-name.ts'
 import { claimedSession, type Request } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { protocolViolation, readBody, readSoleField, timeoutMs, type WireKind } from './requests.ts'
+import { protocolViolation, readBody, timeoutMs, type WireKind } from './requests.ts'
 
 const KINDS = new Map<number, WireKind>(
   (['program', 'open', 'outcome', 'rows', 'idempotent'] as const).map((kind) => [RequestTag[kind], kind]),
@@ -29,7 +30,9 @@ export class FrameReader {
    * The protocol version from the frame's `hello` field, or null if there is none. The first frame of a stream must
    * have a `hello`.
    */
-  readonly protocolVersion: number | null = null
+  protocolVersion: number | null = null
+  /** The hello's `known_restore`, still encoded. */
+  #knownRestore: Uint8Array | undefined
   /** True if the client cannot reach the leader and wants this node to forward the requests. */
   readonly passOn: boolean = false
   /** The id that the client received when it opened its session, or 0 if the frame has no session. */
@@ -69,13 +72,29 @@ export class FrameReader {
       } else if (tag === ClientFrameTag.session) this.#session = reader.count()
       else if (tag === ClientFrameTag.acked) this.#acked = reader.count()
       else if (tag === ClientFrameTag.passOn) this.passOn = reader.uint32() !== 0
-      else if (tag === ClientFrameTag.hello)
-        this.protocolVersion = readSoleField(reader, reader.partEnd(end), ClientHelloTag.protocolVersion, () =>
-          reader.uint32(),
-        )
+      else if (tag === ClientFrameTag.hello) this.#readHello(reader.partEnd(end))
       else reader.skipUnknownField(tag, end)
     }
     reader.expectEnd(end)
+  }
+
+  #readHello(end: number): void {
+    const reader = this.#reader
+    this.protocolVersion = 0
+    reader.message(end, (tag) => {
+      if (tag === ClientHelloTag.protocolVersion) this.protocolVersion = reader.uint32()
+      else if (tag === ClientHelloTag.knownRestore) this.#knownRestore = reader.bytes()
+      else return false
+      return true
+    })
+  }
+
+  /** Decodes the hello's `known_restore`, if there is one. Throws an Error if it is malformed or too large. */
+  knownRestore(): KnownRestore | undefined {
+    const bytes = this.#knownRestore
+    if (bytes === undefined) return undefined
+    if (bytes.length <= LIMITS.knownRestoreBytesMax) return KnownRestore.decode(bytes)
+    throw new Error(`its known_restore has more than ${LIMITS.knownRestoreBytesMax} bytes`)
   }
 
   /** Encoded size of the next request; null if there are no more. */

@@ -1,4 +1,5 @@
 import type { LoadStatus, RecentEvents } from '../../proto/gen/decree/v1/store.ts'
+import type { ClusterIdentity } from '../../proto/wire/replaced.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import type { Request, Respond } from '../exec/requests.ts'
 import type { History } from '../history/index.ts'
@@ -24,8 +25,8 @@ export interface RequestForwarder {
   forward(request: Request, respond: Respond): void
 }
 
-/** The interface through which the API services access the node. */
-export interface ApiHandler {
+/** The interface through which the API services access the node. Its `ClusterIdentity` is read for every frame. */
+export interface ApiHandler extends ClusterIdentity {
   /**
    * Submits a request for execution. Calls `respond` exactly once, possibly before `submit` returns.
    *

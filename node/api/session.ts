@@ -1,9 +1,10 @@
 import { randomInt } from 'node:crypto'
 import { Metadata, status } from '@grpc/grpc-js'
-import { ServerFrame } from '../../proto/gen/decree/v1/store.ts'
+import { type KnownRestore, ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { encodeMembers, HEADERS } from '../../proto/wire/headers.ts'
+import { type ClusterIdentity, isReplaced } from '../../proto/wire/replaced.ts'
 import { type Caller, callerOf } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { sessionName } from '../codec/session-name.ts'
@@ -61,6 +62,9 @@ export class SessionStream implements ResponseStreamOwner {
   /** Whether reading is suspended until the client has read enough responses. */
   #waitsForClient = false
   #greeted = false
+  /** From the hello. Undefined if the client does not understand `ServerFrame.cluster`. */
+  #knownRestore: KnownRestore | undefined
+  #announced: ClusterIdentity = {}
 
   constructor(call: StreamCall, handler: ApiHandler, intake: Intake, onEnded: () => void) {
     this.#call = call
@@ -86,10 +90,30 @@ export class SessionStream implements ResponseStreamOwner {
    * replaced.
    */
   sendMembers(): void {
-    const { membership = null } = this.#handler
-    if (!this.#greeted || this.#responses.isOver || membership === null) return
-    const members = { version: membership.version, addresses: [...membership.addresses] }
-    this.#call.write(asBuffer(encoded(ServerFrame, { responses: [], members })), () => undefined)
+    if (this.#greeted && !this.#responses.isOver && this.#handler.membership) this.#announce()
+  }
+
+  /** Sends the members and the cluster's identity, or closes the stream if the cluster has been replaced. */
+  #announce(): void {
+    if (this.#rejectIfReplaced()) return
+    const { membership = null, cluster, latestRestore } = this.#handler
+    if (this.#knownRestore !== undefined) this.#announced = { cluster, latestRestore }
+    const members = membership ? { version: membership.version, addresses: [...membership.addresses] } : undefined
+    this.#call.write(asBuffer(encoded(ServerFrame, { responses: [], members, ...this.#announced })), () => undefined)
+  }
+
+  announceIfChanged(): void {
+    if (this.#knownRestore === undefined) return
+    const { cluster, latestRestore } = this.#handler
+    const known = this.#announced
+    if (cluster !== known.cluster || latestRestore?.revision !== known.latestRestore?.revision) this.#announce()
+  }
+
+  /** Requests arrive with the hello, and may carry a session that this cluster knows, so only the node can stop them. */
+  #rejectIfReplaced(): boolean {
+    if (this.#knownRestore === undefined || !isReplaced(this.#handler, this.#knownRestore)) return false
+    this.#responses.reject(status.ABORTED, 'this node belongs to a cluster that a restore has replaced.')
+    return true
   }
 
   drained(): void {
@@ -112,10 +136,13 @@ export class SessionStream implements ResponseStreamOwner {
     let frame: FrameReader
     try {
       frame = new FrameReader(bytes, this.#placeholderSession, this.#caller, this.#handler.nowMs())
+      if (!this.#greeted) this.#knownRestore = frame.knownRestore()
     } catch (error) {
       return this.#responses.reject(status.INVALID_ARGUMENT, describeDecodeError(error))
     }
     if (!this.#greeted && !this.#greet(frame)) return
+    this.announceIfChanged()
+    if (this.#responses.isOver) return
     this.#frames.push(frame)
     if (this.#frames.length > 1) return
     this.#intake.tryNow((units) => this.#read(units, false))
@@ -174,6 +201,7 @@ export class SessionStream implements ResponseStreamOwner {
       this.#responses.reject(status.FAILED_PRECONDITION, `${spoken}, not ${protocolVersion}.`)
       return false
     }
+    if (this.#rejectIfReplaced()) return false
     this.#greeted = true
     // Send the headers without waiting for the first response, so that the client knows early that its stream was
     // accepted.

@@ -7,6 +7,9 @@ import type { StreamCall } from './response-stream.ts'
 import { SessionStream } from './session.ts'
 import { WatchCalls } from './watch.ts'
 
+/** How often idle streams are checked for a restore that their clients do not know of. */
+const ANNOUNCE_MS = 1_000
+
 /** Tracks the request streams and watch streams that clients have open on a node. */
 export type Streams = ReturnType<typeof serveStreams>
 
@@ -20,10 +23,15 @@ function forwardingRunner(handler: ApiHandler): LiveRunner {
  */
 export function serveStreams(handler: ApiHandler, intake = new Intake(), runner = forwardingRunner(handler)) {
   const sessions = new Set<SessionStream>()
-  const watches = new WatchCalls(handler.watches ?? null, runner, handler.gatekeeper ?? null)
+  const watches = new WatchCalls(handler.watches ?? null, runner, handler.gatekeeper ?? null, handler)
   handler.onMembership?.(() => {
     for (const session of sessions) session.sendMembers()
   })
+  let timer: NodeJS.Timeout | undefined
+  const announce = (): void => {
+    for (const session of sessions) session.announceIfChanged()
+    timer = sessions.size > 0 ? setTimeout(announce, ANNOUNCE_MS).unref() : undefined
+  }
   return {
     accept: (method: ThreadCall['method'], call: StreamCall): void => {
       if (method === 'watch') return watches.accept(call)
@@ -33,6 +41,7 @@ export function serveStreams(handler: ApiHandler, intake = new Intake(), runner 
       }
       const session = new SessionStream(call, handler, intake, () => sessions.delete(session))
       sessions.add(session)
+      if (timer === undefined) announce()
     },
     /** Rejects new streams, and closes open ones once their requests are answered. Idempotent. */
     close: (): void => {

@@ -7,6 +7,7 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
+import type { ClusterIdentity } from '../../proto/wire/replaced.ts'
 import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
@@ -30,12 +31,19 @@ export class WatchCalls {
   readonly #watches: WatchService | null
   readonly #runner: LiveRunner
   readonly #gatekeeper: Gatekeeper | null
+  readonly #identity: ClusterIdentity
   readonly #streams = new Set<ServedCall>()
   readonly #work = new SlicedWork()
   #isClosed = false
 
   /** `watches` is null if the host does not support watches. `gatekeeper` is null if access is unrestricted. */
-  constructor(watches: WatchService | null, runner: LiveRunner, gatekeeper: Gatekeeper | null = null) {
+  constructor(
+    watches: WatchService | null,
+    runner: LiveRunner,
+    gatekeeper: Gatekeeper | null = null,
+    identity: ClusterIdentity = {},
+  ) {
+    this.#identity = identity
     this.#runner = runner
     this.#watches = watches
     this.#gatekeeper = gatekeeper
@@ -49,7 +57,7 @@ export class WatchCalls {
     if (this.#isClosed) return reject(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
     /** What the client knows about the cluster. */
-    let sent: Pick<WatchService, 'cluster' | 'epochs'> = {}
+    let sent: Pick<WatchService, 'epochs'> & ClusterIdentity = {}
     let guard = this.#authenticate(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
@@ -58,10 +66,12 @@ export class WatchCalls {
         guard = this.#authenticate(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster, epochs } = watches
-        if (cluster === sent.cluster && epochs === sent.epochs) return call.write(asBuffer(response), written)
-        sent = { cluster, epochs }
+        const { latestRestore } = this.#identity
+        const isKnown = cluster === sent.cluster && latestRestore?.revision === sent.latestRestore?.revision
+        if (isKnown && epochs === sent.epochs) return call.write(asBuffer(response), written)
+        sent = { cluster, epochs, latestRestore }
         // There is no need to re-encode the response, because protobuf allows fields to be appended to a message.
-        const news = { batches: [], revision: 0, cluster, epochs: epochs && { epochs: [...epochs] } }
+        const news = { batches: [], revision: 0, cluster, latestRestore, epochs: epochs && { epochs: [...epochs] } }
         return call.write(Buffer.concat([response, encoded(WatchResponse, news)]), written)
       },
       reject: (why) => {

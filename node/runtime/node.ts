@@ -11,7 +11,7 @@ import {
   type ProcessStatus,
   type RequestForwarder,
 } from '../api/index.ts'
-import { readRestore } from '../codec/lineage.ts'
+import { type CompleteRestore, readRestore } from '../codec/lineage.ts'
 import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
@@ -207,6 +207,14 @@ export class Node implements ApiHandler {
     const { config } = this.engine
     if (config === null) return null
     return { version: config.version, addresses: config.members.map(({ address }) => address) }
+  }
+
+  get cluster(): string | undefined {
+    return this.engine.config?.cluster
+  }
+
+  get latestRestore(): CompleteRestore | undefined {
+    return this.engine.lineage.restore
   }
 
   onMembership(changed: () => void): void {

@@ -67,6 +67,8 @@ export const LIMITS = {
    * each request that it has not decoded yet.
    */
   clientFrameRequestsMax: 100_000,
+  /** The size of `ClientHello.known_restore`, which the node keeps for as long as the stream is open. */
+  knownRestoreBytesMax: 4 * KiB,
   /**
    * How many bytes of a client's frame are decoded on arrival. Requests that do not fit wait for a later turn of the
    * event loop.

@@ -1,6 +1,7 @@
 import { type ClientDuplexStream, credentials, Server } from '@grpc/grpc-js'
 import {
   type ClientFrame,
+  type CompleteRestore,
   type ServerFrame,
   StoreClient,
   type Request as WireRequest,
@@ -98,6 +99,8 @@ export const COMMITTED: Response = {
 export class FakeHandler implements ApiHandler {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
   stopping = false
+  cluster: string | undefined
+  latestRestore: CompleteRestore | undefined
   membership: Membership | null = null
   /** Notifies the server of a membership change. Tests must call this after setting `membership`. */
   changed: () => void = () => {}
