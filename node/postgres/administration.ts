@@ -1,6 +1,7 @@
 import { markedSyntax } from '../../proto/wire/entries-format.ts'
 import { MODULE_LIMITS, type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
+import { type CompleteRestore, latestCompleteRestore } from '../codec/lineage.ts'
 import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
 import {
   changeTokens,
@@ -23,6 +24,7 @@ import type { Task } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { memberBelow } from './fetched-view.ts'
 import { entryOf, toBytes, toName } from './rows.ts'
+import { decodeSessionRow } from './session-rows.ts'
 
 /** The timeout for a token change, a module change or a restore step, in ms. */
 const TASK_TIMEOUT_MS = 5_000
@@ -32,6 +34,11 @@ export async function readTokens(connection: Connection): Promise<Tokens | null>
   const [row] = await connection.run(connection.statements.entries, [[toBytes(ACCESS_KEY)]])
   const value = row === undefined ? null : entryOf(row).value
   return value === null ? null : Tokens.decode(value)
+}
+
+/** Reads the store's latest complete restore. */
+export async function readLatestRestore({ run, statements }: Connection): Promise<CompleteRestore | undefined> {
+  return latestCompleteRestore((await run(statements.sources)).map(decodeSessionRow))
 }
 
 /** Returns a function that reports the deployed modules to `warm`, and fetches those that it needs next. */

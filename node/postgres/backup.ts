@@ -3,12 +3,11 @@ import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy } from '../../proto/wire/encode.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
-import { latestCompleteRestore } from '../codec/lineage.ts'
 import { prefixUpperBound } from '../shared/sorted-keys.ts'
+import { readLatestRestore } from './administration.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
-import { decodeSessionRow } from './session-rows.ts'
 
 /** Maximum rows per `BackupPiece`. */
 const ROWS_MAX = 1_000
@@ -34,7 +33,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
     const [meta] = await connection.run(statements.meta)
     const state = {
       cluster: connector.store,
-      restoredFrom: latestCompleteRestore((await connection.run(statements.sources)).map(decodeSessionRow))?.source,
+      restoredFrom: (await readLatestRestore(connection))?.source,
       slot: PLACEHOLDER_SLOT,
       revision: Number(found?.revision),
       timeMs: Number(found?.ms),

@@ -27,6 +27,7 @@ import {
   restoreResponse,
   tokensResponse,
 } from '../api/index.ts'
+import type { CompleteRestore } from '../codec/lineage.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import {
   type AuditedWrite,
@@ -54,7 +55,7 @@ import {
 import { Parser } from '../parser/index.ts'
 import { memoryOf } from '../runtime/process-memory.ts'
 import { VERSION } from '../shared/version.ts'
-import { modulesTask, readTokens, restoreTask, tokensTask } from './administration.ts'
+import { modulesTask, readLatestRestore, readTokens, restoreTask, tokensTask } from './administration.ts'
 import { readBackup } from './backup.ts'
 import type { BatchResult } from './batch.ts'
 import { Connector, type ConnectorOptions } from './connector.ts'
@@ -92,6 +93,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
   /** A random id that identifies this engine in its status. */
   readonly id = decodeNodeId(randomBytes(8).toString('hex'))
+  /** The store's latest restore as last read from the database. */
+  latestRestore: CompleteRestore | undefined
   readonly #options: EngineOptions
   readonly #connector: Connector
   readonly #capacity: QueueCapacity
@@ -120,7 +123,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     // Sample the database's transaction status twice. To start a watch at a write's revision, we need two samples that
     // predate the write (see `Horizons.knownAt`).
     for (let count = 0; count < 2; count += 1) await connection.ordering.sampleHorizon()
-    return new PostgresEngine(options, connector, connection, await readTokens(connection))
+    const restore = await readLatestRestore(connection)
+    const engine = new PostgresEngine(options, connector, connection, await readTokens(connection))
+    engine.latestRestore = restore
+    return engine
   }
 
   private constructor(
@@ -166,14 +172,19 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#writes = openLane(host, true, connection, options.batchMax)
     this.#reads = openLane(host, false, null, options.batchMax)
     this.watches = postgresWatches(connector)
-    this.#sweeper = sweeper(connector, this.#writes, this.#warm, (tokens) => {
+    this.#sweeper = sweeper(connector, this.#writes, this.#warm, (tokens, restore) => {
       this.#tokens = tokens
+      this.latestRestore = restore
     })
     this.#timer = setInterval(() => this.#tick(), TICK_MS)
   }
 
   get stopping(): boolean {
     return this.#isStopping
+  }
+
+  get cluster(): string {
+    return this.#connector.store
   }
 
   get isCold(): boolean {

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import type { Tokens } from '../access/index.ts'
+import type { CompleteRestore } from '../codec/lineage.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, idleTimeoutMs, type WarmPrograms } from '../exec/shared.ts'
-import { moduleReader, readTokens } from './administration.ts'
+import { moduleReader, readLatestRestore, readTokens } from './administration.ts'
 import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import type { Lane } from './lane.ts'
@@ -41,14 +42,14 @@ export type Sweeper = ReturnType<typeof sweeper>
 
 /**
  * Creates a `Sweeper`. It deletes expired keys by queuing a task on `writes`. Each sweep also reloads the access
- * tokens and passes them to `onTokens`, because another server may have changed them. It does the same for the
- * modules and `warm`.
+ * tokens and the latest restore, and passes them to `onReloaded`, because another server may have changed them. It
+ * does the same for the modules and `warm`.
  */
 export function sweeper(
   connector: Connector,
   writes: Lane,
   warm: WarmPrograms,
-  onTokens: (tokens: Tokens | null) => void,
+  onReloaded: (tokens: Tokens | null, restore: CompleteRestore | undefined) => void,
 ) {
   const lazy = lazyConnection(connector, false)
   const readModules = moduleReader(warm)
@@ -69,7 +70,9 @@ export function sweeper(
     const connection = await lazy.get()
     if (isClosed) return lazy.drop()
     const timeMs = await connection.ordering.sampleHorizon()
-    onTokens(await readTokens(connection))
+    // Read the tokens last, so that they cannot overwrite newer ones that a batch has reported in between.
+    const restore = await readLatestRestore(connection)
+    onReloaded(await readTokens(connection), restore)
     await readModules(connection)
     if (performance.now() >= nextClaimMs) await deleteDueRows(connection, timeMs)
     if (performance.now() >= nextSessionsMs) await dropSessions(connection, timeMs)
