@@ -11,6 +11,7 @@ import type { Dial } from './session/channel.ts'
 import type { CallTimeoutOption } from './session/connection.ts'
 import { Deadline } from './session/deadline.ts'
 import { dialGrpc } from './session/grpc.ts'
+import { KnownClusters } from './session/known-clusters.ts'
 import { RenewableSession } from './session/renewable-session.ts'
 import { createServerListener, type ServerEvent, type ServerListener } from './session/server-listener.ts'
 import { Session } from './session/session.ts'
@@ -58,7 +59,8 @@ export async function connect(...args: readonly ConnectArgument<ConnectOptions>[
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
   validateCallOptions(options, ARGUMENT_NAME)
   const listener = createServerListener(options)
-  const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, listener)
+  const clusters = new KnownClusters()
+  const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, listener, clusters)
   const ask = (waiting: CallOptions) => new Deadline(waiting).wait(() => tokenFrom(source))
   let token = await withCallerStack(ask(options))
   const session = await join({ ...options, token })
@@ -87,6 +89,7 @@ const ARGUMENT_NAME = 'the argument of connect'
  * - `dial` replaces the default transport.
  * - `willWrite` opens the write session immediately instead of at the first write.
  * - `serverListener` is notified when a server is found or lost.
+ * - `clusters` lets several sessions share their knowledge of replaced clusters.
  */
 export async function connectSession(
   options: ConnectOptions | ConnectOptions['servers'],
@@ -94,6 +97,7 @@ export async function connectSession(
   dial?: Dial,
   willWrite?: boolean,
   serverListener?: ServerListener,
+  clusters?: KnownClusters,
 ): Promise<Session> {
   const given = withServers<ConnectOptions>([options], ARGUMENT_NAME)
   validateCallOptions(given, ARGUMENT_NAME)
@@ -115,6 +119,7 @@ export async function connectSession(
     transport,
     willWrite,
     serverListener ?? createServerListener(given),
+    clusters,
   )
   const explainTimeout = (error: DecreeError) => {
     if (error.code !== 'timeout') return error

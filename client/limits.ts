@@ -26,6 +26,8 @@ export const LIMITS = {
    * this size is sent alone.
    */
   inFlightBytesMax: 16 * MiB,
+  /** How many ids of replaced clusters a connection remembers. They must fit into the node's `knownRestoreBytesMax`. */
+  replacedClustersMax: 16,
   /** Default call timeout. */
   timeoutMs: 5_000,
   /**

@@ -10,6 +10,7 @@ import { WireReader } from '../../proto/wire/reader.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Channel, Dial, Ending, FrameStream, FrameStreamEvents, Greeting } from './channel.ts'
 import { describeConnectError } from './connect-errors.ts'
+import { replacedEnding } from './known-clusters.ts'
 import { LatencyReporter } from './latency-reporter.ts'
 import { Link } from './link.ts'
 
@@ -139,6 +140,8 @@ export function statusToEnding(address: string, cause: Status | undefined, isTak
       const error = new DecreeError('not_allowed', `${address}: ${details}`, { subject, cause })
       return { error, fatal: true, arrived: isTaken }
     }
+    case status.ABORTED:
+      return replacedEnding(address, isTaken)
     default: {
       const why = details === '' ? 'closed the stream' : `cannot be reached: ${describeConnectError(details)}`
       const error = new DecreeError('unreachable', `${address} ${why}`, { cause })

@@ -85,6 +85,16 @@ describe('the known servers', () => {
     expect(known()).toBe('proxy b c')
   })
 
+  it('follow a restored cluster, whose membership versions start again, and keep the configured addresses', () => {
+    const { routes, known, learn } = routesTo('a', 'b')
+    learn('a', 7, 'a b c')
+    routes.clusters.admit({ cluster: 'new', latestRestore: { revision: 9, source: undefined } })
+    learn('a', 2, 'a d')
+    expect(known()).toBe('a b d')
+    learn('a', 1, 'a')
+    expect(known()).toBe('a b d')
+  })
+
   it('are limited to the configured ones if a non-member forwards the requests', () => {
     const { known, learn, at } = routesTo('proxy')
     at('proxy').forwardsRequests = true
@@ -113,7 +123,8 @@ describe('an idle client', () => {
     expect(open()).toBe('')
     vi.advanceTimersByTime(1_000)
     expect(open()).toBe('b')
-    expect(frames.at(-1)).toEqual({ hello: { protocolVersion: 1 }, session: 0, acked: 1, requests: [] })
+    const hello = { protocolVersion: 1, knownRestore: { revision: 0, cluster: '', replaced: [] } }
+    expect(frames.at(-1)).toEqual({ hello, session: 0, acked: 1, requests: [] })
     end('b')
     routes.close()
     vi.advanceTimersByTime(10_000)

@@ -1,6 +1,7 @@
 import type { Membership } from '../../proto/gen/decree/v1/store.ts'
 import { LIMITS } from '../limits.ts'
 import type { Dial } from './channel.ts'
+import { KnownClusters } from './known-clusters.ts'
 import { Stream, type StreamOwner } from './stream.ts'
 
 /**
@@ -21,21 +22,34 @@ export class Routes {
    * redirects the client to it. The flag is cleared at any sign that the leader has changed.
    */
   isLeaderKnown = false
+  /** The sessions of one connection share this object. */
+  readonly clusters: KnownClusters
   readonly #streamTo: (address: string) => Stream
   readonly #configured: ReadonlySet<string>
   /** The latest list of members. */
   #members: Membership = { version: 0, addresses: [] }
+  /** Whether `#members` may come from a replaced cluster, whose versions mean nothing in the restored one. */
+  #areMembersStale = false
   /** Every address that has ever appeared in a member list. */
   readonly #listed = new Set<string>()
   #timer: NodeJS.Timeout | undefined
 
-  constructor(addresses: readonly string[], dial: Dial, owner: StreamOwner) {
-    this.#streamTo = (address) => new Stream(address, dial(address), owner)
+  constructor(addresses: readonly string[], dial: Dial, owner: StreamOwner, clusters = new KnownClusters()) {
+    this.clusters = clusters
+    this.#streamTo = (address) => new Stream(address, dial(address), owner, clusters)
     this.#configured = new Set(addresses)
     this.all = addresses.map(this.#streamTo)
     const [first] = this.all
     if (first === undefined) throw new Error('no server was specified')
     this.leader = first
+    clusters.listeners.add(this.#onRestore)
+  }
+
+  readonly #onRestore = (): void => {
+    this.#areMembersStale = true
+    // A configured address is not a former member of the restored cluster, and may serve the next one.
+    this.#listed.clear()
+    for (const stream of [...this.all]) stream.onRestore()
   }
 
   /**
@@ -85,7 +99,8 @@ export class Routes {
     // Ignore a member list from a gateway, that is, a non-member that forwards requests. A client that uses a gateway
     // may be unable to reach the members directly.
     const isOutside = forwardsRequests && !addresses.includes(address) && !this.#listed.has(address)
-    if (version <= this.#members.version || addresses.length === 0 || isOutside) return
+    if ((version <= this.#members.version && !this.#areMembersStale) || addresses.length === 0 || isOutside) return
+    this.#areMembersStale = false
     this.#members = members
     for (const each of addresses) {
       this.#listed.add(each)
@@ -143,6 +158,7 @@ export class Routes {
 
   close(): void {
     clearTimeout(this.#timer)
+    this.clusters.listeners.delete(this.#onRestore)
     for (const stream of this.all) stream.close()
   }
 }

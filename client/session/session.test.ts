@@ -135,7 +135,12 @@ describe('frames', () => {
         numbers: requests.map(({ number }) => number),
       })),
     ).toEqual([
-      { hello: { protocolVersion: 1 }, session: 0, acked: 1, numbers: [1] },
+      {
+        hello: { protocolVersion: 1, knownRestore: { revision: 0, cluster: '', replaced: [] } },
+        session: 0,
+        acked: 1,
+        numbers: [1],
+      },
       // The client may send this frame before or after it receives the response to request 1.
       { hello: undefined, session: 0, acked: expect.toBeOneOf([1, 2]), numbers: [2] },
       { hello: undefined, session: 0, acked: 3, numbers: [3] },

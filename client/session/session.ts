@@ -30,6 +30,7 @@ import { onAbort } from './cancellation.ts'
 import type { Dial, Ending } from './channel.ts'
 import { ClusterSession, isOpening } from './cluster-session.ts'
 import { isTooLate, queueTimeoutError } from './flow.ts'
+import type { KnownClusters } from './known-clusters.ts'
 import { Life } from './life.ts'
 import { Routes } from './routes.ts'
 import type { ServerListener } from './server-listener.ts'
@@ -52,6 +53,7 @@ const IMMEDIATE_REDIRECTS_MAX = 2
  * - `dial` creates the channels to servers.
  * - If `willWrite` is true, a server-side session is opened immediately.
  * - `onServer` is notified when servers are found or lost.
+ * - `clusters` is what earlier sessions of the same connection have learned.
  */
 export class Session implements StreamOwner {
   readonly routes: Routes
@@ -86,12 +88,13 @@ export class Session implements StreamOwner {
     dial: Dial,
     willWrite = false,
     onServer?: ServerListener,
+    clusters?: KnownClusters,
   ) {
     this.#onConnect = onConnect
     this.#onServer = onServer
     this.#timeMs = dial.timeMs ?? Date.now
     this.#note = note
-    this.routes = new Routes(addresses, dial, this)
+    this.routes = new Routes(addresses, dial, this, clusters)
     this.#monitor = createCallMonitor(
       this.#calls,
       this.routes,

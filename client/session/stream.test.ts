@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { ClientFrame } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { NO_WATCHES } from '../testing/call.ts'
@@ -44,5 +44,29 @@ describe('a stream', () => {
       [true, 1],
       [true, 3],
     ])
+  })
+
+  it("does not mistake an announcement for the response to the request that tests a proxy's size limit", async () => {
+    const write = vi.fn()
+    const open = vi.fn((_: FrameStreamEvents) => ({ write, cancel: vi.fn() }))
+    const owner = {
+      acked: () => 1,
+      onAccepted: vi.fn(),
+      responded: vi.fn(),
+      onMembers: vi.fn(),
+      onStreamError: vi.fn(),
+    }
+    const stream = new Stream('a:1', { ...NO_WATCHES, open, close: vi.fn() }, owner)
+    const events = () => open.mock.lastCall![0]
+    stream.open()
+    events().ended({ error: new DecreeError('unreachable', '413'), fatal: false, arrived: true, isTooLarge: true })
+    write.mockClear()
+    for (const number of [1, 2])
+      stream.send({ session: 0, request: { number, timeoutMs: 1, kind: undefined }, bytes: 1 })
+    await turn()
+    events().received({ responses: [], members: undefined, cluster: 'c' })
+    expect(write).toHaveBeenCalledTimes(1)
+    events().received({ responses: [{ number: 1, kind: undefined }], members: undefined })
+    expect(write).toHaveBeenCalledTimes(2)
   })
 })

@@ -1,8 +1,9 @@
-import type { Membership, Request, Response, ServerFrame } from '../../proto/gen/decree/v1/store.ts'
+import type { ClientHello, Membership, Request, Response, ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { nextTick } from '../../proto/util/timers.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Channel, Ending, FrameStream, Greeting } from './channel.ts'
+import { KnownClusters } from './known-clusters.ts'
 import { Liveness } from './liveness.ts'
 
 /** The version of the client protocol that this library speaks. */
@@ -62,6 +63,9 @@ export class Stream {
   /** The error that closed the last stream. Undefined while the current stream is healthy. */
   lastError: DecreeError | undefined
   readonly #owner: StreamOwner
+  readonly #clusters: KnownClusters
+  /** The cluster id that the server has announced on the current stream. */
+  #cluster: string | undefined
   #line: FrameStream | undefined
   #liveness: Liveness | undefined
   #arrived = 0
@@ -79,7 +83,8 @@ export class Stream {
    */
   #soleRequest: number | undefined
 
-  constructor(address: string, channel: Channel, owner: StreamOwner) {
+  constructor(address: string, channel: Channel, owner: StreamOwner, clusters = new KnownClusters()) {
+    this.#clusters = clusters
     this.address = address
     this.channel = channel
     this.#owner = owner
@@ -117,8 +122,20 @@ export class Stream {
   /** Opens a stream without a request, in order to receive membership changes. */
   open(): void {
     if (this.isOpen) return
-    const hello = { protocolVersion: PROTOCOL_VERSION }
-    this.#open().write({ hello, session: 0, acked: this.#owner.acked(0), requests: [] })
+    this.#open().write({ hello: this.#hello, session: 0, acked: this.#owner.acked(0), requests: [] })
+  }
+
+  get #hello(): ClientHello {
+    return { protocolVersion: PROTOCOL_VERSION, knownRestore: this.#clusters.restore }
+  }
+
+  /** Closes the stream unless it leads to the restored cluster, because its hello did not mention the restore. */
+  onRestore(): void {
+    const line = this.#line
+    if (line === undefined || this.#cluster === this.#clusters.restore.cluster) return
+    const error = new DecreeError('unreachable', `${this.address} may belong to a cluster that a restore has replaced`)
+    this.#ended(line, { error, fatal: false, arrived: true })
+    line.cancel()
   }
 
   /** A running count of the bytes received from the server, or 0 if the transport does not track them. */
@@ -174,7 +191,7 @@ export class Stream {
     splitIntoFrames(waiting).forEach((frame, index) => {
       const session = frame[0]?.session ?? 0
       line.write({
-        hello: fresh && index === 0 ? { protocolVersion: PROTOCOL_VERSION } : undefined,
+        hello: fresh && index === 0 ? this.#hello : undefined,
         session,
         acked: this.#owner.acked(session),
         requests: frame.map(({ request }) => request),
@@ -185,6 +202,7 @@ export class Stream {
 
   #open(): FrameStream {
     this.#openedAtMs = performance.now()
+    this.#cluster = undefined
     const line = this.channel.open({
       onAccepted: (greeting) => this.#onGreeting(line, greeting),
       received: (frame) => this.#received(line, frame),
@@ -218,9 +236,14 @@ export class Stream {
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
     this.#liveness?.responded(frame.responses.length)
-    if (this.#soleRequest !== undefined) {
+    if (this.#soleRequest !== undefined && frame.responses.length > 0) {
       this.#soleRequest = undefined
       this.#write()
+    }
+    if (frame.cluster !== undefined) {
+      this.#cluster = frame.cluster
+      // The server has already applied the same check to the hello.
+      this.#clusters.admit(frame)
     }
     if (frame.members !== undefined) this.#owner.onMembers(this, frame.members)
     for (const response of frame.responses) {

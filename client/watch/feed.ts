@@ -1,4 +1,5 @@
 import type {
+  CompleteRestore,
   Epoch,
   Program,
   WatchBatch,
@@ -12,6 +13,7 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Ending, FrameStream } from '../session/channel.ts'
 import type { Connection } from '../session/connection.ts'
+import { replacedEnding } from '../session/known-clusters.ts'
 import { RENEWALS_MAX } from '../session/renewable-session.ts'
 import { Silence } from '../session/silence.ts'
 import type { Stream } from '../session/stream.ts'
@@ -160,9 +162,14 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   const open = (): void => {
     routes = connection.routes
     const server = servers.next()
+    let latestRestore: CompleteRestore | undefined
     const opened = server.channel.watch({
       received: (response) => {
-        if (opened === line) received(response)
+        if (opened !== line) return
+        latestRestore = response.latestRestore ?? latestRestore
+        // Check every response, because another stream may have announced a restore since the previous one.
+        if (routes.clusters.admit({ cluster: response.cluster ?? latestCluster, latestRestore })) received(response)
+        else lost(server, replacedEnding(server.address, true))
       },
       ended: (ending) => {
         if (opened === line) lost(server, ending)

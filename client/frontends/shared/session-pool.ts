@@ -6,6 +6,7 @@ import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
 import type { Dial } from '../../session/channel.ts'
 import { dialGrpc } from '../../session/grpc.ts'
+import { KnownClusters } from '../../session/known-clusters.ts'
 import type { Session } from '../../session/session.ts'
 import { Watches } from '../../watch/watches.ts'
 import { Admission, type ClusterTlsOptions } from './admission.ts'
@@ -47,6 +48,7 @@ export class SessionPool {
   readonly #isEtcd: boolean
   readonly #tlsOptions: ClusterTlsOptions
   readonly admission: Admission
+  readonly #clusters = new KnownClusters()
   readonly #outage = new Outage()
   readonly #entries = new Map<string, PoolEntry>()
   /** The number of open streams of each token that has any. */
@@ -212,7 +214,7 @@ export class SessionPool {
       const channel = nodeChannel({ address, callNode, token, isEtcd, credentials })
       return isEtcd ? withoutMembers(channel) : channel
     }
-    const session = await connectSession({ servers }, undefined, dial)
+    const session = await connectSession({ servers }, undefined, dial, undefined, undefined, this.#clusters)
     return { token, credentials, session, watches: new Watches(session) }
   }
 
