@@ -21,6 +21,8 @@ interface Splice {
 export async function buildMutants(
   project: string,
   mutants: readonly Mutant[],
+  simulator = 'test/sim',
+  scripts = ['main.ts', 'worker.ts'],
 ): Promise<{ readonly directory: string; readonly remove: () => void }> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-mutants-'))
   const remove = (): void => rmSync(directory, { recursive: true, force: true })
@@ -32,11 +34,11 @@ export async function buildMutants(
   try {
     writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(project, 'node_modules'), join(directory, 'node_modules'))
-    cpSync(join(project, 'lang/parse/grammar.ohm'), join(directory, 'test/sim/grammar.ohm'))
+    cpSync(join(project, 'lang/parse/grammar.ohm'), join(directory, simulator, 'grammar.ohm'))
     await build({
       absWorkingDir: project,
-      entryPoints: ['test/sim/main.ts', 'test/sim/worker.ts'],
-      outdir: join(directory, 'test/sim'),
+      entryPoints: scripts.map((script) => join(simulator, script)),
+      outdir: join(directory, simulator),
       bundle: true,
       platform: 'node',
       format: 'esm',
