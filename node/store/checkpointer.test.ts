@@ -48,6 +48,7 @@ class Harness {
         return () => void this.timers.delete(run)
       },
       nowMs: () => this.nowMs,
+      workClock: () => this.nowMs,
       newStoreId: () => new Uint8Array(16),
       failed: (failure: unknown) => void this.failures.push(failure),
     }
