@@ -13,7 +13,9 @@ export default defineConfig(({ mode }) => {
       include,
       maxWorkers,
       sequence: { groupOrder },
-      setupFiles: ['seed', 'each-file', 'encoded-values', 'v8-flags'].map((file) => `test/support/${file}.ts`),
+      setupFiles: ['work-clock', 'seed', 'each-file', 'encoded-values', 'v8-flags'].map(
+        (file) => `test/support/${file}.ts`,
+      ),
       pool: 'forks',
       // Test files share loaded modules, because reloading them for each file takes as long as most tests.
       isolate: false,
