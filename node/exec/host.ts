@@ -67,8 +67,8 @@ export interface ExecutorHost {
    * batches. Default: false.
    */
   areMembersFar?(): boolean
-  /** The executor uses this clock to decide when to yield to the event loop. Defaults to the process clock. */
-  readonly workClock?: WorkClock | undefined
+  /** The executor uses this clock to decide when to yield to the event loop. Undefined selects the process clock. */
+  readonly workClock: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
   keepAlive?(): void
   /** Logs the full details of a failure for which the client received only a redacted error. */

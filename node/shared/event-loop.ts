@@ -1,4 +1,4 @@
-import type { WorkClock } from '../../proto/util/time-budget.ts'
+import { WORK_CLOCK, type WorkClock } from '../../proto/util/time-budget.ts'
 import { later, setImmediate } from '../../proto/util/timers.ts'
 
 /** Scheduling and time for code that also runs in the simulator, where time is simulated. */
@@ -9,14 +9,15 @@ export interface EventLoop {
   later(ms: number, run: () => void): () => void
   /** Returns the current monotonic time in milliseconds. */
   nowMs(): number
-  /** The clock used to measure how long work takes. Defaults to `performance.now`. */
-  readonly workClock?: WorkClock
+  /** The clock used to measure how long work takes. A test that fakes `nowMs` must fake this clock too. */
+  readonly workClock: WorkClock
 }
 
 export const EVENT_LOOP: EventLoop = {
   soon: (run) => void setImmediate(run),
   later: (ms, run) => later(run, ms),
   nowMs: () => performance.now(),
+  workClock: WORK_CLOCK,
 }
 
 export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<void> {
