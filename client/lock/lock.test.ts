@@ -41,6 +41,11 @@ async function places(): Promise<readonly string[]> {
   return (value as [string, string][]).map(([key]) => key)
 }
 
+/** Advances the clock until the queue has `count` entries. A busy node needs more event loop turns for a request. */
+async function untilQueued(count: number): Promise<void> {
+  while ((await places()).length < count) await advanceClock(1)
+}
+
 /** Joins the lock's queue but never renews its place, as if the process had crashed. */
 async function enqueueAndCrash(ms = ttlMs): Promise<string> {
   const { value } = await withClockRunning(db.run(LOCK, { name, owner: 'dead', ms }))
@@ -58,12 +63,14 @@ describe('a lock', () => {
       await advanceClock(2)
       expect(order.at(-1)).toBe(n)
     }
+    const first = await withClockRunning(db.lock(name, { ttlMs }))
     const holders: Promise<void>[] = []
     for (let n = 0; n < 5; n += 1) {
       holders.push(hold(n))
-      await advanceClock(2)
+      await untilQueued(n + 2)
     }
-    await withClockRunning(Promise.all(holders))
+    expect(order).toEqual([])
+    await withClockRunning(Promise.all([first.release(), ...holders]))
     expect(order).toEqual([0, 1, 2, 3, 4])
     expect(tokens).toEqual([...tokens].sort((a, b) => Number(a - b)))
     expect(new Set(tokens).size).toBe(5)
@@ -92,7 +99,7 @@ describe('a lock', () => {
     const waiting: Promise<Lock>[] = []
     for (const gate of gates) {
       waiting.push(lock(gate, name, { ttlMs: 3_000 }))
-      await advanceClock(3)
+      await untilQueued(waiting.length + 1)
     }
     await withClockRunning(held.release())
     const next = await withClockRunning(waiting[0] as Promise<Lock>)
@@ -118,12 +125,12 @@ describe('a waiter', () => {
     await enqueueAndCrash()
     const giveUp = new AbortController()
     const givingUp = failure(db.lock(name, { ttlMs, signal: giveUp.signal }))
-    await advanceClock(3)
+    await untilQueued(3)
     let isHeld = false
     const last = other.lock(name, { ttlMs }).finally(() => {
       isHeld = true
     })
-    await advanceClock(3)
+    await untilQueued(4)
     giveUp.abort(new Error('enough'))
     expect(await withClockRunning(givingUp)).toMatchObject({ code: 'cancelled', cause: { message: 'enough' } })
     expect(await places()).toHaveLength(3)
@@ -152,7 +159,7 @@ describe('a waiter', () => {
     const gate = new Gate(other)
     const controller = new AbortController()
     const waiting = failure(lock(gate, name, { ttlMs, signal: controller.signal }))
-    await advanceClock(3)
+    await untilQueued(2)
     gate.isCut = true
     controller.abort()
     const cancelledAtMs = performance.now()
@@ -165,7 +172,7 @@ describe('a waiter', () => {
   test('rejoins the queue if its entry expired during a process pause', async () => {
     const held = await withClockRunning(db.lock(name, { ttlMs }))
     const waiting = other.lock(name, { ttlMs })
-    await advanceClock(3)
+    await untilQueued(2)
     const [own = ''] = await places()
     await withClockRunning(db.delete(own))
     const dead = await enqueueAndCrash()
@@ -196,7 +203,7 @@ describe('a waiter', () => {
     const held = await withClockRunning(db.lock(name, { ttlMs }))
     const closed = await withClockRunning(cluster.connect())
     const waiting = failure(closed.lock(name, { ttlMs }))
-    await advanceClock(3)
+    await untilQueued(2)
     await withClockRunning(closed.close())
     expect(await withClockRunning(waiting)).toMatchObject({ code: 'closed' })
     await withClockRunning(held.release())
@@ -238,7 +245,7 @@ describe('tryLock', () => {
     await advanceClock(2 * ttlMs)
     expect(await places()).toEqual([held[0]?.place])
     const waiting = other.lock(name)
-    await advanceClock(3)
+    await untilQueued(2)
     await withClockRunning(Promise.all(held.map((each) => each.release())))
     expect(await withClockRunning(db.tryLock(name))).toBeNull()
     await withClockRunning((await withClockRunning(waiting)).release())
@@ -317,7 +324,7 @@ describe("a lock's signal", () => {
   test('fires on release, before another caller acquires the lock', async () => {
     const held = await withClockRunning(db.lock(name, { ttlMs }))
     const waiting = other.lock(name, { ttlMs })
-    await advanceClock(3)
+    await untilQueued(2)
     const releasing = held.release()
     expect(held.signal.reason).toMatchObject({ code: 'closed' })
     await withClockRunning(releasing)
