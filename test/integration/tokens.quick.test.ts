@@ -33,6 +33,8 @@ it("calls, locks and watches continue while the connection's token is rotated re
     // The client refreshes its token every few seconds, or when a call is denied. Force a refresh now by reading a
     // forbidden key.
     await expect(db.get('secret/key')).rejects.toMatchObject({ code: 'not_allowed' })
+    // A write that is still pending under the old token would fail with an unknown outcome.
+    await load.waitForPendingCalls()
     await admin.tokens.revoke(`app-${n - 1}`)
     // A new watch must work, even though the shared watch stream was opened with the token that is now revoked.
     for await (const { changes } of db.watch('caller 1')) if (changes.length > 0) break

@@ -42,6 +42,13 @@ export class Load {
     await Promise.race([failure, waitFor(`${calls} calls`, () => this.#count >= goal)])
   }
 
+  /** Waits until the calls that are now in progress have succeeded. Rethrows the error of the first failed call. */
+  async waitForPendingCalls(): Promise<void> {
+    const before = [...this.#appended]
+    const haveFinished = () => this.#appended.every((count, caller) => count !== before[caller])
+    await Promise.race([Promise.all(this.#loops), waitFor('the pending calls', haveFinished)])
+  }
+
   /** Stops the load, and checks that no call failed and that every appended item is present. */
   async verify(): Promise<void> {
     this.#isStopping = true
