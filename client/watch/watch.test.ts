@@ -402,6 +402,19 @@ describe('a slow reader', () => {
     expect(formatBatch((await iterator.next()).value)).toBe('2001 k0=v')
   })
 
+  test('gets the same position in a merged batch as a prompt reader gets for that revision', async () => {
+    const { nodes, send, take } = await createSharedWatches(2)
+    nodes.call.progress(0, 'c0ffee')
+    let unmerged: WatchBatch | undefined
+    for (let revision = 10; revision < 10 + LIMITS.watchBatchesMax; revision += 1) {
+      send(revision, [changed('k', 'v', revision)])
+      unmerged = await take(0)
+    }
+    expect(unmerged).toMatchObject({ merged: false, position: expect.stringContaining('@c0ffee') })
+    await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
+    expect(await take(1)).toMatchObject({ merged: true, revision: unmerged?.revision, position: unmerged?.position })
+  })
+
   test('gets a reset if its merged backlog contains one', async () => {
     const { nodes, iterator } = await sharing()
     burst(nodes, LIMITS.watchBatchesMax)
