@@ -310,6 +310,29 @@ describe('a checkpointer', () => {
     expect(overlay.restored.marks.applied).toBe(1_000)
   })
 
+  it('is backlogged only while the held writes exceed half of `checkpointBytes`', () => {
+    const bench = new Harness()
+    const checkpointer = bench.checkpointer({ checkpointBytes: 10_000 })
+    let slot = 0
+    const write = (bytes: number): void => {
+      slot += 1
+      checkpointer.write([merge(slot, { entries: { k: 'v'.repeat(bytes) } }), marks(slot)], () => undefined)
+    }
+    // In the second round, the writes that were held in the first must no longer count.
+    for (const _ of [1, 2]) {
+      // The first write begins a checkpoint, and the second gets so far ahead of it that later writes are held.
+      write(10_000)
+      bench.sync()
+      write(3_000)
+      write(1)
+      expect([checkpointer.isHolding, checkpointer.isBacklogged]).toEqual([true, false])
+      write(5_000)
+      expect([checkpointer.isHolding, checkpointer.isBacklogged]).toEqual([true, true])
+      bench.settle()
+      expect([checkpointer.isHolding, checkpointer.isBacklogged]).toEqual([false, false])
+    }
+  })
+
   it('recovers exactly the durable writes at every point during a checkpoint', () => {
     const bench = new Harness()
     const checkpointer = bench.checkpointer({ checkpointRows: 4, sliceRows: 1, slicesMax: 3 })
