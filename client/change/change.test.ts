@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../limits.ts'
 import { openLocal, startCluster } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
@@ -95,16 +95,20 @@ describe('change', () => {
 
   test('times out with no effect if every attempt conflicts', async () => {
     const { db, store } = await connectToStore()
+    // Time passes only in the callback, so that no write times out. The fourth attempt leaves too little for a fifth.
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
+    onTestFinished(() => clock.mockRestore())
     let attempts = 0
     const next = () => {
       store.put('n', 7n)
       attempts += 1
+      clock.mockReturnValue(performance.now() + (60_000 - LIMITS.lastSendMs / 2) / 4)
       return 1
     }
-    const error = await failure(db.change('n', next, { timeoutMs: 1_000 }))
+    const error = await failure(db.change('n', next, { timeoutMs: 60_000 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none', retryable: true })
-    expect(attempts).toBeGreaterThan(2)
-    expect(error.message).toContain(`${attempts} times within 1000 ms`)
+    expect(attempts).toBe(4)
+    expect(error.message).toContain('4 times within 60000 ms')
     expect(await db.get('n')).toBe(7)
   })
 
