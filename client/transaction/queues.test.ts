@@ -15,11 +15,11 @@ test('tasks in the same queue run in order, and separate queues run concurrently
 
 test('a waiter that has left is skipped, and a turn that is never ended times out', async () => {
   const turns = new ConflictQueues()
+  const beganAtMs = performance.now()
   const endless = turns.take('x')
   turns.take('x').end()
   const last = turns.take('x')
   await endless.come
-  const beganAtMs = performance.now()
   await last.come
   expect(performance.now() - beganAtMs).toBeGreaterThan(50)
 })
