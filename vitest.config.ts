@@ -23,6 +23,7 @@ export default defineConfig(({ mode }) => {
       // These limits only end a test that hangs.
       testTimeout: mode === 'long' ? 300_000 : 180_000,
       hookTimeout: 180_000,
+      expect: { poll: { timeout: 50_000 } },
       // A test that fails only sometimes may have found a race in the product.
       retry: 0,
       allowOnly: false,

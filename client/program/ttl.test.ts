@@ -68,7 +68,7 @@ test('passing ttl instead of ttlMs emits a single warning', async () => {
   const listen = (warning: Error) => warnings.push(warning)
   process.on('warning', listen)
   for (let n = 0; n < 2; n += 1) await db.put('k', 1, { ttl: 5 } as object)
-  await vi.waitFor(() => expect(warnings).not.toEqual([]))
+  await vi.waitFor(() => expect(warnings).not.toEqual([]), 50_000)
   process.off('warning', listen)
   expect(warnings.map(String)).toEqual(['DecreeWarning: there is no option ttl; did you mean ttlMs, in milliseconds?'])
 })

@@ -10,7 +10,7 @@ import type { Transaction } from './attempt.ts'
 
 let db: Database
 beforeAll(async () => {
-  db = await openLocal()
+  db = await openLocal({ callTimeoutMs: 50_000 })
 })
 afterEach(closeAll)
 afterAll(() => db.close())

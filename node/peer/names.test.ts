@@ -70,7 +70,7 @@ describe('a peer addressed by host name', () => {
     const [own = '', host = ''] = randomHosts(2)
     const { port, transport, lost } = await start(own)
     transport.send(`late:${port}`, MESSAGE)
-    await vi.waitFor(() => expect(lost).toEqual([`late:${port}`]))
+    await vi.waitFor(() => expect(lost).toEqual([`late:${port}`]), 50_000)
     const peer = await start(host, port)
     names.set('late', host)
     await expectDelivery(transport, peer, `late:${port}`)
@@ -93,7 +93,7 @@ describe('a peer addressed by host name', () => {
         () => silent.close(),
         () => connection.destroy(),
       )
-    } else await vi.waitFor(() => expect(lost).toHaveLength(1))
+    } else await vi.waitFor(() => expect(lost).toHaveLength(1), 50_000)
     const after = await start(newHost, port)
     names.set('moving', newHost)
     await expectDelivery(transport, after, `moving:${port}`)

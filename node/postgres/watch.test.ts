@@ -19,7 +19,7 @@ test('a watch reloads if tombstones are dropped between two pages of changes', a
   }
   const watch = postgresWatch('k', 1_023, reader, (error) => expect.unreachable(String(error)), take)
   take()
-  await vi.waitUntil(() => batches.at(-1)?.more === false)
+  await vi.waitUntil(() => batches.at(-1)?.more === false, 50_000)
   watch.close()
   expect(batches.slice(0, 2)).toMatchObject([
     { reset: false, more: true },

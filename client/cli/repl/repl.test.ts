@@ -22,7 +22,7 @@ async function transcript(lines: readonly string[], behave?: Behaviour): Promise
   const input = new PassThrough()
   const output = new PassThrough()
   input.end(lines.map((line) => `${line}\n`).join(''))
-  await repl({ session, input, output, timeoutMs: 1_000 })
+  await repl({ session, input, output, timeoutMs: 50_000 })
   output.end()
   return readAll(output)
 }

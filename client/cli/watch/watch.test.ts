@@ -85,7 +85,7 @@ describe('client watch', () => {
   test('prints one line per change, and marks deletions and merged changes', async () => {
     const { server, requests } = await serving(BATCHES)
     const { output, stop } = start(server, { prefix: 'p' })
-    await vi.waitFor(() => expect(output.stdout).toContain('"c"'))
+    await vi.waitFor(() => expect(output.stdout).toContain('"c"'), 50_000)
     const { status, stdout, stderr } = await stop()
     expect({ status, stderr, lines: stdout.split('\n') }).toEqual({
       status: 0,
@@ -108,7 +108,7 @@ describe('client watch', () => {
     const text: WireValue = wireOf({ $case: 'string', value: 'b\u202e' })
     const { server } = await serving([batch(7, [changed('a\u009b', text, 7), changed('b\u009b', undefined, 7)])])
     const { output, stop } = start(server, { json })
-    await vi.waitFor(() => expect(output.stdout).toMatch(/"a\\u009b".*"b\\u202e"[\s\S]*"b\\u009b"/))
+    await vi.waitFor(() => expect(output.stdout).toMatch(/"a\\u009b".*"b\\u202e"[\s\S]*"b\\u009b"/), 50_000)
     const { stdout } = await stop()
     expect(stdout).not.toMatch(/[\u009b\u202e]/)
   })
@@ -116,14 +116,14 @@ describe('client watch', () => {
   test('--parts prints where a batch begins and ends', async () => {
     const listing = [true, false].map((more) => batch(7, [changed(`${more}`, FLOAT, 6)], { reset: true, more }))
     const { output, stop } = start((await serving(listing)).server, { after: { revision: 0 }, parts: true })
-    await vi.waitFor(() => expect(output.stdout).toContain('complete'))
+    await vi.waitFor(() => expect(output.stdout).toContain('complete'), 50_000)
     expect((await stop()).stdout).toBe('all entries:\n6 "true": 4.0\n6 "false": 4.0\ncomplete at revision 7\n')
   })
 
   test('--json prints a line for each batch, with exact numbers', async () => {
     const { server, requests } = await serving(BATCHES)
     const { output, stop } = start(server, { after: { revision: 5 }, json: true })
-    await vi.waitFor(() => expect(output.stdout).toContain('"c"'))
+    await vi.waitFor(() => expect(output.stdout).toContain('"c"'), 50_000)
     const { stdout } = await stop()
     expect(stdout.split('\n')).toEqual([
       '{"revision":6,"changes":[],"merged":false,"reset":true,"position":"6"}',

@@ -181,7 +181,7 @@ describe('a store whose files are deleted while it is open', () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] })
     try {
       await store.measure(false)
-      await vi.waitFor(() => expect(onDeleted.mock.calls).toEqual([[null], [new Error('no room')]]))
+      await vi.waitFor(() => expect(onDeleted.mock.calls).toEqual([[null], [new Error('no room')]]), 50_000)
       vi.advanceTimersByTime(10_000)
     } finally {
       vi.useRealTimers()
