@@ -15,7 +15,7 @@ import { mirror } from '../postgres/mirror.ts'
 import { openStore } from '../postgres/open-store.ts'
 import { CHECKERS, databaseWorkloads } from '../postgres/workloads.ts'
 import { unpackServer } from '../released/released.ts'
-import { checkRenewalsAfterUpgrade } from '../released/renewals.ts'
+import { checkRenewalsAfterUpgrade, RELEASES_WITH_CALENDARS } from '../released/renewals.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CockroachCluster, cockroachUrl, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
@@ -86,8 +86,9 @@ test('the first index locks out a running server of 0.4.0', async () => {
   expect(await db.has('user/o/twin', PATIENT)).toBe(false)
 })
 
-test('a store of 0.7.0 keeps its calendar module and its counters', () =>
-  checkRenewalsAfterUpgrade(cluster.url(0, 'renewals')))
+test.each(RELEASES_WITH_CALENDARS)('a store of %s keeps its calendar module and its counters', (release) =>
+  checkRenewalsAfterUpgrade(release, cluster.url(0, `renewals_${release.replaceAll('.', '_')}`)),
+)
 
 test('a slow writer commits, although a fast one keeps changing what it reads', async () => {
   await using fast = await connectPostgres(cluster.url(0), PATIENT)

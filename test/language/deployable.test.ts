@@ -8,11 +8,12 @@ import { Random } from '../support/random.ts'
 import { IS_SHORT, rounds } from '../support/rounds.ts'
 import { expand, HELPERS, KEYS, PARAMETERS, TYPES } from './typed-grammar.ts'
 
-/** Declarations that need the release's syntax, and that a later release warns about. */
+/** Declarations that need the release's syntax, and that a later release warns about, if there is one. */
 const DECLARATIONS: Readonly<Record<string, string>> = {
   '0.5.0': 'unique index byId of row(id);',
   '0.6.0': 'key bill("bill", id: int): {dueAt: int?}; index byDue of bill(dueAt) count();',
   '0.7.0': 'export program due(): int { return addDays(now(), 30d); }',
+  '0.8.0': 'export program due(): int { return addDays(now(), 30); }',
 }
 
 const CHECKERS = [
@@ -22,6 +23,7 @@ const CHECKERS = [
   ['0.5.0', true],
   ['0.6.0', true],
   ['0.7.0', true],
+  ['0.8.0', true],
 ] as const
 
 // The short form takes the oldest checker and the newest.

@@ -4,7 +4,7 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { RELEASED, unpackServer } from './released.ts'
-import { checkRenewalsAfterUpgrade } from './renewals.ts'
+import { checkRenewalsAfterUpgrade, RELEASES_WITH_CALENDARS } from './renewals.ts'
 
 const CONTENTS = 'return [[k, v, version k, revision k] for k, v in scan ""];'
 
@@ -31,10 +31,15 @@ it.each(RELEASED)('the checkpoint and the log of release %s open completely', as
   expect((await db.run(CONTENTS)).value).toEqual([...expected.keys()].sort().map((key) => expected.get(key)))
 })
 
-it('a data directory of 0.7.0 keeps its calendar module and its counters', () => checkRenewalsAfterUpgrade())
+it.each(RELEASES_WITH_CALENDARS)('a data directory of %s keeps its calendar module and its counters', (release) =>
+  checkRenewalsAfterUpgrade(release),
+)
 
-it('a PostgreSQL store of 0.7.0 keeps its calendar module and its counters', async () => {
-  await using postgres = await PostgresServer.start()
-  await checkRenewalsAfterUpgrade(postgres.url())
-  expect(postgres.query('SELECT format FROM decree.meta')).toBe('7')
-})
+it.each(RELEASES_WITH_CALENDARS)(
+  'a PostgreSQL store of %s keeps its calendar module and its counters',
+  async (release) => {
+    await using postgres = await PostgresServer.start()
+    await checkRenewalsAfterUpgrade(release, postgres.url())
+    expect(postgres.query('SELECT format FROM decree.meta')).toBe('7')
+  },
+)

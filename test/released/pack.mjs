@@ -8,15 +8,15 @@
 // - 0.1.0: import { serve } from './dist/node/server.js'; await serve()
 // - 0.2.0-dev (efdb706): import { serve } from './dist/node/server.js'; import { StopSignals } from
 //   './dist/node/stop-signals.js'; await serve(new StopSignals())
-// - 78228cdf, 0.2.0, 0.3.0 (c5d6aee7), 0.4.0 (28ba9bbb), 0.5.0 (895c80b0), 0.6.0 (023137ce) and 0.7.0 (1eed8927): the
-//   same, but both files are in ./dist/node/server/
+// - 78228cdf, 0.2.0, 0.3.0 (c5d6aee7), 0.4.0 (28ba9bbb), 0.5.0 (895c80b0), 0.6.0 (023137ce), 0.7.0 (1eed8927) and
+//   0.8.0 (834a3e75): the same, but both files are in ./dist/node/server/
 //
 // The thread that serves the etcd port is packed separately. It needs only the checkout's sources and proto/gen:
 // - 78228cdf-etcd: import './client/etcd/thread.ts'
-// - 0.2.0-etcd (de895095), and 0.3.0-etcd to 0.7.0-etcd: import './client/frontends/etcd/thread.ts'
+// - 0.2.0-etcd (de895095), and 0.3.0-etcd to 0.8.0-etcd: import './client/frontends/etcd/thread.ts'
 //
 // The module compiler needs only the checkout's lang directory:
-// - 0.3.0-checker to 0.7.0-checker: export { compileModule } from './lang/module/module.ts'
+// - 0.3.0-checker to 0.8.0-checker: export { compileModule } from './lang/module/module.ts'
 //
 // The interpreter also needs proto/gen:
 // - 0.5.0-interpreter: export { compile } from './lang/program.ts'; export { toEncoded } from './node/codec/encoded-value.ts'

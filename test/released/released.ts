@@ -16,9 +16,11 @@ export const RELEASED = [
   '0.5.0',
   '0.6.0',
   '0.7.0',
+  '0.8.0',
 ] as const
 
-type Release = (typeof RELEASED)[number]
+/** A version that `unpackServer` can unpack. */
+export type Release = (typeof RELEASED)[number]
 
 /** Where the releases that have an etcd port look for the script of its thread. */
 const ETCD_THREADS: Partial<Record<Release, string>> = {
@@ -29,6 +31,7 @@ const ETCD_THREADS: Partial<Record<Release, string>> = {
   '0.5.0': 'client/frontends/etcd/thread.js',
   '0.6.0': 'client/frontends/etcd/thread.js',
   '0.7.0': 'client/frontends/etcd/thread.js',
+  '0.8.0': 'client/frontends/etcd/thread.js',
 }
 
 /** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
@@ -46,7 +49,10 @@ export function unpackServer(version: Release, directory: string): string {
 }
 
 /** Unpacks the module compiler of a release into an empty directory. Returns the script, which exports `compileModule`. */
-export function unpackChecker(version: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0', directory: string): string {
+export function unpackChecker(
+  version: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | '0.8.0',
+  directory: string,
+): string {
   return unpackLibrary(`${version}-checker`, directory)
 }
 

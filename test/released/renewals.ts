@@ -4,7 +4,8 @@ import { administer } from '../../client/admin.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect, PATIENT } from '../support/patience.ts'
-import { unpackServer } from './released.ts'
+import { IS_SHORT } from '../support/rounds.ts'
+import { RELEASED, type Release, unpackServer } from './released.ts'
 
 export const RENEWALS = `module renewals;
 key plan("app", "plan", id: int): {dueAt: int};
@@ -18,11 +19,14 @@ export program add(id: int): [any] {
 /** What `add` returns once there are `count` plans. The date is the last day of a shorter month, in summer time. */
 export const afterAdding = (count: number) => [count, '2024-04-30T09:00:00+02:00']
 
-/** Checks that this build continues with a store of 0.7.0: the database at the URL `store`, or else a data directory. */
-export async function checkRenewalsAfterUpgrade(store?: string): Promise<void> {
+/** The releases that can deploy `RENEWALS`. The short form takes only the latest. */
+export const RELEASES_WITH_CALENDARS = RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('0.7.0'))
+
+/** Checks that this build continues with a store of `release`: the database at the URL `store`, or else a data directory. */
+export async function checkRenewalsAfterUpgrade(release: Release, store?: string): Promise<void> {
   const address = await freeAddress()
   await using node = new ProcessCluster([address], () => ({ prefix: [], options: [], ...(store && { store }) }))
-  const server = unpackServer('0.7.0', node.directory)
+  const server = unpackServer(release, node.directory)
   node.start(address, { server })
   await using db = await connect(address)
   const add = async (id: number) => expect((await db.call('renewals.add', { id })).value).toEqual(afterAdding(id))
