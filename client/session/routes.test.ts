@@ -95,6 +95,15 @@ describe('the known servers', () => {
     expect(known()).toBe('a b d')
   })
 
+  it('include all configured ones again after a restore', () => {
+    const { routes, known, learn } = routesTo('a', 'b')
+    learn('a', 1, 'a')
+    learn('b', 2, 'b')
+    expect(known()).toBe('b')
+    routes.clusters.admit({ cluster: 'new', latestRestore: { revision: 9, source: undefined } })
+    expect(known()).toBe('b a')
+  })
+
   it('are limited to the configured ones if a non-member forwards the requests', () => {
     const { known, learn, at } = routesTo('proxy')
     at('proxy').forwardsRequests = true

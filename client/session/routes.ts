@@ -49,6 +49,7 @@ export class Routes {
     this.#areMembersStale = true
     // A configured address is not a former member of the restored cluster, and may serve the next one.
     this.#listed.clear()
+    for (const address of this.#configured) if (this.find(address) === undefined) this.#add(address)
     for (const stream of [...this.all]) stream.onRestore()
   }
 
