@@ -17,7 +17,7 @@ export const MERGE_JOBS = Object.entries({
   static: 'npm run check:static',
   quick: 'npm test',
   integration: 'npx vitest run --mode merge',
-  seeds: 'npm run sim -- --seeds 20 && npm run sim -- --nodes 5 --seeds 4',
+  seeds: 'npm run sim -- --seeds 20 && npm run sim -- --nodes 5 --seeds 4 && npm run life -- --seeds 4',
 }).map(([name, command]) => ({ name, suite: 'merge', command }))
 
 /**
@@ -35,6 +35,9 @@ const TOOL_JOBS = Object.entries({
   // New seeds can miss a rare witness by chance, which would not be a bug.
   'sim: coverage': 'npm run sim -- --seeds 300',
   'sim: mutants': 'npm run sim -- --mutants',
+  'life: new seeds': 'npm run life -- --seeds 80 --from $TEST_SEED',
+  'life: coverage': 'npm run life -- --seeds 100',
+  'life: mutants': 'npm run life -- --mutants',
   'explore: search': 'npm run explore -- --minutes 0.5',
   'explore: mutants': 'npm run explore -- --mutants',
   'spec: model': 'npm run spec',

@@ -88,9 +88,11 @@ export async function checkSaved(world: World, history: History, revision: numbe
     fail(`the writer has stopped without saving revision ${revision} of ${history.name}`)
   // Otherwise the directory may not show which history is current.
   if (world.hadWrongClock || world.hadRivalCluster) return
-  const latest = await openBackupAt(world.backups).catch((error: Error) =>
-    fail(`there is no latest state: ${error.message}`),
-  )
+  const latest = await openBackupAt(world.backups).catch((error: Error) => error)
+  if (latest instanceof Error) {
+    if (world.hadSiblingCluster && latest.message.includes('does not show which is current')) return
+    fail(`there is no latest state: ${latest.message}`)
+  }
   const entries = await entriesOf(latest)
   const since = history.states.slice(history.states.indexOf(history.at(revision)!))
   if (since.every((state) => compare(state.entries, entries).difference !== undefined))

@@ -34,7 +34,7 @@ async function runJobs(script: URL, jobs: readonly Job[], onOutcome: (outcome: O
   const work = async (): Promise<void> => {
     let worker: Worker | undefined
     for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
-      worker ??= new Worker(script)
+      worker ??= new Worker(script, { resourceLimits: { maxYoungGenerationSizeMb: 192 } })
       const outcome = await runJob(worker, job)
       if (!onOutcome(outcome)) queue.length = 0
       if (outcome.failure === undefined) continue

@@ -110,6 +110,7 @@ async function finish(
   )
   if (revision > RESTORE_REVISIONS) world.witnesses.add('restore of a restored cluster')
   if (source.shiftMs) world.witnesses.add('restored keys shifted')
+  if (source.history.cluster !== world.current.history.cluster) world.hadSiblingCluster = true
   world.machines.push(machine)
 
   const highest = Math.max(...earlier.map(({ latest }) => latest.revision))

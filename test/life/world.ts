@@ -30,6 +30,8 @@ export class World implements Environment {
   hadWrongClock = false
   /** Whether a replaced cluster has returned. */
   hadRivalCluster = false
+  /** Whether a restore has passed over the current cluster. The directory cannot tell it from a test. */
+  hadSiblingCluster = false
   readonly #root: string
   readonly #print: ((line: string) => void) | undefined
   readonly #hash = createHash('sha256')

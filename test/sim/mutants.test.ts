@@ -3,17 +3,21 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
+import { MUTANTS as LIFE_MUTANTS } from '../life/mutants.ts'
 import { MUTANTS } from './mutants.ts'
 import { withMutants } from './mutate.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-it.each(MUTANTS)('each edit of the mutant "$name" matches exactly once, inside a function', (mutant) => {
-  for (const { file } of mutant.changes) {
-    const source = readFileSync(join(ROOT, file), 'utf8')
-    expect(withMutants(file, source, [mutant])).not.toBe(source)
-  }
-})
+it.each([...MUTANTS, ...LIFE_MUTANTS])(
+  'each edit of the mutant "$name" matches exactly once, inside a function',
+  (mutant) => {
+    for (const { file } of mutant.changes) {
+      const source = readFileSync(join(ROOT, file), 'utf8')
+      expect(withMutants(file, source, [mutant])).not.toBe(source)
+    }
+  },
+)
 
 it('only the active mutant changes the behaviour of the code', () => {
   const source = 'const seen = []; function f() { seen.push(1); seen.push((() => 2)()) } f(); seen.join()'
