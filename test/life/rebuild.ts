@@ -32,8 +32,7 @@ export async function rebuild(world: World): Promise<boolean> {
   if (!isDirect) {
     await machine.start()
     await pause(1_000)
-    // Its next start counts as the end of an outage.
-    if (choices.chance(0.3)) await machine.stop().then(() => machine.start())
+    if (choices.chance(0.3)) await useAndRestart(machine)
   }
   const restore = async (from: string, point: RecoveryPoint): Promise<Restored> => {
     if (!isDirect) return restoreInto({ ...ACCESS, servers: [address] }, from, point)
@@ -60,6 +59,15 @@ export async function rebuild(world: World): Promise<boolean> {
   }
   await machine.stop()
   return false
+}
+
+/** Once a cluster has a decree, its next start counts as the end of an outage. */
+async function useAndRestart(machine: Machine): Promise<void> {
+  const db = await connect(machine.address)
+  await db.run('delete "absent";')
+  await db.close()
+  await machine.stop()
+  await machine.start()
 }
 
 async function choosePoint(world: World): Promise<{ from: string; at: RecoveryPoint['at'] }> {

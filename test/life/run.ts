@@ -88,6 +88,7 @@ class Operator {
     'take a snapshot': async () => this.#takeImage(),
     'roll back': () => this.#rollBack(),
     'lose the cluster': () => this.#loseCluster(),
+    'restore twice': () => this.#loseCluster().then(() => this.#loseCluster()),
     'let the old cluster return': () => this.#returnOldCluster(),
     'list the backups': () => auditDirectory(this.#world, this.#world.backups),
   }
