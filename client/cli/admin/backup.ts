@@ -215,7 +215,7 @@ async function runScheduledBackups(
     progress.clear()
     if (json)
       stdout.write(`${made instanceof DecreeError ? errorJson(made) : JSON.stringify({ status: 'done', ...made })}\n`)
-    else if (made instanceof DecreeError) stderr.write(`error: ${made.message}; trying again\n`)
+    else if (made instanceof DecreeError) stderr.write(`error: ${made.message.replace(/\.$/, '')}; trying again\n`)
     else {
       const { file, entries, time, deleted, warning } = made
       const old = deleted === 0 ? '' : `; ${deleted} old backup${deleted === 1 ? '' : 's'} deleted`
