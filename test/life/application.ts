@@ -88,7 +88,7 @@ export class Application {
   }
 
   async #callOnce(): Promise<boolean> {
-    const { random, machines } = this.#world
+    const { random, machines, histories } = this.#world
     const key = `call/${this.#calls % 3}`
     const call = ++this.#calls
     const program = `${random.pick(PROGRAMS)} put $key $call;`
@@ -107,9 +107,11 @@ export class Application {
       this.#db ??= await connect(ADDRESSES)
       const result = await this.#db.run(program, parameters, { timeoutMs: 2_000 })
       const revision = result.status === 'committed' ? result.revision : 0
-      const hasCall = (index: number) =>
-        machines[index]?.history.at(Number(revision))?.entries.get(key)?.text.includes(` r${revision} `)
-      const used = machines.findLastIndex((_, index) => hasCall(index))
+      // A response can arrive after a rollback has abandoned its history.
+      const cluster = histories.findLast((history) =>
+        history.at(Number(revision))?.entries.get(key)?.text.includes(` r${revision} `),
+      )?.cluster
+      const used = machines.findIndex(({ history }) => history.cluster === cluster)
       const newest = Math.max(...this.#used)
       if (used < newest)
         throw new Failure('client', `a connection has returned from cluster ${newest} to cluster ${used}`)

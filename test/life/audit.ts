@@ -51,7 +51,10 @@ async function checkPeriod(world: World, directory: Directory, period: Period): 
     )
     const entries = await entriesOf(backup)
     const differences = candidates.map((history) => {
-      const state = history.at(at)
+      // Only decrees store the time. After a start with a wrong clock, the time since the last one can pass again.
+      const beforeStart = [...history.starts].find(({ revision }) => revision === backup.head.revision)
+      const isRepeated = world.hadWrongClock && at instanceof Date && beforeStart && beforeStart.timeMs <= +at
+      const state = isRepeated ? beforeStart : history.at(at)
       return state === undefined ? 'it is not reached' : compare(state.entries, entries).difference
     })
     candidates = candidates.filter((_, index) => differences[index] === undefined)

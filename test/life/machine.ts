@@ -77,7 +77,7 @@ export class Machine {
       const store = await openLmdbStore(this.#path, SMALL_STORE)
       this.#history ??= this.#world.addHistory(new History(basename(this.#path), this.#stateOf(store)))
       const [history, write] = [this.#history, store.write.bind(store)]
-      history.keepUpTo(Math.max(store.restored.accepted?.slot ?? 0, store.restored.marks.complete))
+      history.startAt(Math.max(store.restored.accepted?.slot ?? 0, store.restored.marks.complete))
       store.write = (writes, isDeferred) => {
         for (const each of running.isObserved ? writes : []) {
           // A single node chooses what it accepts.

@@ -34,6 +34,8 @@ export function fromStore({ value, version, revision, owner = '', expiresMs = 0 
 export class History {
   readonly name: string
   readonly states: State[]
+  /** The states in which the node has started. */
+  readonly starts = new Set<State>()
   cluster = ''
 
   constructor(name: string, first: State) {
@@ -49,13 +51,15 @@ export class History {
   fork(name: string): History {
     const copy = new History(name, this.states[0]!)
     copy.states.push(...this.states.slice(1))
+    for (const state of this.starts) copy.starts.add(state)
     copy.cluster = this.cluster
     return copy
   }
 
-  /** Forgets the decrees that were not yet on disk when the node crashed. */
-  keepUpTo(slot: number): void {
+  /** Records a start of the node, which has lost the decrees after `slot`. */
+  startAt(slot: number): void {
     while (this.latest.slot > slot) this.states.pop()
+    this.starts.add(this.latest)
   }
 
   /** Adds a decree. After a restart, a node accepts its last one again. */
