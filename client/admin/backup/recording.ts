@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { invalid } from '../../arguments.ts'
+import { DecreeError } from '../../errors.ts'
 import type { Archive } from './archive.ts'
 import { type CheckSpace, finishChangeFile, type Origin } from './change-file.ts'
 import type { ChangeRecorder } from './change-recorder.ts'
@@ -44,7 +45,7 @@ export class Recording {
       recordedMs: end?.coverage.timeMs ?? 0,
     } as const
     if (end === undefined) return result
-    if (end.problem !== undefined) return { ...result, gap: new Gap(end.problem) }
+    if (end.problem !== undefined) return { ...result, error: new Gap(end.problem) }
     // An earlier backup's files may reach further, but the latest backup must not depend on them.
     const chains = directory.chains.slice(-1)
     const own = (end.chain !== chains[0] && (await findEnd({ ...directory, chains }))) || end
@@ -60,8 +61,9 @@ export class Recording {
       behind !== undefined &&
       behind.coverage.revision < coverage.revision &&
       Date.now() - behind.coverage.timeMs < GAP_AGE_MS_MAX
-    await this.startFile(chain.namedMs, originAt(isRecent ? behind : own))
-    return { ...result, namedMs: chain.namedMs }
+    // The metrics need the result even if the cluster is down.
+    const error = await this.startFile(chain.namedMs, originAt(isRecent ? behind : own)).catch(DecreeError.from)
+    return { ...result, namedMs: chain.namedMs, error: error ?? undefined }
   }
 
   /** Records into a new file of the backup named after `namedMs`, starting at `from` or where the open file ends. */

@@ -106,13 +106,13 @@ type Lane = (typeof LANES)[Task['type']]
 export type Result =
   /** `ageMs` is the age of the latest backup. */
   | { readonly type: 'read'; readonly latestMs: number | null; readonly ageMs: number }
-  /** `namedMs` is undefined if the directory has no backup. A `gap` prevents the recording. */
+  /** `namedMs` is undefined if the directory has no backup. An `error` prevents the recording. */
   | {
       readonly type: 'resumed'
       readonly latestMs: number | null
       readonly recordedMs: number
       readonly namedMs?: number | undefined
-      readonly gap?: Gap
+      readonly error?: DecreeError | undefined
     }
   | { readonly type: 'named'; readonly namedMs: number }
   | { readonly type: 'saved'; readonly saved: SavedBackup }
@@ -282,10 +282,10 @@ function succeeded(
       state.job = { name: 'pruning' }
       break
     case 'resumed': {
-      const { latestMs, recordedMs, namedMs, gap } = result
+      const { latestMs, recordedMs, namedMs, error } = result
       Object.assign(state, { latestMs, recordedMs })
-      if (gap) effects.push(...report(state, 'recording', gap))
-      enter(state, namedMs === undefined ? { name: 'awaitingBackup' } : { name: 'recording', namedMs })
+      if (error) failed(state, task, error, around, effects)
+      else enter(state, namedMs === undefined ? { name: 'awaitingBackup' } : { name: 'recording', namedMs })
       break
     }
     case 'named':
