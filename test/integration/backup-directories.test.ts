@@ -10,7 +10,7 @@ import { Retention } from '../../client/admin/backup/retention.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
-import { BackupState, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
+import { BackupState, type Epoch, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 
 // Synthetic directories, in which a transaction sets `k` to the current second once a second.
 
@@ -42,7 +42,12 @@ async function backUp(
 }
 
 /** Records the seconds after `from`, up to `to`. The revisions are lower than the seconds by `rewound`. */
-async function record(named: number, from: number, to: number, { number = 1, rewound = 0 } = {}): Promise<void> {
+async function record(
+  named: number,
+  from: number,
+  to: number,
+  { number = 1, rewound = 0, epochs = [] as Epoch[] } = {},
+): Promise<void> {
   const pointAt = (second: number) => ({ revision: second - rewound, timeMs: second * 1_000 })
   const writer = new ChangeWriter(`${pathOf(named)}.changes-${number}`, { cluster, ...pointAt(from) })
   const batches = Array.from({ length: to - from }, (_, n) => from + 1 + n).map((second) => ({
@@ -50,7 +55,7 @@ async function record(named: number, from: number, to: number, { number = 1, rew
     ...pointAt(second),
     changes: entriesAt(second, second - rewound),
   }))
-  await writer.append(batches, pointAt(to))
+  await writer.append(batches, pointAt(to), epochs)
   await writer.close()
   await finishChangeFile(writer.path, {})
 }
@@ -106,6 +111,27 @@ it('the histories before and after a rollback of all nodes are not combined', as
   await record(125, 124, 140, { rewound: 100 })
   expect((await read('get', 'k', '--at', new Date(120_000).toISOString())).stdout).toBe('120\n')
   expect((await read('get', 'k')).stdout).toBe('140\n')
+})
+
+it('a rollback to before the first epoch is detected by the times', async () => {
+  const epochs = [{ id: 'later', first: 12 }]
+  await backUp(10)
+  await record(10, 10, 17)
+  await record(10, 17, 30, { number: 2, epochs: [{ id: 'abandoned', first: 28 }] })
+  await backUp(115, 15, 115, { epochs: { epochs } })
+  await record(115, 115, 124, { rewound: 100, epochs })
+  expect(await read('get', 'k')).toMatchObject({ status: 1, stderr: expect.stringContaining('an earlier revision') })
+})
+
+it('idle time that has passed again after a wrong clock does not count as covered', async () => {
+  await backUp(10)
+  const idle = new ChangeWriter(`${pathOf(10)}.changes-1`, { cluster, revision: 10, timeMs: 10_000 })
+  await idle.append([], { revision: 10, timeMs: 900_000 })
+  await idle.close()
+  await record(10, 10, 20, { number: 2 })
+  const readAt = (second: number) => read('get', 'k', '--at', new Date(second * 1_000).toISOString())
+  expect((await readAt(15)).stdout).toBe('15\n')
+  expect(await readAt(30)).toMatchObject({ status: 1, stderr: expect.stringContaining('does not cover') })
 })
 
 it('a rollback to the very revision of a backup is reported', async () => {

@@ -144,13 +144,13 @@ function checkLifetimes(
   restoredMs: number,
 ): void {
   const aheadMs = Math.max(0, state.timeMs - state.trueMs)
-  const wrongMs = world.clockErrorMsSince(state.trueMs)
+  const { fastMs, slowMs } = world.clockErrorsSince(state.trueMs)
   const restoredAheadMs = Math.max(0, restored.timeMs - restoredMs)
   const what = `keys of ${history.name} (${aheadMs} ms ahead) are shifted by ${shiftMs} ms, in a cluster ${restoredAheadMs} ms ahead`
-  // A step of the source's clock since the state may have ended the lifetimes there too.
-  if (shiftMs + restoredAheadMs > Math.max(aheadMs, wrongMs) + SKEW_MS) fail(`${what}, so they expire early`)
+  // A step of the source's clock since the state may have ended the lifetimes there too. A slow clock makes a backup look older.
+  if (shiftMs + restoredAheadMs > Math.max(aheadMs, fastMs) + slowMs + SKEW_MS) fail(`${what}, so they expire early`)
   // The source could have known of any error that its clock no longer had.
-  if (shiftMs < 0 || restoredAheadMs > wrongMs + SKEW_MS) fail(`${what}, so they expire late`)
+  if (shiftMs < 0 || restoredAheadMs > fastMs + slowMs + SKEW_MS) fail(`${what}, so they expire late`)
 }
 
 async function checkExpired(

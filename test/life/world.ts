@@ -82,10 +82,10 @@ export class World implements Environment {
     this.#clockErrors.push({ machine, ms: aheadMs, untilMs: Number.POSITIVE_INFINITY })
   }
 
-  /** Returns the widest range that the nodes' clocks have spanned since `trueMs`. A node notices a step within a second. */
-  clockErrorMsSince(trueMs: number): number {
+  /** Returns how far the nodes' clocks have been ahead and behind since `trueMs`. A node notices a step within a second. */
+  clockErrorsSince(trueMs: number): { fastMs: number; slowMs: number } {
     const errors = this.#clockErrors.filter(({ untilMs }) => untilMs > trueMs - 1_000).map(({ ms }) => ms)
-    return Math.max(0, ...errors) - Math.min(0, ...errors)
+    return { fastMs: Math.max(0, ...errors), slowMs: -Math.min(0, ...errors) }
   }
 
   log(text: string): void {

@@ -59,7 +59,17 @@ export const compareCoverage = (a: Coverage, b: Coverage): number => a.revision 
 
 /** The time of a lower revision does not count. After a rollback, it can be later. */
 export function furthest(known: Coverage, { revision, timeMs }: Coverage): Coverage {
-  return revision < known.revision ? known : { revision, timeMs: Math.max(known.timeMs, timeMs) }
+  if (revision < known.revision) return known
+  const earlier = revision > known.revision && timeMs > 0 ? endBefore(known, timeMs + 1) : known
+  return { revision, timeMs: Math.max(earlier.timeMs, timeMs) }
+}
+
+/**
+ * Ends a coverage before a later change. Only writes store the cluster's time, so idle time can pass again after a wrong
+ * clock and a restart.
+ */
+export function endBefore<Known extends Coverage>(known: Known, changedMs = 0): Known {
+  return changedMs > 0 && changedMs < known.timeMs ? { ...known, timeMs: changedMs - 1 } : known
 }
 
 /** The changes that lead to the state at `revision`. None of them is later than `timeMs`. */
@@ -263,8 +273,8 @@ export class ChangeReader {
                 `the cluster was rolled back before ${file.path}; move the earlier files to another directory`,
               )
           }
-          const since = this.coverage
-          if (revision > since.revision && count > 0) {
+          if (revision > this.coverage.revision && count > 0) {
+            const since = endBefore(this.coverage, timeMs)
             this.coverage = furthest(since, { revision, timeMs: timeCoveredBy({ merged, timeMs }) })
             const parts = bytes <= BATCH_BYTES_MAX ? held : rereadParts(file.path, firstPart, partsRead)
             yield { revision, timeMs, aheadMs, merged, parts, count, since }

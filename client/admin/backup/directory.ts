@@ -5,7 +5,7 @@ import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 import { type ChangeFile, type Coverage, compareCoverage, type Neighbours, readTitle } from './change-file.ts'
 import type { BackupHead } from './format.ts'
-import { type History, type Span, spansOf, splitHistories } from './histories.ts'
+import { epochOf, type History, type Span, spansOf, splitHistories } from './histories.ts'
 import { openValidBackup, readBackupHead } from './reader.ts'
 import { OPEN, parseName } from './series.ts'
 
@@ -164,10 +164,10 @@ function unfinishedFiles(changes: readonly Readable[]): ReadonlyMap<number, stri
 
 /**
  * Whether a change file only seems to follow `backup`, because all nodes were started from older copies of their data.
- * The names and times are the only evidence if the files have no epochs.
+ * The names and times are the only evidence if either begins before the first epoch.
  */
 function isAcrossRollback(file: Readable, backup: Readable, backups: readonly Readable[]): boolean {
-  if (file.spans.length > 0 && backup.spans.length > 0) return false
+  if ([file, backup].every(({ spans, origin }) => epochOf(spans, origin.revision))) return false
   // A file that begins at the backup's last transaction does not cover that millisecond yet.
   if (file.namedMs < backup.namedMs) return file.origin.timeMs < backup.origin.timeMs - 1
   return backups.some(

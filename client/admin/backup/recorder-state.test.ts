@@ -49,6 +49,12 @@ it.each([
   expect(tick()?.coverage).toMatchObject({ revision: 5, timeMs })
 })
 
+it('a transaction ends the idle time that an earlier reading has covered', () => {
+  const { receive, tick } = recording()
+  receive({ revision: 6, timeMs: 50 })
+  expect(tick()?.coverage).toMatchObject({ revision: 6, timeMs: 49 })
+})
+
 it('finishes only when the last revision is on disk', () => {
   const { state, step, receive } = recording()
   receive({ revision: 6 })

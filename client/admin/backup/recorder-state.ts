@@ -1,7 +1,7 @@
 import { type Epoch, WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import { DecreeError } from '../../errors.ts'
-import { type Coverage, type Origin, timeCoveredBy } from './change-file.ts'
+import { type Coverage, endBefore, type Origin, timeCoveredBy } from './change-file.ts'
 
 // Turns the responses of a watch into the frames of change files. This state machine has no clock, files or network.
 // `ChangeRecorder` performs its effects, in order.
@@ -199,17 +199,20 @@ function record(state: RecorderState, { path, from, isDraft }: RecorderEvent & {
 function receive(state: RecorderState, { part, cluster, epochs }: { part: WatchBatch } & Source): RecorderEffect[] {
   const { revision, changes, reset, more } = part
   const { position } = state
-  // A watch from revision 0 always begins with a reset. A server without epochs cannot have checked the position's.
+  // A watch from revision 0 always begins with a reset.
   const isGap = reset && (position.revision > 0 || revision > 0 || changes.length > 0)
-  if (isGap || cluster !== position.cluster || (position.epoch !== undefined && epochs.length === 0))
+  if (isGap || cluster !== position.cluster)
     return fail(
       state,
       new Gap('the cluster was replaced or rolled back, or no longer has all changes since the previous one'),
     )
+  if (position.epoch !== undefined && epochs.length === 0)
+    return fail(state, new Gap('a node runs an earlier release, which cannot rule out a rollback'))
   state.watch = more ? 'midBatch' : 'served'
   state.pending.push(part)
   for (const { key, value } of changes) state.pendingBytes += CHANGE_BYTES + key.length + (value?.length ?? 0)
   if (changes.length > 0) state.changedAtMs ??= state.nowMs
+  if (revision > position.revision) state.position = endBefore(position, part.timeMs)
   advance(state, more ? position.revision : revision, epochs)
   coverUntil(state, timeCoveredBy(part))
   if (state.pendingBytes > PENDING_BYTES_MAX) return fail(state, new Gap('the directory is too slow for the changes'))
