@@ -62,3 +62,16 @@ it('the latest epochs are kept, however old they are', () => {
   expect(firstRevisions()).toEqual(Array.from({ length: EPOCHS_MAX }, (_, index) => index + 3))
   expect(cluster.view.rowCounts.sessions).toBe(EPOCHS_MAX)
 })
+
+it('an epoch whose decree is not merged yet counts towards the limit', () => {
+  for (let count = 0; count < EPOCHS_MAX; count++) {
+    write()
+    cluster.reelect(true)
+  }
+  submitWrite()
+  cluster.propose()
+  cluster.reelect(true)
+  cluster.choose()
+  write()
+  expect(firstRevisions()).toEqual(Array.from({ length: EPOCHS_MAX }, (_, index) => index + 3))
+})

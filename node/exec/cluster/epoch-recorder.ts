@@ -1,5 +1,6 @@
 import { EPOCHS_MAX } from '../../../proto/wire/epochs.ts'
 import { epochSession, readEpochs } from '../../codec/lineage.ts'
+import { isOfKind } from '../../codec/session-name.ts'
 import { unlessDamaged } from '../../store/index.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { Layers } from '../pending/layers.ts'
@@ -22,15 +23,12 @@ export class EpochRecorder {
   }
 
   /** Called just before the batch is sealed. */
-  record({ building, view }: Layers): void {
+  record(layers: Layers): void {
+    const { building } = layers
     if (this.#stage !== 'due' || building.revision === building.base.revision) return
     const id = this.#host.newEpochId?.()
     if (id === undefined) return
-    const earlier = unlessDamaged(
-      () => readEpochs(view),
-      () => [],
-    )
-    for (const epoch of earlier.slice(0, 1 - EPOCHS_MAX)) building.drop(epochSession(epoch))
+    for (const name of epochSessions(layers).slice(0, 1 - EPOCHS_MAX)) building.drop(name)
     building.session(epochSession({ first: building.base.revision + 1, id }))
     this.#stage = 'proposed'
   }
@@ -39,4 +37,18 @@ export class EpochRecorder {
   chosen(): void {
     if (this.#stage === 'proposed') this.#stage = 'chosen'
   }
+}
+
+/** Returns the epochs' sessions, oldest first. The store may not have merged the previous leader's last decree yet. */
+function epochSessions({ view, fromTop }: Layers): readonly string[] {
+  const stored = unlessDamaged(
+    () => readEpochs(view),
+    () => [],
+  )
+  const names = new Set(stored.map(epochSession))
+  for (const [name, { dropped }] of fromTop.toReversed().flatMap(({ sessions }) => [...sessions])) {
+    if (dropped) names.delete(name)
+    else if (isOfKind('epoch', name)) names.add(name)
+  }
+  return [...names]
 }
