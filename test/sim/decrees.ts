@@ -5,7 +5,7 @@ import type { Request, Response } from '../../node/exec/index.ts'
 import { decodeResult } from '../../node/exec/sessions/result-encoding.ts'
 import { withScopedSession } from '../../node/exec/sessions/scoped-session.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
-import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
+import { decodePatch, encodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isIndexKey, isModuleKey } from '../../proto/wire/entries-format.ts'
 import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
 import { AccessTruth } from './access-truth.ts'
@@ -103,9 +103,11 @@ export class Decrees {
 
   /** Adds the decree chosen for `slot`. The decrees of all lower slots must have been added. */
   add(slot: number, body: Uint8Array): void {
-    if (body.byteLength > this.#bounds.batchBytesMax) fail(`the body of slot ${slot} has ${body.byteLength} bytes`)
-    if (slot === 1) this.uptime.founded()
     const patch = decodePatch(body)
+    const excessBytes = body.byteLength - this.#bounds.batchBytesMax
+    if (excessBytes > 0 && excessBytes > epochBytes(patch))
+      fail(`the body of slot ${slot} has ${body.byteLength} bytes`)
+    if (slot === 1) this.uptime.founded()
     const { revision, timeMs } = patch
     if (timeMs < this.#timeMs) fail(`the time of slot ${slot} went back by ${this.#timeMs - timeMs} ms`)
     if (revision < this.#revision) fail(`slot ${slot} ends at revision ${revision}, after ${this.#revision}`)
@@ -339,12 +341,21 @@ export class Decrees {
 
   #checkIdle(slot: number, session: string, isUsed: boolean, timeMs: number): void {
     if (isUsed) fail(`slot ${slot} drops ${session}, which it uses`)
+    // Epochs are dropped by their number, not by their age.
+    if (isOfKind('epoch', session)) return
     const idleMs = timeMs - (this.#touched.get(session) ?? timeMs)
     const idleMsMin = isOfKind('client', session) ? this.#bounds.sessionIdleMs : ONE_SHOT_IDLE_MS
     if (idleMs > idleMsMin) return
     if (!this.lostSessions.has(session)) fail(`slot ${slot} drops ${session} after ${idleMs} ms`)
     this.#witness('lost session expired')
   }
+}
+
+/** Returns the encoded size of a patch's epoch records. The leader adds them even if the batch is full. */
+function epochBytes({ sessions }: Patch): number {
+  const empty: Patch = { revision: 0, timeMs: 0, entries: new Map(), sessions: new Map() }
+  const epochs = new Map([...sessions].filter(([name]) => isOfKind('epoch', name)))
+  return encodePatch({ ...empty, sessions: epochs }).byteLength - encodePatch(empty).byteLength
 }
 
 function fail(what: string): never {
