@@ -18,7 +18,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'two nodes that were far behind asked only each other for the missing slots',
     witness: 'lagging node synced from another lagging node',
-    seed: 577,
+    seed: 20_000_000_577,
     nodes: 5,
   },
   {
