@@ -719,6 +719,7 @@ export class Machine {
     store.checkpointer.overlay.cacheRows(this.#options.store.rowCacheBytes)
     const generation = this.#generation
     this.#identity = id
+    this.#world.truth.epochs.started(id, restored.promised)
     // The check reads every entry, so it would reveal the damage to the node.
     if (this.damage.records().size === 0) {
       this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))

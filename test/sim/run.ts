@@ -369,6 +369,7 @@ class Run {
     for (const machine of able) {
       if (machine.hash() !== first?.hash())
         throw new Failure('final state', `${machine.name} has a different final state from ${first?.name}`)
+      if (machine.engine !== null) truth.epochs.checkNode(machine.name, machine.engine.lineage.epochs)
     }
     if (first?.store) for (const watcher of this.#watchers) watcher.checkStore(first.store.view)
     // Cut the power and read everything again, to verify that the data is durable.

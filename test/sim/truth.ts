@@ -11,6 +11,7 @@ import {
 import type { MemberBody } from '../../node/peer/index.ts'
 import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessDamaged } from '../../node/store/index.ts'
 import { type DecreeBounds, Decrees } from './decrees.ts'
+import { EpochTruth } from './epoch-truth.ts'
 import { Failure } from './failure.ts'
 import { WatchTruth } from './watch-truth.ts'
 
@@ -36,6 +37,7 @@ interface Durable {
 export class Truth {
   readonly decrees: Decrees
   readonly watches = new WatchTruth()
+  readonly epochs = new EpochTruth()
   readonly #durable = new Map<NodeId, Durable>()
   readonly #proposals = new Map<string, string>()
   readonly #votes = new Map<string, Set<NodeId>>()
@@ -246,6 +248,8 @@ export class Truth {
           fail(`${from} wrongly reports a decree as chosen for slot ${body.slot}`)
         }
         return
+      case 'handoff':
+        return this.epochs.handoffSent(body.ballot)
       case 'heartbeatAck':
         if (compareBallots(promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
@@ -290,7 +294,7 @@ export class Truth {
     durable.promised = ballot
   }
 
-  #accept(node: NodeId, durable: Durable, { ballot, slot, decree }: Accepted): void {
+  #accept(node: NodeId, durable: Durable, { ballot, slot, origin, decree }: Accepted): void {
     const body = textOf(decree.body)
     if (compareBallots(ballot, durable.promised) < 0) fail(`${node} accepted in a ballot below its promise`)
     const before = durable.accepted
@@ -316,7 +320,7 @@ export class Truth {
     if (config.members.filter(({ id }) => votes.has(id)).length >= quorum(config)) {
       const chosen = this.#chosen.get(slot)
       if (chosen !== undefined && chosen !== body) fail(`slot ${slot} was chosen twice, the second time in ${key}`)
-      if (chosen === undefined) this.#choose(slot, body, next)
+      if (chosen === undefined) this.#choose(slot, origin, body, next)
       if (chosen === undefined && next !== config) {
         for (const held of this.#chosen.keys()) this.#checkHeld(next, held)
         if (next.members.length !== config.members.length) this.#membersChanged(config, next)
@@ -326,12 +330,13 @@ export class Truth {
     if (slot > 1) this.#checkHeld(config, slot - 1)
   }
 
-  #choose(slot: number, body: string, next: Config): void {
+  #choose(slot: number, origin: Ballot, body: string, next: Config): void {
     this.#chosen.set(slot, body)
     this.#configs.set(slot + 1, next)
     this.#sampleClocks()
     const patch = decodePatch(Buffer.from(body, 'latin1'))
     this.watches.add(patch)
+    this.epochs.add(slot, origin, patch)
     for (const id of patch.sessions.keys()) {
       const slots = this.#sessionSlots.get(id) ?? []
       slots.push(slot)

@@ -105,6 +105,8 @@ export const WITNESSES = [
   'watch of a lost cluster got all entries of the restored one',
   'watch ahead of the cluster got all entries',
   'watch ahead of a lagging node resumed without a reset',
+  'watch of an earlier epoch resumed without a reset',
+  'watch of another history got all entries',
   'slow watch got latest states',
   'lagging watch got the state after an earlier slot',
   'transaction sent to a watch in parts',
