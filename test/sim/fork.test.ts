@@ -27,6 +27,8 @@ it('nodes that have chosen different decrees for a slot stop serving and name th
     for (const { engine } of running) engine?.submit(request, (response) => responses.push(response))
     await schedule.run(schedule.now + 500)
     for (const machine of running) machine.crash('power')
+    // A message that is still in flight would make the next process a witness of its sender's votes.
+    await schedule.run(schedule.now + 100)
     return responses
   }
   const opened = expect.objectContaining({ type: 'opened' })
