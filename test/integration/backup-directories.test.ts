@@ -134,6 +134,11 @@ it('idle time that has passed again after a wrong clock does not count as covere
   expect(await readAt(30)).toMatchObject({ status: 1, stderr: expect.stringContaining('does not cover') })
 })
 
+it('a time between two backups of the same revision can be restored', async () => {
+  for (const second of [10, 20]) await backUp(second, 10)
+  expect((await read('get', 'k', '--at', new Date(15_000).toISOString())).stdout).toBe('10\n')
+})
+
 it('a rollback to the very revision of a backup is reported', async () => {
   await backUp(10)
   await record(10, 10, 20)

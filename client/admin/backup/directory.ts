@@ -37,6 +37,8 @@ export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom
   readonly changes: readonly Readable[]
   /** The state in the history's next backup. */
   readonly next: Coverage | undefined
+  /** The state in the history's latest backup of the same revision. The cluster was idle until then. */
+  readonly twin: Coverage
   /** The backup's last change file, if it is absent or still open. Retention never deletes such a file alone. */
   readonly unfinished: string | undefined
 }
@@ -146,7 +148,8 @@ function chainsOf(history: History<Readable>): readonly Chain[] {
       if (itsRevision === revision) return file
       return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: itsRevision > revision }
     })
-    return { ...backup, history, next, changes: linked, unfinished: unfinished.get(backup.namedMs) }
+    const twin = backups.findLast(({ origin }) => origin.revision === revision)?.origin ?? backup.origin
+    return { ...backup, history, next, twin, changes: linked, unfinished: unfinished.get(backup.namedMs) }
   })
 }
 

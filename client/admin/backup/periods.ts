@@ -22,7 +22,7 @@ interface Description {
 
 /** Describes what one chain can restore. Passes each batch to `visit`, and stops when `visit` returns false. */
 export async function followChain(
-  { origin, history, changes, next, unfinished }: Chain,
+  { origin, history, changes, next, twin, unfinished }: Chain,
   visit = async (_batch: ChangeBatch) => true,
 ): Promise<Description> {
   const { cluster } = origin
@@ -49,7 +49,7 @@ export async function followChain(
     cluster,
     history,
     from,
-    to: next?.revision === coverage.revision ? furthest(coverage, next) : coverage,
+    to: furthest(coverage, next?.revision === coverage.revision ? next : twin),
   })
   return { periods, problems }
 }
