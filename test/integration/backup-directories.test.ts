@@ -139,6 +139,15 @@ it('a time between two backups of the same revision can be restored', async () =
   expect((await read('get', 'k', '--at', new Date(15_000).toISOString())).stdout).toBe('10\n')
 })
 
+it('a backup that a displaced writer has added does not make the files of its successor look damaged', async () => {
+  await backUp(10)
+  await record(10, 10, 20)
+  await record(10, 20, 30, { number: 2 })
+  await backUp(15)
+  expect(await runClient(['backups', directory])).toMatchObject({ status: 0, stderr: '' })
+  expect((await read('get', 'k')).stdout).toBe('30\n')
+})
+
 it('a rollback to the very revision of a backup is reported', async () => {
   await backUp(10)
   await record(10, 10, 20)

@@ -47,7 +47,7 @@ export interface ChangeFile {
   /** The path that the file has once it is finished. */
   readonly path: string
   readonly origin: Origin
-  /** Whether the file belongs to a later backup. Retention may have deleted the files before it. */
+  /** Whether the file belongs to another backup. The files before it may be deleted, or not be in the chain. */
   readonly isOptional?: boolean
   /** The last revision to read. What an open file has received since it was assigned to a history is unchecked. */
   readonly lastRevision?: number | undefined

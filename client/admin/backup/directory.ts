@@ -37,8 +37,8 @@ export interface Chain extends Named, ChangeFile, Pick<BackupHead, 'restoredFrom
   readonly changes: readonly Readable[]
   /** The state in the history's next backup. */
   readonly next: Coverage | undefined
-  /** The state in the history's latest backup of the same revision. The cluster was idle until then. */
-  readonly twin: Coverage
+  /** For each revision of the history that has a backup, the time of the latest one. */
+  readonly backedUpMs: ReadonlyMap<number, number>
   /** The backup's last change file, if it is absent or still open. Retention never deletes such a file alone. */
   readonly unfinished: string | undefined
 }
@@ -131,6 +131,7 @@ function chainsOf(history: History<Readable>): readonly Chain[] {
   const files = history.files.toSorted((a, b) => compareCoverage(a.origin, b.origin))
   const [backups, changes] = [files.filter(({ number }) => number === 0), files.filter(({ number }) => number > 0)]
   const revisionByName = new Map(backups.map(({ namedMs, origin }) => [namedMs, origin.revision]))
+  const backedUpMs = new Map(backups.map(({ origin }) => [origin.revision, origin.timeMs]))
   const unfinished = unfinishedFiles(changes)
   return backups.map((backup) => {
     const { revision } = backup.origin
@@ -146,10 +147,9 @@ function chainsOf(history: History<Readable>): readonly Chain[] {
     const linked = own.flatMap((file) => {
       const itsRevision = revisionByName.get(file.namedMs) ?? revision
       if (itsRevision === revision) return file
-      return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: itsRevision > revision }
+      return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: true }
     })
-    const twin = backups.findLast(({ origin }) => origin.revision === revision)?.origin ?? backup.origin
-    return { ...backup, history, next, twin, changes: linked, unfinished: unfinished.get(backup.namedMs) }
+    return { ...backup, history, next, backedUpMs, changes: linked, unfinished: unfinished.get(backup.namedMs) }
   })
 }
 

@@ -1,4 +1,4 @@
-import { type ChangeBatch, ChangeReader, type Coverage, compareCoverage, furthest } from './change-file.ts'
+import { type ChangeBatch, ChangeReader, type Coverage, compareCoverage, endBefore, furthest } from './change-file.ts'
 import type { Chain, Directory } from './directory.ts'
 import { isInFuture } from './series.ts'
 
@@ -22,19 +22,22 @@ interface Description {
 
 /** Describes what one chain can restore. Passes each batch to `visit`, and stops when `visit` returns false. */
 export async function followChain(
-  { origin, history, changes, next, twin, unfinished }: Chain,
+  { origin, history, changes, next, backedUpMs, unfinished }: Chain,
   visit = async (_batch: ChangeBatch) => true,
 ): Promise<Description> {
   const { cluster } = origin
   const reader = new ChangeReader(origin, changes)
   const periods: Period[] = []
+  // A backup shows that its revision was still current.
+  const extend = (known: Coverage) => furthest(known, { ...known, timeMs: backedUpMs.get(known.revision) ?? 0 })
   let from = reader.coverage
   for await (const batch of reader.batches()) {
     if (batch.merged) {
       const to = { revision: batch.revision, timeMs: batch.timeMs }
+      const since = endBefore(extend(batch.since), batch.timeMs)
       periods.push(
-        { kind: 'exact', cluster, history, from, to: batch.since },
-        { kind: 'approximate', cluster, history, from: batch.since, to },
+        { kind: 'exact', cluster, history, from, to: since },
+        { kind: 'approximate', cluster, history, from: since, to },
       )
       from = to
     }
@@ -44,13 +47,7 @@ export async function followChain(
   // Without a later backup, the last file may simply not be finished or copied yet.
   if (unfinished !== undefined && coverage.revision < (next?.revision ?? 0))
     problems.push(`${unfinished} is missing or incomplete`)
-  periods.push({
-    kind: 'exact',
-    cluster,
-    history,
-    from,
-    to: furthest(coverage, next?.revision === coverage.revision ? next : twin),
-  })
+  periods.push({ kind: 'exact', cluster, history, from, to: extend(coverage) })
   return { periods, problems }
 }
 

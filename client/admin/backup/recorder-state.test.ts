@@ -49,6 +49,17 @@ it.each([
   expect(tick()?.coverage).toMatchObject({ revision: 5, timeMs })
 })
 
+it('a reading of the clock does not count for the next cluster', () => {
+  const { step, receive, tick } = recording()
+  receive({ revision: 5 })
+  step({ type: 'appended', coverage: tick()!.coverage })
+  step({ type: 'clockRead', reading: { revision: 5, timeMs: 500 } })
+  step({ type: 'record', path: 'next', from: { cluster: 'd', revision: 9, timeMs: 200 }, isDraft: false })
+  step({ type: 'appended', coverage: { revision: 5, timeMs: 100 } })
+  receive({ revision: 9 }, 'd')
+  expect(tick()?.coverage).toMatchObject({ revision: 9, timeMs: 200 })
+})
+
 it('a transaction ends the idle time that an earlier reading has covered', () => {
   const { receive, tick } = recording()
   receive({ revision: 6, timeMs: 50 })

@@ -188,6 +188,8 @@ function record(state: RecorderState, { path, from, isDraft }: RecorderEvent & {
   const origin = from ?? state.position
   state.position = origin
   state.changedAtMs = undefined
+  // The reading may come from the cluster that was recorded before.
+  if (from !== undefined) state.reading = undefined
   if (!keepsWatch) state.watch = 'requested'
   return [
     ...effects,
