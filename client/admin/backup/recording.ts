@@ -10,7 +10,7 @@ import { latestBackupMs } from './freshness.ts'
 import { epochOf } from './histories.ts'
 import { findEnd } from './periods.ts'
 import { Gap } from './recorder-state.ts'
-import { backupName, OPEN } from './series.ts'
+import { backupName, OPEN, parseName } from './series.ts'
 import { undefinedIfMissing } from './whole-file.ts'
 import type { Result, SavedBackup, Task } from './writer-state.ts'
 
@@ -27,7 +27,7 @@ export class Recording {
   readonly #connect: () => Promise<ChangeRecorder>
   /** The sizes of the files that the latest state needs; -1 means not yet created. */
   #sizes = new Map<string, number>()
-  #lastFile = { namedMs: 0, number: 0 }
+  #lastFile: ReturnType<typeof parseName>
 
   constructor(directory: string, archive: Archive | undefined, connect: () => Promise<ChangeRecorder>) {
     this.#directory = directory
@@ -72,7 +72,7 @@ export class Recording {
     if (from !== undefined) await this.#ensureRecorder()
     if (this.recorder?.failure) throw this.recorder.failure
     this.recorder?.record(path, from)
-    this.#sizes.set(path, -1)
+    this.#track(path)
   }
 
   async startDraft(namedMs: number): Promise<void> {
@@ -97,7 +97,7 @@ export class Recording {
     this.#sizes = new Map([[summary.file, 0], ...ownSizes])
     if (isOpen) return undefined
     const failure = file === 'draft' ? recorder?.failure : undefined
-    if (file === 'draft' && recorder?.path && (await recorder.publishDraft(origin))) this.#sizes.set(recorder.path, -1)
+    if (file === 'draft' && recorder?.path && (await recorder.publishDraft(origin))) this.#track(recorder.path)
     else await this.startFile(namedMs, origin)
     return failure && `the changes during the backup were not recorded: ${failure.message}`
   }
@@ -132,6 +132,11 @@ export class Recording {
     this.recorder = undefined
   }
 
+  #track(path: string): void {
+    this.#sizes.set(path, -1)
+    this.#lastFile = parseName(basename(path))
+  }
+
   async #ensureRecorder(): Promise<ChangeRecorder> {
     if (this.recorder?.failure) await this.close()
     this.recorder ??= await this.#connect()
@@ -141,11 +146,9 @@ export class Recording {
   async #nextPath(namedMs: number): Promise<string> {
     const last = (await listFiles(this.#directory)).findLast((file) => file.namedMs === namedMs)
     // If the previous file was moved away, reusing its name would let one of the two overwrite the other.
-    const isUsed = this.#lastFile.namedMs === namedMs
-    let number = 1 + Math.max(last?.number ?? 0, isUsed ? this.#lastFile.number : 0)
+    let number = 1 + Math.max(last?.number ?? 0, this.#lastFile?.namedMs === namedMs ? this.#lastFile.number : 0)
     const pathOf = () => join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
     while (this.#archive?.has(pathOf())) number += 1
-    this.#lastFile = { namedMs, number }
     return pathOf()
   }
 }
