@@ -23,6 +23,8 @@ interface Sources extends Readonly<BackupRequest> {
   readonly addresses: readonly string[]
   /** The nodes that have the most recent data, if the other nodes cannot catch up. */
   readonly newest?: readonly string[]
+  /** How far the cluster's time was ahead of the clocks. It is used if a node's next status request fails. */
+  readonly aheadMs?: number
 }
 
 /**
@@ -37,7 +39,8 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
     const found = await fetchClusterStatus(all, { timeoutMs })
     const { leader } = assessHealth(found)
     const addresses = membersIn(found).map(({ address }) => address)
-    return { addresses: addresses.sort((a, b) => Number(a === leader) - Number(b === leader)), revision }
+    addresses.sort((a, b) => Number(a === leader) - Number(b === leader))
+    return { addresses, revision, aheadMs: timeAheadMs(found) }
   })
 }
 
@@ -50,7 +53,7 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
   const formed = membersIn(found)
   const addresses = formed.sort((a, b) => b.status.complete - a.status.complete).map(({ address }) => address)
   const newest = addresses.filter((_, index) => formed[index]?.status.complete === formed[0]?.status.complete)
-  return { addresses, newest, revision: 0 }
+  return { addresses, newest, revision: 0, aheadMs: timeAheadMs(found) }
 }
 
 /** Returns the servers that have responded, and belong to a cluster. Throws a DecreeError if there are none. */
@@ -72,8 +75,10 @@ async function* receiveFrom(
   access: ClusterAccess,
   address: string,
   request: BackupRequest,
+  knownAheadMs = 0,
 ): AsyncGenerator<BackupPiece> {
-  const aheadMs = timeAheadMs([await fetchNodeStatus(access, address)])
+  const status = await fetchNodeStatus(access, address)
+  const aheadMs = status.reached ? timeAheadMs([status]) : knownAheadMs
   const client = new AdminClient(address, access.credentials, OWN_CONNECTION_OPTIONS)
   const call = client.backup(request)
   const release = access.signal && onAbort(access.signal, () => call.cancel())
@@ -120,10 +125,8 @@ export async function* receiveBackup(access: ClusterAccess, sources: Sources): A
   const attempts = planAttempts(sources)
   const { first, chunks } = await firstReachable(attempts, async (attempt) => {
     // A node must find any damage before its first chunk, because we cannot switch to the next node afterwards.
-    const chunks = receiveFrom(access, attempt.address, {
-      ...attempt,
-      verifyFirst: attempt.skipDamaged || attempt !== attempts.at(-1),
-    })
+    const verifyFirst = attempt.skipDamaged || attempt !== attempts.at(-1)
+    const chunks = receiveFrom(access, attempt.address, { ...attempt, verifyFirst }, sources.aheadMs)
     return { first: await chunks.next(), chunks }
   })
   try {
