@@ -105,13 +105,17 @@ class Trial {
     const { status, stderr } = await run(TESTED, ['restore', this.backups, '--at', at, '--directory', directory], {
       msMax: STEP_MS_MAX,
     })
-    if (status !== 0) expect.soft(stderr, this.fault).toMatch(/does not cover|recorded as one/)
+    if (status !== 0) {
+      expect.soft(stderr, this.fault).toMatch(/does not cover|recorded as one/)
+      await expect.soft(openLocal({ directory }), this.fault).rejects.toThrow('has not finished')
+      return false
+    }
     await using local = await openLocal({ directory })
     expect
       .soft((await local.run(`return ${STATE};`, {}, PATIENT)).value, `${this.fault}: the state at ${at}`)
-      .toEqual(status === 0 ? state : [])
-    if (status === 0) await verifyHolds(local.modules)
-    return status === 0
+      .toEqual(state)
+    await verifyHolds(local.modules)
+    return true
   }
 }
 
