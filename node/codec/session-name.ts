@@ -37,3 +37,8 @@ export function isOfKind(kind: SessionKind, name: string): boolean {
 export function sessionId(name: string): string {
   return name.slice(1)
 }
+
+/** Whether a session does not expire when it is idle. */
+export function isPermanent(name: string): boolean {
+  return isOfKind('source', name) || isOfKind('epoch', name)
+}

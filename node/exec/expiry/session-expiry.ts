@@ -1,4 +1,4 @@
-import { isOfKind } from '../../codec/session-name.ts'
+import { isOfKind, isPermanent } from '../../codec/session-name.ts'
 import { type ReadView, unlessDamaged } from '../../store/index.ts'
 import type { ExecutorOptions } from '../options.ts'
 import { type Layers, sessionBytes } from '../pending/layers.ts'
@@ -65,6 +65,7 @@ export class SessionExpiry {
     if (left === 0) return
     for (const [id, changedMs] of view.sessionTimes(this.#last)) {
       if (changedMs !== undefined && timeMs - changedMs > idleTimeoutMs(id, options)) this.#idleIds.push(id)
+      else if (changedMs === LOST.timeMs && isPermanent(id)) this.#idleIds.push(id)
       this.#last = id
       left -= 1
       if (left === 0) return
@@ -95,7 +96,7 @@ export class SessionExpiry {
       if (session === undefined || (session === LOST ? building.sessions.has(id) : hasPendingChanges(layers, id)))
         continue
       if (id === restore?.session && isRestoreInProgress(restore)) continue
-      if (building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
+      if (session !== LOST && building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
       building.drop(id)
       left -= 1
     }
@@ -104,7 +105,7 @@ export class SessionExpiry {
 
 /** How long a session may be idle before it expires. */
 export function idleTimeoutMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
-  if (isOfKind('source', id) || isOfKind('epoch', id)) return Number.POSITIVE_INFINITY
+  if (isPermanent(id)) return Number.POSITIVE_INFINITY
   return isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs
 }
 

@@ -1,4 +1,4 @@
-import { isOfKind } from '../../codec/session-name.ts'
+import { isOfKind, isPermanent } from '../../codec/session-name.ts'
 import type { Marks } from '../../core/index.ts'
 import type { Keyed } from '../../shared/merge-scans.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
@@ -77,9 +77,11 @@ export class Sessions extends MergedTable<Session> {
 
   /**
    * The time by which a damaged session expires. A lost client session expires immediately, so that its client opens a
-   * new one. Other lost sessions must last as long as usual, because a retry would otherwise run again.
+   * new one. So does a permanent one, because the node would stay damaged forever. Other lost sessions must last as
+   * long as usual, because a retry would otherwise run again.
    */
   #assumedTime(id: string): number {
-    return this.lost.has(id) && isOfKind('client', id) ? 0 : (this.lost.get(id) ?? Number.POSITIVE_INFINITY)
+    if (this.lost.has(id) && (isOfKind('client', id) || isPermanent(id))) return 0
+    return this.lost.get(id) ?? Number.POSITIVE_INFINITY
   }
 }
