@@ -12,6 +12,8 @@ export class EpochTruth {
   readonly #all: Epoch[] = []
   /** The nodes' processes, oldest first. A process leads only with ballots above the promise that it started with. */
   readonly #processes: { readonly node: NodeId; readonly promised: number; hasEpoch: boolean }[] = []
+  /** How many processes had started when each ballot first proposed. A later one may have a reverted promise. */
+  readonly #startsByBallot = new Map<string, number>()
   /** The counters of the ballots that may result from a handoff. */
   readonly #handoffs = new Set<number>()
   #latestOrigin: Ballot | null = null
@@ -24,6 +26,11 @@ export class EpochTruth {
 
   started(node: NodeId, promised: Ballot): void {
     this.#processes.push({ node, promised: promised.counter, hasEpoch: false })
+  }
+
+  acceptSent({ node, counter }: Ballot): void {
+    const ballot = `${counter} ${node}`
+    if (!this.#startsByBallot.has(ballot)) this.#startsByBallot.set(ballot, this.#processes.length)
   }
 
   handoffSent({ counter }: Ballot): void {
@@ -41,7 +48,8 @@ export class EpochTruth {
     }
     const surplus = [...this.kept, ...begun].slice(0, -EPOCHS_MAX)
     if (!isDeepStrictEqual(dropped, surplus)) fail(`slot ${slot} drops [${textOf(dropped)}], not [${textOf(surplus)}]`)
-    const process = this.#processes.findLast(({ node, promised }) => node === origin.node && promised < origin.counter)
+    const started = this.#processes.slice(0, this.#startsByBallot.get(`${origin.counter} ${origin.node}`))
+    const process = started.findLast(({ node, promised }) => node === origin.node && promised < origin.counter)
     if (process === undefined) fail(`slot ${slot} comes from ${origin.node}, which has not started`)
     for (const epoch of begun) {
       if (epoch.first !== this.#revision + 1 || epoch.first > revision)

@@ -242,6 +242,7 @@ export class Truth {
         this.#checkPromised(from, promised, body)
         return this.#checkChosen(from, body.chosen)
       case 'accept':
+        this.epochs.acceptSent(body.ballot)
         return this.#checkChosen(from, body.slot - 1)
       case 'chosen':
         if (this.#chosen.get(body.slot) !== textOf(body.decree.body)) {
