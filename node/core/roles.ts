@@ -3,7 +3,7 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /** Number of failed elections after which the timeouts start to back off exponentially. */
-const ELECTIONS_BEFORE_BACKOFF = 3
+export const ELECTIONS_BEFORE_BACKOFF = 3
 /** During backoff, each failed election doubles the timeouts. They stop growing after this many doublings. */
 const DOUBLINGS_MAX = 4
 

@@ -1,5 +1,6 @@
 // Faults that reproduce the conditions of past bugs (see regressions.ts). Random faults reach those conditions only
 // once in thousands of runs, so each of these faults gets dedicated runs.
+import { ELECTIONS_BEFORE_BACKOFF } from '../../node/core/roles.ts'
 import { LAG_SLOTS_MAX } from '../../node/core/rotation.ts'
 import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
@@ -26,12 +27,16 @@ export const LAGGING_MEMBER_ELECTED: Fault = {
     const lagging = random.pick(machines.filter(({ leads }) => !leads))
     const slots = truth.slots
     const isReplaced = (): boolean => !isCompleting(lagging) && leaderOf(world) !== undefined
+    let mustHandOff = true
     const check = (): void => {
-      if (world.isStorm && !isReplaced()) throw new Failure('liveness', `${lagging.name} blocks the cluster`)
+      if (world.isStorm && mustHandOff && !isReplaced())
+        throw new Failure('liveness', `${lagging.name} blocks the cluster`)
       for (const machine of machines) machine.serveMs = SERVE_MS
     }
     const elect = (): void => {
       if (!world.isStorm || lagging.engine?.core == null) return
+      // After several failed ballots, which this fault can cause, a leader deliberately keeps catching up.
+      mustHandOff = lagging.engine.core.state.failedElections <= ELECTIONS_BEFORE_BACKOFF
       if (isCompleting(lagging)) return pollUntil(world, isReplaced, check, STALL_MS_MAX)
       skipPreVote(lagging)
       world.schedule.after(1, elect)
