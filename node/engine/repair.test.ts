@@ -98,6 +98,15 @@ it.each<[string, Marks[], Partial<State>]>([
   expect(await repairFrom(peers, own)).toBeNull()
 })
 
+it.each<[string, string, Marks[], readonly number[] | null]>([
+  ['one of two members lacks a slot', 'ab', [marksOf(2, 4, 6)], null],
+  ['two of four members lack the same slot', 'abcd', [marksOf(2, 4, 6), marksOf(1, 4, 6)], null],
+  ['two of four members lack different slots', 'abcd', [marksOf(2, 5, 6), marksOf(0, 3, 6)], SLOTS],
+])('combines copies from half of the members only if no slot is missing: %s', async (_, ids, peers, slots) => {
+  const config = { ...stateOf(marksOf(6)).config, members: [...ids].map((id) => ({ id, address: `${id}:1` })) }
+  expect(await repairFrom(peers, { config })).toEqual(slots)
+})
+
 it('does not bring back a row from a peer that missed its deletion, when the tombstone is gone', async () => {
   const [store, add] = [await damagedStore(), network()]
   const marks = { ...marksOf(6), floor: 2 }

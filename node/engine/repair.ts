@@ -136,8 +136,9 @@ export class Repair {
    * Combines the copies of members that each lack some slots. They may be unable to catch up, because this node's damage
    * keeps it from serving a snapshot.
    *
-   * Every slot but the last two has been merged by a majority, even across a membership change. Members that intersect
-   * every majority therefore have all those slots between them (see rule C).
+   * A majority of the members has every slot but the last two between them (see rule C). Exactly half of the members may
+   * lack the slot before a membership change, which only a majority of the old members had to merge. Their marks must
+   * therefore show that no slot is missing.
    *
    * Returns the rows that have enough copies, even if this attempt came too late to use them.
    */
@@ -157,9 +158,11 @@ export class Repair {
       // A member below the floor may hold a row whose tombstone has been dropped. Its copy counts only for the slots
       // after the floor, so another member must supply the slots up to the floor.
       if (sources.every(({ offer }) => offer.complete < floor)) continue
+      let upTo = Math.max(0, Math.min(...sources.map(({ offer }) => offer.after)) - 2)
+      if (sources.length < majority(state.config) && combinedComplete(sources.map(({ offer }) => offer)) < upTo)
+        continue
       combinable.add(at)
       const copies = sources.map(({ offer, copy }) => (offer.complete < floor ? withoutSlotsUpTo(floor, copy) : copy))
-      let upTo = Math.max(0, Math.min(...sources.map(({ offer }) => offer.after)) - 2)
       while (upTo < state.marks.complete && sources.some(({ offer }) => covers(offer, upTo + 1))) upTo += 1
       this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)
     }
@@ -214,6 +217,15 @@ export class Repair {
     // Under load, the decrees since the offers are soon forgotten.
     this.#useUnion(state)
   }
+}
+
+/** Returns the slot up to which every slot is covered by the marks of at least one offer. */
+function combinedComplete(offers: readonly Offer[]): number {
+  let complete = Math.max(0, ...offers.map((offer) => offer.complete))
+  for (const { from, applied } of offers.toSorted((a, b) => a.from - b.from)) {
+    if (from <= complete + 1) complete = Math.max(complete, applied)
+  }
+  return complete
 }
 
 /**
