@@ -48,6 +48,12 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
     'this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)',
     '',
   ),
+  mutant(
+    'copies of half of the members always suffice',
+    REPAIR,
+    'sources.length < majority(state.config) &&',
+    'false &&',
+  ),
   mutant('any copy counts as exact', 'node/store/checked/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
 ]
 
