@@ -460,13 +460,15 @@ describe('with the statements for distributed databases', () => {
     expect(await (await openAs('cockroach', 'divided', { url })).get('k')).toBe(1)
   })
 
-  test('a process starts without reading the entries or the sessions', async () => {
+  test("a process starts without reading the entries or the clients' sessions", async () => {
     await openAs('cockroach', 'large')
-    // Make `entries` and `sessions` unreadable, so that startup fails if it reads either table.
+    // Make a row of each table unreadable. Startup reads only the range of sessions that record restores.
     server.query(`ALTER TABLE large.entries RENAME TO stored;
       CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
       INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
-      DROP TABLE large.sessions`)
+      ALTER TABLE large.sessions RENAME TO opened;
+      CREATE VIEW large.sessions AS SELECT id, changed / changed AS changed, substr(record, 1 / changed::int) AS record FROM large.opened;
+      INSERT INTO large.opened VALUES ('s1', 0, '')`)
     const engine = await PostgresEngine.open({ url: server.url(), schema: 'large', engine: 'cockroach' })
     expect((await engine.status()).role).toBe('leader')
     await engine.stop()
