@@ -1,9 +1,4 @@
-import type { Mutant } from '../sim/mutants.ts'
-
-const mutant = (name: string, file: string, from: string, to: string): Mutant => ({
-  name,
-  changes: [{ file, from, to }],
-})
+import { type Mutant, mutant } from '../sim/mutants.ts'
 
 /** Deliberate bugs that the simulation must detect. */
 export const MUTANTS: readonly Mutant[] = [

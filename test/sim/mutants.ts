@@ -1228,7 +1228,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIVE_MUTANTS,
 ]
 
-function mutant(name: string, file: string, from: string, to: string): Mutant {
+export function mutant(name: string, file: string, from: string, to: string): Mutant {
   return { name, changes: [change(file, from, to)] }
 }
 
