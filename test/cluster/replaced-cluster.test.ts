@@ -42,6 +42,18 @@ async function createSite(postgres?: PostgresServer) {
   }
 }
 
+/** A leader announces a restore once it has merged the last chunk, which can be after a call has seen that chunk. */
+async function connectObserving(address: string) {
+  const session = await connectSession({ ...PATIENT, servers: address, callTimeoutMs: PATIENT.timeoutMs })
+  const { clusters } = session.routes
+  let known = 0
+  const learnsOfNextRestore = async () => {
+    await waitFor('the announcement of the restore', () => clusters.restore.revision > known)
+    known = clusters.restore.revision
+  }
+  return Object.assign(new Database(session), { learnsOfNextRestore })
+}
+
 /** Collects every value of the key `name` that a watch and a live query deliver. */
 function observe(db: Database) {
   const [watched, live]: [unknown[], unknown[]] = [[], []]
@@ -78,7 +90,7 @@ async function expectRejected(db: Database): Promise<void> {
 test('a connection follows restores and a recreated cluster, but never returns to a replaced one', async () => {
   const site = await createSite()
   await site.switchTo('old')
-  await using writer = await connect(site.address)
+  await using writer = await connectObserving(site.address)
   await using watcher = await connect(site.address)
   await writer.put('name', 'saved')
   await site.backup()
@@ -91,8 +103,9 @@ test('a connection follows restores and a recreated cluster, but never returns t
   await site.restore()
   expect(await writer.get('name', PATIENT)).toBe('saved')
   await reach('saved')
-  await using newcomer = await connect(site.address)
+  await using newcomer = await connectObserving(site.address)
   await newcomer.put('name', 'first')
+  await Promise.all([writer.learnsOfNextRestore(), newcomer.learnsOfNextRestore()])
   await reach('first')
 
   await site.switchTo('old')
@@ -107,7 +120,7 @@ test('a connection follows restores and a recreated cluster, but never returns t
   await site.restore()
   await newcomer.put('name', 'second', PATIENT)
   expect(await writer.get('name', PATIENT)).toBe('second')
-  await reach('second')
+  await Promise.all([reach('second'), writer.learnsOfNextRestore(), newcomer.learnsOfNextRestore()])
   // This connection has never met the first restored cluster, which is not the source of the second either.
   await using latecomer = await connect(site.address)
   const late = observe(latecomer)
@@ -131,15 +144,14 @@ test('a connection does not return to a store in PostgreSQL that a restore has r
   await using postgres = await PostgresServer.start()
   const site = await createSite(postgres)
   await site.switchTo('old')
-  const session = await connectSession({ ...PATIENT, servers: site.address })
-  await using writer = new Database(session)
+  await using writer = await connectObserving(site.address)
   await writer.put('name', 'old', PATIENT)
   await site.backup()
 
   await site.switchTo('restored')
   await site.restore()
   await writer.put('name', 'restored', PATIENT)
-  await waitFor('the server to notice the restore', () => session.routes.clusters.restore.revision > 0)
+  await writer.learnsOfNextRestore()
 
   await site.switchTo('old')
   await expectRejected(writer)
