@@ -32,7 +32,7 @@ export interface SharedOptions {
   readonly credentials?: ChannelCredentials
 }
 
-export const DRY_RUN_COMMANDS = ['call', 'migrate']
+export const DRY_RUN_COMMANDS = ['call', 'migrate', 'mirror']
 
 /** An input stream that may be a terminal. */
 export type InputStream = Readable & { readonly isTTY?: boolean; setRawMode?(isRaw: boolean): unknown }

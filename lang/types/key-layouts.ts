@@ -7,7 +7,16 @@ import { ANY, fromDeclared, type Inferred, onlyString } from './inferred.ts'
 import { quote, type Relations } from './relations.ts'
 
 /** See "Reserved prefixes" in docs/reference/language.md. */
-const RESERVED_PREFIXES = ['lock/', 'leader/', 'import-progress/', 'migration/', 'etcd/lease/', 'keyv/', '$bytes:']
+const RESERVED_PREFIXES = [
+  'lock/',
+  'leader/',
+  'import-progress/',
+  'migration/',
+  'archive-progress/',
+  'etcd/lease/',
+  'keyv/',
+  '$bytes:',
+]
 
 /** The types of the parts of a key or prefix. */
 export type Layout = readonly Inferred[]

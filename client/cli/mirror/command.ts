@@ -1,20 +1,35 @@
-import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import { countText } from '../../admin/words.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
+import { parseValidity } from '../../admin/tokens.ts'
 import { createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport } from '../command-result.ts'
 import { warnAboutIgnoredFiles } from '../modules/check-file.ts'
 import { isPath } from '../selected-module.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
+import type { ArchiveOptions } from './archive-rules.ts'
 
-type Options = SharedOptions & { readonly schema?: string; readonly once?: boolean }
+interface Options extends SharedOptions {
+  readonly schema?: string
+  readonly once?: boolean
+  readonly verify?: boolean
+  readonly reload?: boolean
+  readonly rebuild?: boolean
+  readonly archive?: readonly string[]
+  readonly by?: readonly string[]
+  readonly olderThan?: readonly string[]
+  readonly acceptPartialIndexes?: boolean
+  readonly acceptLoss?: boolean
+}
 
 export function addMirrorCommand(define: Define, streams: Streams): void {
-  const description = "keeps a copy of a module's records current in a PostgreSQL schema, for reports"
+  const description =
+    "keeps a copy of a module's records current in a PostgreSQL schema, and archives old records there"
+  const collect = (value: string, earlier: readonly string[] = []) => [...earlier, value]
   define<Options>('mirror', description, async (given, [module = '', url = '']) => {
     // A later error would print the URL, with its password.
     if (module.includes('://')) throw new UsageError('mirror takes the module first, and then the URL.')
+    const archive = archiveOptionsOf(given)
     // Loaded lazily, so that other commands start faster.
-    const { mirror } = await import('./mirror.ts')
+    const { runDryRun, runMirror, runVerification } = await import('./actions.ts')
     if (isPath(module)) warnAboutIgnoredFiles(streams.stderr, module)
     const progress = given.json ? NO_PROGRESS : createProgress(streams.stderr)
     const log = (line: string) => {
@@ -22,20 +37,57 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       streams.stderr.write(`${escapeInvisible(line)}\n`)
     }
     const source = { module, access: clusterOf(given), timeoutMs: explicitTimeoutOf(given) }
-    let hasProblems = false
+    const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
+    const once = given.once === true || reload !== undefined
+    const run = given.dryRun ? runDryRun : given.verify ? runVerification : runMirror
+    let isComplete = true
     const status = await runAndReport(given, streams, async () => {
-      const options = { source, url, schema: given.schema, once: given.once === true, progress, log }
-      const fields = await mirror(options).finally(progress.clear)
-      const { schema, revision, problems } = fields
-      hasProblems = problems > 0
-      const except = hasProblems ? `, except for ${countText(problems, 'record')} listed in ${schema}._problems` : ''
-      return { text: `${schema} is current at revision ${revision}${except}`, fields }
+      const options = { source, url, schema: given.schema, once, reload, archive, progress, log } as const
+      const outcome = await run(options).finally(progress.clear)
+      isComplete = outcome.isComplete
+      return outcome
     })
-    return hasProblems ? INCOMPLETE_STATUS : status
+    return isComplete ? status : INCOMPLETE_STATUS
   })
     .argument('<module>', "the name of a deployed module, or the path of a module's file or directory")
     .argument('<url>', 'postgres://user@host:port/database; the password can be in PGPASSWORD')
-    .option('--schema <name>', "the schema to create and use (default: the module's name)")
+    .option('--schema <name>', "the schema to use, which must be new or empty at first (default: the module's name)")
     .option('--timeout <time>', 'how long Decree may take to respond (default: 10s)')
-    .option('--once', 'exit when the copy is current')
+    .option('--once', 'exit when the copy is current, and all old records are archived')
+    .option('--verify', `compare the copy with the store; exit with ${INCOMPLETE_STATUS} if they differ`)
+    .option('--reload', 'copy all records again, and exit')
+    .option('--rebuild', 'like --reload, but also recompute the columns of archived records')
+    .option('--archive <key>', "move this key's old records from Decree to PostgreSQL; can be repeated", collect)
+    .option('--by <field>', "with --archive: the field or part that has a record's time in milliseconds", collect)
+    .option('--older-than <time>', 'with --archive: how long records stay in Decree, such as 90d', collect)
+    .option(
+      '--accept-partial-indexes',
+      'with --archive: accept that counts, sums and unique indexes ignore the archive',
+    )
+    .option('--accept-loss', 'with --archive and --once: continue although archived records are missing')
+}
+
+function archiveOptionsOf(given: Options): ArchiveOptions {
+  const { archive = [], by = [], olderThan = [], acceptPartialIndexes = false, acceptLoss = false } = given
+  const needArchive = { by: by[0], 'older-than': olderThan[0], 'dry-run': given.dryRun }
+  const flags = { ...needArchive, 'accept-partial-indexes': acceptPartialIndexes, 'accept-loss': acceptLoss }
+  for (const [name, value] of Object.entries(flags))
+    if (value && archive.length === 0) throw new UsageError(`--${name} needs --archive.`)
+  if (acceptLoss && !given.once)
+    throw new UsageError('--accept-loss needs --once, so that it cannot hide a later loss.')
+  const actions = [given.verify, given.reload || given.rebuild, archive.length > 0]
+  if (actions.filter(Boolean).length > 1) throw new UsageError('--verify, --reload and --archive need separate runs.')
+  if (new Set(archive).size < archive.length) throw new UsageError('--archive names a key twice.')
+  const rules = archive.map((key, at) => {
+    const ownValue = (name: string, values: readonly string[]) => {
+      if (values.length === 1 || values.length === archive.length) return values[at] ?? values[0] ?? ''
+      throw new UsageError(`--archive needs ${name}, either once or for each key.`)
+    }
+    const age = ownValue('--older-than', olderThan)
+    const ageMs = /^\d{1,5}s$/.test(age) ? 1_000 * Number.parseInt(age, 10) : parseValidity(age)
+    if (ageMs === undefined)
+      throw new UsageError(`--older-than takes a time such as 5m, 12h or 90d, not ${quoted(age)}.`)
+    return { key, by: ownValue('--by', by), ageMs }
+  })
+  return { rules, acceptsPartialIndexes: acceptPartialIndexes, acceptsLoss: acceptLoss }
 }

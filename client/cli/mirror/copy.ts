@@ -1,158 +1,69 @@
-import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { failureKindOf } from '../../../node/postgres/failures.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
-import {
-  claimName,
-  columnsOf,
-  declarationOf,
-  hasSameKeys,
-  identifier,
-  problemsQuery,
-  type Relation,
-  recordsQuery,
-  storedKeyOf,
-  tableOf,
-} from './relations.ts'
+import type { Layout } from './layout.ts'
+import type { Relation } from './relations.ts'
 import type { PendingRows } from './rows.ts'
+import { GIVEN_KEYS, projectionOf, surplusRows, tablesOf, upsertTyped } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
-/** Replacing a view waits for the queries that use it, and later queries wait behind us. So we try briefly, and repeatedly. */
-const VIEW_LOCK_MS_MAX = 200
-const VIEW_RETRY_MS = 3_000
+/** The SQLSTATE classes with which an index, a constraint or a trigger rejects a row. */
+const REJECTIONS = /^(22|23|54|P0)/
+/** The rejected rows that can wait for a correction. */
+const REJECTED_MAX = 1_000
 
-/** Changes the tables and views for one version of a module. Nothing is visible before `commit`. */
+/** A key, with the JSON text of its row, or null for a deletion. */
+type Change = readonly [key: string, row: string | null]
+
+/** Writes records to the tables of a `Layout`. Nothing is visible before `commit`. */
 export class Copy {
+  readonly layout: Layout
   /** Where the watch resumes. */
-  position = '0'
-  /** The declarations, renamed to their relations. Includes those of earlier versions whose tables still exist. */
-  readonly keys: DeclaredKey[] = []
-  /** Those of `keys` whose records up to `position` are not in their tables. */
-  readonly unloaded: DeclaredKey[] = []
+  position: string
   readonly #target: Target
-  readonly #log: (line: string) => void
-  /** The relations with the columns that they should have. */
-  readonly #relations: Relation[] = []
-  #viewChanges: string[] = []
-  #viewsDueMs = 0
-  readonly #cleared = new Set<string>()
-  /** The names in the schema, with the options of its views. */
-  #existing = new Map<string, string | null>()
+  readonly #cleared = new Set<Relation>()
+  /** By relation and key, the changes that PostgreSQL has rejected. A later change of the key replaces its entry. */
+  readonly #rejected = new Map<
+    string,
+    { readonly name: string; readonly change: Change; readonly error: DecreeError }
+  >()
 
-  private constructor(target: Target, log: (line: string) => void) {
+  static async open(target: Target, layout: Layout): Promise<Copy> {
+    const [status] = await target.query<{ position: string }>('SELECT position FROM _status')
+    return new Copy(target, layout, status?.position ?? '0')
+  }
+
+  private constructor(target: Target, layout: Layout, position: string) {
     this.#target = target
-    this.#log = log
+    this.layout = layout
+    this.position = position
   }
 
-  static async open(target: Target, keys: readonly DeclaredKey[], log: (line: string) => void): Promise<Copy> {
-    const copy = new Copy(target, log)
-    await copy.#adopt(keys)
-    return copy
-  }
-
-  get hasCurrentViews(): boolean {
-    return this.#viewChanges.length === 0
-  }
-
-  async #adopt(keys: readonly DeclaredKey[]): Promise<void> {
-    const stored = await this.#load()
-    const taken = new Set([...this.#existing.keys(), ...stored.map(({ name }) => name)])
-    /** The relations with the columns that they have until `#viewChanges` have run. */
-    const current: Relation[] = []
-    for (const declared of keys) {
-      const old = stored.find(({ key }) => key.name === declared.name)
-      const name = old?.name ?? (await this.#createTable(declared, taken))
-      const earlier = this.#existing.has(name) ? old?.columns : undefined
-      const key = old && hasSameKeys(old.key, declared) ? old.key : storedKeyOf(declared)
-      const relation = { name, key, columns: columnsOf(declared, key, earlier ?? []) }
-      this.keys.push(declarationOf(relation, declared.value))
-      if (key !== old?.key) this.unloaded.push(declarationOf(relation))
-      this.#renameColumns(relation, earlier ?? [])
-      if (!isDeepStrictEqual(relation.columns, earlier)) await this.#defineView(name, recordsQuery(relation))
-      this.#relations.push(relation)
-      current.push({ ...relation, columns: earlier ?? relation.columns })
-    }
-    for (const retired of stored.filter(({ key }) => !keys.some(({ name }) => name === key.name))) {
-      this.keys.push(declarationOf(retired))
-      this.#relations.push({ ...retired, columns: retired.columns.map(({ fits, ...rest }) => rest) })
-      current.push(retired)
-    }
-    await this.#defineView('_problems', problemsQuery(this.#relations))
-    await this.#save(current)
-  }
-
-  /** Returns the relations whose tables the user has not dropped. */
-  async #load(): Promise<readonly Relation[]> {
-    const names = await this.#target.query<{ name: string; options: string | null }>(
-      `SELECT relname AS name, array_to_string(reloptions, ',') AS options FROM pg_class WHERE pg_table_is_visible(oid)
-        UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
-    )
-    this.#existing = new Map(names.map(({ name, options }) => [name, options]))
-    const [state] = await this.#target.query<{ position: string; relations: Relation[] }>(
-      'SELECT position, relations::json FROM _status, _decree_mirror',
-    )
-    this.position = state?.position ?? '0'
-    return state?.relations.filter(({ name }) => this.#existing.has(tableOf(name))) ?? []
-  }
-
-  /** Returns the name for the table's view. Names that begin with `_` are the mirror's own. */
-  async #createTable(declared: DeclaredKey, taken: Set<string>): Promise<string> {
-    const wanted = declared.name.replace(/^_+/, '')
-    const name = claimName(wanted, taken)
-    if (name !== claimName(wanted, new Set()))
-      this.#log(`the view of ${declared.name} is called ${name}, because its name is taken`)
-    await this.#target.query(`CREATE TABLE ${identifier(tableOf(name))} (
-      key text COLLATE "C" CONSTRAINT ${identifier(`_key_${name}`)} PRIMARY KEY, parts jsonb NOT NULL, value jsonb NOT NULL)`)
-    return name
-  }
-
-  #renameColumns({ name: view, columns }: Relation, earlier: Relation['columns']): void {
-    for (const [at, { name }] of earlier.entries()) {
-      const renamed = columns[at]?.name ?? name
-      if (renamed === name) continue
-      this.#viewChanges.push(
-        `ALTER VIEW ${identifier(view)} RENAME COLUMN ${identifier(name)} TO ${identifier(renamed)}`,
-      )
-      this.#log(
-        `${view}.${name} has a new type; the previous column is now ${renamed}, so recreate the views that use it`,
-      )
-    }
-  }
-
-  /** Replacing a view keeps its grants and the views that depend on it, but not options such as `security_invoker`. */
-  async #defineView(name: string, query: string): Promise<void> {
-    const options = this.#existing.get(name)
-    const view = `VIEW ${identifier(name)} ${options ? `WITH (${options})` : ''} AS ${query}`
-    if (options === undefined) await this.#target.query(`CREATE ${view}`)
-    else this.#viewChanges.push(`CREATE OR REPLACE ${view}`)
-  }
-
-  /** Unlike TRUNCATE, DELETE lets concurrent queries see the old rows. */
+  /** Removes the records that are not archived. Unlike TRUNCATE, DELETE lets concurrent queries see the old rows. */
   async clear(keys: readonly DeclaredKey[]): Promise<void> {
     for (const { name } of keys) {
-      await this.#target.query(`DELETE FROM ${identifier(tableOf(name))}`, [], WHOLE_TABLE_MS_MAX)
-      await this.#target.query('DELETE FROM _unstorable WHERE relation = $1', [name], WHOLE_TABLE_MS_MAX)
-      this.#cleared.add(name)
+      const relation = this.layout.relation(name)
+      const { raw, typed, archive } = tablesOf(relation)
+      const run = (text: string, values: unknown[] = []) =>
+        this.#target.query<{ key: string }>(text, values, WHOLE_TABLE_MS_MAX)
+      const reused = relation.isArchived ? await run(`SELECT key FROM ${raw} JOIN ${archive} USING (key)`) : []
+      await run(`DELETE FROM ${typed} ${relation.isArchived ? `USING ${raw} WHERE _key = key` : ''}`)
+      await run(`DELETE FROM ${raw}`)
+      await run('DELETE FROM _unstorable WHERE relation = $1', [name])
+      await this.layout.refill(relation, GIVEN_KEYS, [reused.map(({ key }) => key)])
+      for (const [id, rejected] of this.#rejected) if (rejected.name === name) this.#rejected.delete(id)
+      this.#cleared.add(relation)
     }
   }
 
   async write({ byRelation, unstorable }: PendingRows): Promise<void> {
     for (const [name, rows] of byRelation) {
-      const table = identifier(tableOf(name))
-      const written = [...rows.values()].filter((row) => row !== null)
-      await this.#delete(
-        table,
-        [...rows.keys()].filter((key) => rows.get(key) === null),
-      )
-      if (written.length === 0) continue
-      await this.#target.query(
-        `INSERT INTO ${table} (key, parts, value) SELECT r ->> 0, r -> 1, r -> 2 FROM jsonb_array_elements($1) r
-          ON CONFLICT (key) DO UPDATE SET parts = excluded.parts, value = excluded.value`,
-        [`[${written.join()}]`],
-      )
+      if (this.#rejected.size > 0) for (const key of rows.keys()) this.#rejected.delete(`${name}\0${key}`)
+      await this.#writeOrHold(name, [...rows])
     }
-    await this.#delete('_unstorable', [...unstorable.keys()])
+    if (unstorable.size > 0)
+      await this.#target.query('DELETE FROM _unstorable WHERE key = ANY($1)', [[...unstorable.keys()]])
     const problems = [...unstorable].filter(([, problem]) => problem !== null).map((entry) => entry.flat())
     if (problems.length === 0) return
     await this.#target.query(
@@ -161,8 +72,50 @@ export class Copy {
     )
   }
 
-  async #delete(table: string, keys: readonly string[]): Promise<void> {
-    if (keys.length > 0) await this.#target.query(`DELETE FROM ${table} WHERE key = ANY($1)`, [keys])
+  /** Finds the changes that PostgreSQL rejects, and holds them back. The record may have been corrected since. */
+  async #writeOrHold(name: string, changes: readonly Change[]): Promise<void> {
+    const apply = (changes: readonly Change[]) =>
+      this.#target.attempt(REJECTIONS, () => this.#apply(this.layout.relation(name), changes))
+    const error = await apply(changes)
+    const [change] = changes
+    if (error === undefined || change === undefined) return
+    if (changes.length > 1) {
+      await this.#writeOrHold(name, changes.slice(0, changes.length >> 1))
+      return this.#writeOrHold(name, changes.slice(changes.length >> 1))
+    }
+    const [key] = change
+    const message = `${error.message}; correct the record ${quoted(key)}, or remove what rejects it`
+    const named = new DecreeError(error.code, message, { cause: error.cause })
+    if (this.#rejected.size >= REJECTED_MAX) throw named
+    this.#rejected.set(`${name}\0${key}`, { name, change, error: named })
+    // If two records exchange their values in a unique index, each one's old row rejects the other.
+    await apply([[key, null]])
+  }
+
+  async #apply(relation: Relation, changes: readonly Change[]): Promise<void> {
+    const { raw } = tablesOf(relation)
+    const deleted = changes.flatMap(([key, row]) => (row === null ? key : []))
+    const written = changes.filter(([, row]) => row !== null)
+    if (deleted.length > 0) {
+      await this.#target.query(`DELETE FROM ${raw} WHERE key = ANY($1)`, [deleted])
+      if (relation.isArchived) await this.layout.refill(relation, GIVEN_KEYS, [deleted])
+      else await this.#target.query(`DELETE ${surplusRows(relation, GIVEN_KEYS)}`, [deleted])
+    }
+    if (written.length === 0) return
+    await this.#target.query(
+      `INSERT INTO ${raw} (key, parts, value) SELECT r ->> 0, r -> 1, r -> 2 FROM jsonb_array_elements($1) r
+        ON CONFLICT (key) DO UPDATE SET parts = excluded.parts, value = excluded.value`,
+      [`[${written.map(([, row]) => row).join()}]`],
+    )
+    await this.#target.query(upsertTyped(relation, projectionOf(relation, GIVEN_KEYS)), [written.map(([key]) => key)])
+  }
+
+  /** Writes the rejected changes again. Returns the error of one that is still rejected, which rules out a commit. */
+  async retryRejected(): Promise<DecreeError | undefined> {
+    const held = [...this.#rejected.values()]
+    this.#rejected.clear()
+    for (const { name, change } of held) await this.#writeOrHold(name, [change])
+    return this.#rejected.values().next().value?.error
   }
 
   /** `currentAtMs` is a time from `performance.now()`. It is converted to PostgreSQL's clock, which queries compare it with. */
@@ -170,50 +123,23 @@ export class Copy {
     { position, revision }: Pick<WatchBatch, 'position' | 'revision'>,
     currentAtMs: number | undefined,
   ): Promise<void> {
-    for (const name of this.#cleared)
-      await this.#target.query(`ANALYZE ${identifier(tableOf(name))}`, [], WHOLE_TABLE_MS_MAX)
+    for (const { raw, typed } of [...this.#cleared].map(tablesOf))
+      await this.#target.query(`ANALYZE ${raw}, ${typed}`, [], WHOLE_TABLE_MS_MAX)
     this.#cleared.clear()
-    // The condition protects the copy even if a pooler lets two mirrors share the lock.
     const updated = await this.#target.query(
       `UPDATE _status SET position = $1, revision = $2,
         current_at = coalesce(clock_timestamp() - $3 * interval '1 ms', current_at) WHERE position = $4 RETURNING 1`,
       [position, revision, currentAtMs === undefined ? null : performance.now() - currentAtMs, this.position],
     )
-    if (updated.length === 0)
-      throw new DecreeError('unreachable', 'another process has changed the position of the copy')
+    if (updated.length === 0) throw new DecreeError('unreachable', 'a reload was requested, or a table was truncated')
     this.position = position
   }
 
   async commit(): Promise<void> {
-    if (!this.hasCurrentViews && performance.now() >= this.#viewsDueMs) await this.#changeViews()
+    await this.layout.complete()
+    const complete = this.layout.isComplete ? 'NOT EXISTS (SELECT FROM _problems)' : 'false'
+    await this.#target.query(`UPDATE _status SET complete = NOT complete WHERE complete <> (${complete})`)
     await this.#target.commit()
-  }
-
-  async #changeViews(): Promise<void> {
-    try {
-      await this.#target.query(
-        ['SAVEPOINT views', `SET LOCAL lock_timeout = ${VIEW_LOCK_MS_MAX}`, ...this.#viewChanges].join(';'),
-      )
-      await this.#save(this.#relations)
-      this.#viewChanges = []
-    } catch (error) {
-      if (failureKindOf(DecreeError.from(error).cause) !== 'conflict') throw error
-      await this.#target.query('ROLLBACK TO views')
-      if (this.#viewsDueMs === 0) this.#log('the views will be updated when no query is using them')
-      this.#viewsDueMs = performance.now() + VIEW_RETRY_MS
-    }
-  }
-
-  async #save(relations: readonly Relation[]): Promise<void> {
-    await this.#target.query('UPDATE _decree_mirror SET relations = $1', [JSON.stringify(relations)])
-  }
-
-  async countProblems(): Promise<number> {
-    const [row] = await this.#target.query<{ count: string }>(
-      'SELECT count(DISTINCT key) FROM _problems',
-      [],
-      WHOLE_TABLE_MS_MAX,
-    )
-    return Number(row?.count)
+    await this.layout.alterTables()
   }
 }

@@ -5,6 +5,7 @@ import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import { isSameCluster, parsePosition } from '../../watch/position.ts'
 import type { Progress } from '../command-result.ts'
+import type { Archives } from './archives.ts'
 import type { Copy } from './copy.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
@@ -28,24 +29,22 @@ export async function* follow(
   source: Source,
   module: Source['module'],
   copy: Copy,
+  archives: Archives,
   reporter: Reporter,
 ): AsyncGenerator<bigint> {
+  const { keys, unloaded } = copy.layout
   /** Before this revision, the tables may disagree with each other. */
   let consistentFrom = 0n
   // A new declaration needs only its own records. The other tables then catch up with it.
-  for (const declared of copy.position === '0' ? [] : copy.unloaded) {
-    const writer = new PartWriter(copy, [declared], reporter)
-    for await (const part of source.watch([declared], '0')) {
-      await writer.add(part)
-      if (part.revision > consistentFrom) consistentFrom = part.revision
-      if (part.last) break
-    }
-    await writer.flush()
-  }
+  if (copy.position !== '0')
+    for (const declared of unloaded) consistentFrom = await load(source, declared, copy, reporter)
   const stop = new AbortController()
-  const parts = source.watch(copy.keys, copy.position, stop.signal)
-  const writer = new PartWriter(copy, copy.keys, reporter)
-  let [next, dueMs, isListing] = [parts.next(), 0, false]
+  const parts = source.watch(keys, copy.position, stop.signal)
+  const writer = new PartWriter(source, copy, keys, reporter)
+  let next = parts.next()
+  let dueMs = 0
+  let isListing = false
+  let awaitsCorrection = false
   try {
     for (;;) {
       const { value: part } = await next
@@ -64,7 +63,19 @@ export async function* follow(
         isListing = false
       }
       if (part.revision < consistentFrom || (await settlesBefore(next, dueMs))) continue
+      consistentFrom = await archives.reconcile(part.revision, () => writer.flush())
+      if (part.revision < consistentFrom) continue
       await writer.flush()
+      const rejection = await copy.retryRejected()
+      if (rejection !== undefined) {
+        if (awaitsCorrection) throw rejection
+        consistentFrom = await source.sampleRevision()
+      }
+      awaitsCorrection = rejection !== undefined
+      if (awaitsCorrection) continue
+      // A record that does not fit may come from a version that the next poll would find too late.
+      if (writer.hasProblems && !source.readsFile) await source.loadModule()
+      writer.hasProblems = false
       await copy.advance(part, source.currentAtMs(part.revision))
       if (source.module !== module) return
       await copy.commit()
@@ -74,6 +85,22 @@ export async function* follow(
   } finally {
     stop.abort()
   }
+}
+
+/** Copies the records of one declaration, and returns the revision of that state. */
+async function load(source: Source, declared: DeclaredKey, copy: Copy, reporter: Reporter): Promise<bigint> {
+  const writer = new PartWriter(source, copy, [declared], reporter)
+  // The listing of a lagging node can be older than the copy's position, so the main watch would skip some changes.
+  let needed = 0n
+  let reached = 0n
+  for await (const part of source.watch([declared], '0')) {
+    if (part.reset || needed === 0n) needed = await source.sampleRevision()
+    await writer.add(part)
+    reached = part.revision
+    if (part.last && reached >= needed) break
+  }
+  await writer.flush()
+  return reached
 }
 
 function isOtherCluster(before: string, now: string): boolean {
@@ -95,6 +122,7 @@ function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<bool
 
 /** Writes the parts of one watch, and shows the progress of large batches. */
 class PartWriter {
+  readonly #source: Source
   readonly #copy: Copy
   readonly #keys: readonly DeclaredKey[]
   readonly #reporter: Reporter
@@ -105,12 +133,15 @@ class PartWriter {
   #isClearDue = false
   /** The number of records in the latest batch. */
   records = 0
+  /** Set when a record that does not fit has been written. */
+  hasProblems = false
 
-  constructor(copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
+  constructor(source: Source, copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
+    this.#source = source
     this.#copy = copy
     this.#keys = keys
     this.#reporter = reporter
-    this.#rows = new PendingRows(copy.keys, reporter.problem)
+    this.#rows = new PendingRows(copy.layout.keys, reporter.problem)
   }
 
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
@@ -119,13 +150,15 @@ class PartWriter {
     if (first) this.records = 0
     if (reset) {
       // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
-      this.#rows = new PendingRows(this.#copy.keys, this.#reporter.problem)
+      this.#rows = new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
       this.#isClearDue = true
     }
     this.#isMidBatch = !last
     for (const change of changes) {
       if (this.#rows.add(change)) this.records += 1
-      if (this.#rows.isFull) await this.flush()
+      if (!this.#rows.isFull) continue
+      await this.flush()
+      if (!last) await this.#source.giveWay()
     }
     if (last && !first) progress.clear()
     if (!last && this.#rate.sample(this.records))
@@ -139,6 +172,7 @@ class PartWriter {
       this.#isClearDue = false
     }
     await this.#copy.write(this.#rows)
-    this.#rows = new PendingRows(this.#copy.keys, this.#reporter.problem)
+    this.hasProblems ||= this.#rows.hasProblems
+    this.#rows = new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
   }
 }

@@ -1,17 +1,25 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { sqlStateOf } from '../../../node/postgres/failures.ts'
+import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import { UsageError } from '../usage.ts'
+import { type ArchiveOptions, selectRules } from './archive-rules.ts'
+import { Archiver } from './archiver.ts'
+import { ArchiveMismatch, Archives } from './archives.ts'
 import { Copy } from './copy.ts'
 import { follow, type Reporter } from './follow.ts'
+import { Layout } from './layout.ts'
+import { claimSchema, enterExistingSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
 
 const RETRY_MS = 1_000
 /** The delay grows while PostgreSQL rejects statements, because each attempt can leave a reload's dead rows behind. */
 const RETRY_MS_MAX = 300_000
+/** The delay is also at most this many times as long as the failed attempt, so that a correction arrives soon. */
+const RETRY_FACTOR_MAX = 10
 const SAMPLE_INTERVAL_MS = 250
 const MODULE_INTERVAL_MS = 5_000
 /** The log names at most this many records with problems per minute. */
@@ -22,47 +30,69 @@ export interface MirrorOptions extends Omit<Reporter, 'problem'> {
   readonly url: string
   readonly schema: string | undefined
   readonly once: boolean
+  /** Needs `once`. `rebuild` also recomputes the columns of archived records. */
+  readonly reload: 'reload' | 'rebuild' | undefined
+  readonly archive: ArchiveOptions
 }
 
-interface MirrorResult {
+export interface MirrorResult extends Status {
   readonly schema: string
-  readonly revision: number
-  readonly problems: number
+  /** The number of records that this run has archived. */
+  readonly archived: number
 }
 
 /**
  * Keeps the copy current. With `once`, it returns when the copy is current, and throws on any failure. Otherwise it
- * throws only for a mistake in its settings, that is, if access is denied or the first attempt fails permanently.
+ * throws only for a mistake in its settings, that is, if access is denied or the first attempt fails permanently, and
+ * for an archive that has lost records.
  */
 export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const reporter = { ...options, problem: problemLog(options.log) }
   const failures = failureLog(options.log)
-  let [isStarting, retryMs] = [true, RETRY_MS]
+  let retryMs = RETRY_MS
+  const run: Run = {
+    isStarting: true,
+    archived: 0,
+    committed() {
+      run.isStarting = false
+      retryMs = RETRY_MS
+      failures.succeeded()
+    },
+  }
   for (;;) {
+    const beganMs = performance.now()
     try {
-      return await connectAndFollow(options, reporter, () => {
-        isStarting = false
-        retryMs = RETRY_MS
-        failures.succeeded()
-      })
+      return await connectAndFollow(options, reporter, run)
     } catch (error) {
       const { code, cause } = DecreeError.from(error)
       const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
-      if (options.once || code === 'not_allowed' || (isStarting && !isTemporary)) throw error
-      isStarting = false
-      retryMs = isTemporary || sqlStateOf(cause) === null ? RETRY_MS : Math.min(2 * retryMs, RETRY_MS_MAX)
+      const isFatal = code === 'not_allowed' || error instanceof ArchiveMismatch
+      if (options.once || isFatal || (run.isStarting && !isTemporary)) throw error
+      run.isStarting = false
+      const longerMs = Math.min(2 * retryMs, RETRY_FACTOR_MAX * (performance.now() - beganMs), RETRY_MS_MAX)
+      retryMs = isTemporary || sqlStateOf(cause) === null ? RETRY_MS : Math.max(RETRY_MS, longerMs)
       failures.failed(error)
     }
     await pause(retryMs)
   }
 }
 
-async function connectAndFollow(
-  options: MirrorOptions,
-  reporter: Reporter,
-  committed: () => void,
-): Promise<MirrorResult> {
-  const { url, once, log } = options
+/** What outlasts a connection. */
+interface Run {
+  isStarting: boolean
+  archived: number
+  committed(): void
+}
+
+/** Connects to the schema of the source's module. */
+export async function openTarget(source: Source, { url, schema }: Pick<MirrorOptions, 'url' | 'schema'>) {
+  await source.loadModule()
+  const inUrl = URL.canParse(url) ? new URL(url).searchParams.get('schema') : null
+  return Target.open(url, schema ?? inUrl ?? snakeCase(source.module.name))
+}
+
+async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run: Run): Promise<MirrorResult> {
+  const { once, reload, log } = options
   const source = await Source.connect(options.source)
   const stop = new AbortController()
   let target: Target | undefined
@@ -76,34 +106,66 @@ async function connectAndFollow(
       })
     }
   }
-  const followVersions = async (target: Target): Promise<MirrorResult> => {
-    for (;;) {
-      const [{ module }, { schema }, beganMs] = [source, target, performance.now()]
-      await source.sampleRevision()
-      const copy = await Copy.open(target, module.keys, log)
-      let isCurrent = false
-      for await (const revision of follow(source, module, copy, reporter)) {
-        committed()
-        if (isCurrent || !copy.hasCurrentViews || (source.currentAtMs(revision) ?? 0) < beganMs) continue
-        if (once) return { schema, revision: Number(revision), problems: await copy.countProblems() }
-        log(`${schema} is current at revision ${revision}, and follows further changes`)
-        isCurrent = true
-      }
-    }
-  }
   try {
-    await source.loadModule()
+    target = await openTarget(source, options)
     const { name } = source.module
-    const inUrl = URL.canParse(url) ? new URL(url).searchParams.get('schema') : null
-    target = await Target.open(url, options.schema ?? inUrl ?? snakeCase(name), name)
+    if (reload !== undefined) {
+      await enterExistingSchema(target, name)
+      await requestReload(target, reload === 'rebuild')
+    }
+    while (!(await claimSchema(target, name))) {
+      if (reload === undefined) throw new DecreeError('unreachable', `another mirror is using ${target.subject}`)
+      const status = await readStatus(target)
+      if (status.position !== '0') return { ...status, schema: target.schema, archived: 0 }
+      await target.commit()
+      await pause(RETRY_MS)
+    }
     return await Promise.race([
-      followVersions(target),
+      followVersions(source, target, options, reporter, run),
       repeat(SAMPLE_INTERVAL_MS, 'contacting the cluster', () => source.sampleRevision()),
       repeat(MODULE_INTERVAL_MS, `looking for a new version of ${options.source.module}`, () => source.loadModule()),
     ])
   } finally {
     stop.abort()
     await Promise.all([source.close(), target?.close()])
+  }
+}
+
+async function followVersions(
+  source: Source,
+  target: Target,
+  { once, archive }: MirrorOptions,
+  reporter: Reporter,
+  run: Run,
+): Promise<MirrorResult> {
+  const { schema } = target
+  for (;;) {
+    const { module } = source
+    const beganMs = performance.now()
+    await source.sampleRevision()
+    const { rules, problems } = selectRules(module, archive)
+    if (run.isStarting || once) for (const problem of problems.values()) throw invalid(problem)
+    const archived = rules.map(({ key }) => key)
+    const layout = await Layout.open(target, module.keys, archived, reporter.log)
+    const copy = await Copy.open(target, layout)
+    const archives = await Archives.open(source, target, layout, { ...archive, rules }, reporter.log)
+    for (const [key, problem] of problems) await archives.suspend(key, problem)
+    const archiver = new Archiver(source, target, layout, archives, rules, reporter, (records) => {
+      run.archived += records
+    })
+    let hasCaughtUp = false
+    let isCurrent = false
+    for await (const revision of follow(source, module, copy, archives, reporter)) {
+      run.committed()
+      hasCaughtUp ||= (source.currentAtMs(revision) ?? 0) >= beganMs
+      if (!hasCaughtUp) continue
+      if (once && layout.isComplete && archiver.isDone)
+        return { ...(await readStatus(target)), schema, archived: run.archived }
+      if (!once && layout.isComplete && !isCurrent)
+        reporter.log(`${schema} is current at revision ${revision}, and follows further changes`)
+      isCurrent = layout.isComplete
+      if (!once || !archiver.isDone) await archiver.step()
+    }
   }
 }
 

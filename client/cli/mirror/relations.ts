@@ -1,13 +1,13 @@
-// Maps key declarations to SQL. Each declaration has a table of JSON values, and a view with typed columns.
+// Maps key declarations to SQL columns. `statements.ts` describes the tables that contain them.
 import type { DeclaredKey, Type } from '../../../lang/ast.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 
 /** PostgreSQL allows 63 bytes. The rest is for our prefixes and suffixes. */
 const NAME_BYTES_MAX = 52
-/** A view can have 1,600 columns. The rest is for those of earlier versions. */
+/** A table can have 1,600 columns. The rest is for those of earlier versions. */
 const FIELDS_MAX = 1_000
-/** Bounds the SQL that checks the inside of one column. Named types can expand exponentially. */
+/** Bounds the SQL that checks or filters the inside of one column. Named types can expand exponentially. */
 const NESTED_CHECKS_MAX = 200
 
 /** What the schema contains for a declaration. It is stored as JSON, so later releases must be able to read it. */
@@ -17,6 +17,11 @@ export interface Relation {
   /** Determines which keys are in the table. It keeps the original names of the parts. */
   readonly key: StoredKey
   readonly columns: readonly Column[]
+  /** Whether the relation has, or has had, a table of archived records. */
+  readonly isArchived?: boolean
+  /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
+  readonly filled?: string
+  readonly shown?: string
 }
 
 /** A declaration without its value, and without the compiler's details. */
@@ -32,6 +37,10 @@ export interface Column {
   readonly type: keyof typeof CONVERSIONS
   /** An SQL expression for the column's JSON value. */
   readonly json: string
+  /** Like `json`, but without the undeclared fields of nested records. Absent if the type contains no record. */
+  readonly filtered?: string
+  /** Absent for a column that only earlier versions of the module declare. */
+  readonly isDeclared?: true
   /** An SQL condition, which is true if the value has its declared type. */
   readonly fits?: string
 }
@@ -59,7 +68,6 @@ const SQL_TYPES: Partial<Record<Type['kind'], Column['type']>> = {
 
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
-export const tableOf = (view: string): string => `_raw_${view}`
 
 export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
   const unnamed = ({ name, ...type }: Type): Type => type
@@ -105,15 +113,26 @@ export function claimName(wanted: string, taken: Set<string>): string {
 export function columnsOf(declared: DeclaredKey, stored: StoredKey, earlier: readonly Column[]): readonly Column[] {
   const wanted = assignNames(declaredColumns(declared, stored), earlier)
   const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
-  const kept = earlier.map(({ fits, ...old }) => {
-    const { name, type, json } = old
+  const kept = earlier.map(undeclared).map((old) => {
+    const { name, origin, ...content } = old
     const column = wanted.get(name)
     if (column === undefined) return old
-    if (column.type !== type) return { name: claimName(`${name}_old`, taken), type, json }
+    if (column.type !== old.type) return { name: claimName(`${name}_old`, taken), ...content }
     wanted.delete(name)
     return column
   })
   return [...kept, ...wanted.values()]
+}
+
+export function undeclared({ fits, isDeclared, ...column }: Column): Column {
+  return column
+}
+
+/** Returns the columns that programs may no longer fill. The earlier name of a renamed part is not among them. */
+export function staleColumns({ columns }: Relation): readonly Column[] {
+  const contentOf = ({ type, json }: Column) => `${type} ${json}`
+  const filled = new Set(columns.filter(({ isDeclared }) => isDeclared).map(contentOf))
+  return columns.filter((column) => !filled.has(contentOf(column)))
 }
 
 /** Returns the columns by their SQL names. Names can collide, so each part or field keeps the name that it had. */
@@ -130,12 +149,11 @@ function assignNames(columns: readonly Column[], earlier: readonly Column[]): Ma
 
 /** The columns still have their declared names. */
 function declaredColumns({ parameters, value }: DeclaredKey, stored: StoredKey): readonly Column[] {
-  const column = (kind: 'part' | 'field', name: string, type: Type, json: string) => ({
-    name,
-    origin: `${kind} ${name}`,
-    type: sqlType(type),
-    json,
-  })
+  const column = (kind: 'part' | 'field', name: string, type: Type, json: string): Column => {
+    const filtered = withoutUndeclared(json, type)
+    const origin = `${kind} ${name}`
+    return { name, origin, type: sqlType(type), json, isDeclared: true, ...(filtered !== json && { filtered }) }
+  }
   const storedParameters = stored.parts.filter((part) => typeof part !== 'string')
   const parts = parameters.map(({ name, type }, at) =>
     column('part', name, type, `parts -> ${literal(storedParameters[at]?.name ?? name)}`),
@@ -181,20 +199,29 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
   }
 }
 
-export function recordsQuery({ name, columns }: Relation): string {
-  const list = columns.map(({ name, type, json }) => `_${type}(${json}) AS ${identifier(name)}`).join(', ')
-  return `SELECT ${list} FROM ${identifier(tableOf(name))}`
-}
-
-/** Type problems are computed by each query, so that they always refer to the current version of the module. */
-export function problemsQuery(relations: readonly Relation[]): string {
-  const selects = relations.flatMap(({ name, columns }) => {
-    const cases = columns.flatMap(({ name, fits }) =>
-      fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
-    )
-    if (cases.length === 0) return []
-    return `SELECT ${literal(name)}, key, CASE ${cases.join(' ')} END FROM ${identifier(tableOf(name))}`
-  })
-  const all = ['SELECT relation, key, problem FROM _unstorable', ...selects].join(' UNION ALL ')
-  return `SELECT * FROM (${all}) AS records WHERE problem IS NOT NULL`
+/** Returns an SQL expression that removes the undeclared fields from `json`, or `json` itself if it cannot have any. */
+function withoutUndeclared(json: string, declared: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
+  if (budget.checks-- <= 0) return json
+  const type = required(declared)
+  const alias = `e${budget.checks}`
+  const element = `${alias}.value`
+  const rebuilt = (kind: string, aggregate: string, empty: string, from: string) =>
+    `CASE WHEN jsonb_typeof(${json}) = '${kind}' THEN (SELECT coalesce(${aggregate}, '${empty}') FROM ${from}) ELSE ${json} END`
+  const object = (value: string, filter = '') =>
+    rebuilt('object', `jsonb_object_agg(${alias}.key, ${value})`, '{}', `jsonb_each(${json}) ${alias} ${filter}`)
+  if (type.kind === 'record') {
+    const cases = type.fields.flatMap(({ name, type }) => {
+      const value = withoutUndeclared(element, type, budget)
+      return value === element ? [] : `WHEN ${literal(name)} THEN ${value}`
+    })
+    const names = type.fields.map(({ name }) => literal(name))
+    const value = cases.length === 0 ? element : `CASE ${alias}.key ${cases.join(' ')} ELSE ${element} END`
+    return object(value, `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`)
+  }
+  if (type.kind !== 'list' && type.kind !== 'map') return json
+  const value = withoutUndeclared(element, type.of, budget)
+  if (value === element) return json
+  if (type.kind === 'map') return object(value)
+  const elements = `jsonb_array_elements(${json}) WITH ORDINALITY ${alias}`
+  return rebuilt('array', `jsonb_agg(${value} ORDER BY ${alias}.ordinality)`, '[]', elements)
 }

@@ -17,6 +17,8 @@ export class PendingRows {
   readonly byRelation = new Map<string, Map<string, string | null>>()
   /** For each changed key, its relation and problem if the record is missing or altered in the copy, and otherwise null. */
   readonly unstorable = new Map<string, readonly [relation: string, problem: string] | null>()
+  /** Whether a record does not fit its declaration, possibly because the module has a newer version. */
+  hasProblems = false
   readonly #keys: readonly DeclaredKey[]
   readonly #report: (key: string, problem: string) => void
   #length = 0
@@ -24,7 +26,10 @@ export class PendingRows {
   /** Each of the `keys` has the name of its relation. */
   constructor(keys: readonly DeclaredKey[], report: (key: string, problem: string) => void) {
     this.#keys = keys
-    this.#report = report
+    this.#report = (key, problem) => {
+      this.hasProblems = true
+      report(key, problem)
+    }
   }
 
   get isFull(): boolean {

@@ -1,20 +1,27 @@
-import type { DeclaredKey } from '../../../lang/ast.ts'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { createThrottledRequest } from '../../admin/prefix/programs.ts'
 import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { Database } from '../../database.ts'
 import { DecreeError } from '../../errors.ts'
+import { createRequester, type Request } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import { dialGrpc } from '../../session/grpc.ts'
+import type { Session } from '../../session/session.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import { isPath, loadSource } from '../selected-module.ts'
 
 const TIMEOUT_MS = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000
+/** While other clients write, a listing rests this many times as long as the leader takes to respond. */
+const REST_FACTOR = 4
+const REST_MS_MAX = 2_000
 
 export interface SourceOptions {
   /** The name of a deployed module, or a path. */
@@ -26,11 +33,16 @@ export interface SourceOptions {
 /** Reads a module's declarations and records from Decree. */
 export class Source {
   /** The version that `loadModule` last found. The object is replaced only if the text has changed. */
-  module = { text: '', name: '', keys: [] as readonly DeclaredKey[] }
+  module = { text: '', name: '', keys: [] as readonly DeclaredKey[], indexes: [] as readonly DeclaredIndex[] }
+  readonly request: Request
+  /** Like `request`, but rests between programs. Its calls must not overlap. */
+  readonly bulkRequest: Request
   readonly #db: Database
   readonly #options: SourceOptions
   /** Revisions of the cluster, with the times at which they were requested. */
   readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
+  #loading: Promise<unknown> = Promise.resolve()
+  #restedAt = 0n
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
     const session = await connectSession(
@@ -38,11 +50,14 @@ export class Source {
       undefined,
       dialGrpc(access.credentials),
     )
-    return new Source(new Database(session), { module, access, timeoutMs })
+    return new Source(session, { module, access, timeoutMs })
   }
 
-  private constructor(db: Database, options: SourceOptions) {
-    this.#db = db
+  private constructor(session: Session, options: SourceOptions) {
+    const send = createRequester(session)
+    this.request = (program) => send(program, { timeoutMs: options.timeoutMs })
+    this.bulkRequest = createThrottledRequest(session, { timeoutMs: options.timeoutMs })
+    this.#db = new Database(session)
     this.#options = options
   }
 
@@ -50,7 +65,15 @@ export class Source {
     return isPath(this.#options.module)
   }
 
-  async loadModule(): Promise<void> {
+  /** Calls run one after the other, so that a late response cannot bring back an older version. */
+  loadModule(): Promise<void> {
+    const load = () => this.#loadModule()
+    const loading = this.#loading.then(load, load)
+    this.#loading = loading
+    return loading
+  }
+
+  async #loadModule(): Promise<void> {
     const { module, access, timeoutMs } = this.#options
     const text = await loadSource(module, access, { timeoutMs })
     if (text === this.module.text && text !== '') return
@@ -59,7 +82,7 @@ export class Source {
     if (model.keys.size === 0) throw invalid(`${module} declares no keys, so there is nothing to copy`)
     if (![model.name, ''].includes(this.module.name))
       throw invalid(`${module} no longer contains the module ${this.module.name}`)
-    this.module = { text, name: model.name, keys: [...model.keys.values()] }
+    this.module = { text, name: model.name, keys: [...model.keys.values()], indexes: [...model.indexes.values()] }
   }
 
   /** Returns the cluster's revision. Fails while a backup is being restored. */
@@ -68,6 +91,14 @@ export class Source {
     const revision = await this.#db.revision({ timeoutMs: this.#options.timeoutMs })
     if (this.#samples.push({ revision, atMs }) > SAMPLES_MAX) this.#samples.shift()
     return revision
+  }
+
+  /** Rests if other clients are writing. The longer their requests queue at the leader, the longer the rest. */
+  async giveWay(): Promise<void> {
+    const beganMs = performance.now()
+    const revision = await this.sampleRevision()
+    if (revision !== this.#restedAt) await pause(Math.min(REST_FACTOR * (performance.now() - beganMs), REST_MS_MAX))
+    this.#restedAt = revision
   }
 
   /** The latest time at which the cluster is known to have had no transaction after `revision`. */

@@ -10,40 +10,49 @@ import {
 } from '../../../node/postgres/failures.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { CONVERSIONS, identifier, literal } from './relations.ts'
+import { identifier, literal } from './relations.ts'
 
-/** The version of the schema's layout. See docs/internals/formats.md. */
-const FORMAT = 1
+const DEADLOCK = '40P01'
 const SCHEMA_BYTES_MAX = 63
 const CONNECT_MS_MAX = 5_000
 /** A server that does not respond for this long counts as lost. */
 const QUERY_MS_MAX = 60_000
 /** The same for statements that visit all records. */
 export const WHOLE_TABLE_MS_MAX = 6 * 3_600_000
+/** Altering a table or view waits for the queries that use it, and later queries wait behind us. So we try briefly. */
+const ALTER_LOCK_MS_MAX = 200
 
 /**
  * A reload is one long transaction, so timeouts for reports must not apply. The TCP settings release the lock of a
- * mirror whose machine has failed.
+ * mirror whose machine has failed. All settings are local, because a pooler may lend the session to other clients.
  */
-const SETTINGS = `SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET jit = off;
-  SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
-  SET default_transaction_isolation = 'read committed';
-  SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 4; SET tcp_user_timeout = 30000`
+const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;
+  SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; SET CONSTRAINTS ALL IMMEDIATE;
+  SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL tcp_keepalives_count = 4;
+  SET LOCAL tcp_user_timeout = 30000`
 
-/** A connection to the mirror's schema, which no other mirror uses until the connection closes. */
+/**
+ * A connection to the mirror's schema. It is always in a transaction, so a pooler cannot switch its session, and
+ * nothing remains in that session after the connection has closed.
+ */
 export class Target {
   readonly schema: string
+  /** Names the schema and its server, for messages. */
+  readonly subject: string
   readonly #client: Client
   readonly #address: string
-  #isInTransaction = false
+  readonly #lockId: string
+  /** The statements that begin each transaction. */
+  #begin: string
+  #isLocked = false
 
-  /** Creates the schema unless it exists. Throws a DecreeError, with the code `unreachable` if a retry may help. */
-  static async open(url: string, schema: string, module: string): Promise<Target> {
+  /** Throws a DecreeError, with the code `unreachable` if a retry may help. Names in statements refer to `schema`. */
+  static async open(url: string, schema: string): Promise<Target> {
     if (schema === '' || Buffer.byteLength(schema) > SCHEMA_BYTES_MAX)
       throw invalid(`the name of the schema must have 1 to ${SCHEMA_BYTES_MAX} bytes`)
     const target = new Target(await connect(url), addressIn(url), schema)
     try {
-      await target.#claim(module)
+      await target.query(target.#begin)
       return target
     } catch (error) {
       await target.close()
@@ -55,63 +64,73 @@ export class Target {
     this.#client = client
     this.#address = address
     this.schema = schema
+    this.subject = `the schema ${identifier(schema)} in ${address}`
+    this.#lockId = `hashtextextended(${literal(`decree mirror ${schema}`)}, 0)`
+    this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; ${SETTINGS}; SET LOCAL search_path = ${identifier(schema)}`
   }
 
-  /** Runs a statement in the open transaction, or in a new one. Names refer to the schema. */
-  async query<Row>(text: string, values?: unknown[], timeoutMs?: number): Promise<Row[]> {
-    if (!this.#isInTransaction) await this.#send(`BEGIN; SET LOCAL search_path = ${identifier(this.schema)}`)
-    this.#isInTransaction = true
-    return this.#send(text, values, timeoutMs)
-  }
-
-  async commit(): Promise<void> {
-    await this.#send('COMMIT')
-    this.#isInTransaction = false
-  }
-
-  async #send<Row>(text: string, values: unknown[] = [], timeoutMs = QUERY_MS_MAX): Promise<Row[]> {
+  async query<Row>(text: string, values: unknown[] = [], timeoutMs = QUERY_MS_MAX): Promise<Row[]> {
     const statement = { text, values, query_timeout: timeoutMs }
     try {
       return (await this.#client.query(statement)).rows
     } catch (cause) {
       const state = sqlStateOf(cause)
-      const isTemporary = state === null || failureKindOf(cause) === 'lost'
+      const isTemporary = state === null || failureKindOf(cause) === 'lost' || state === DEADLOCK
       const code = isTemporary ? 'unreachable' : state === INSUFFICIENT_PRIVILEGE ? 'not_allowed' : 'invalid_argument'
       throw new DecreeError(code, `${this.#address}: ${describeDatabaseError(cause)}`, { cause })
     }
   }
 
-  /** Rolls back an open transaction. */
-  close(): Promise<void> {
-    return this.#client.end()
+  /** Runs `work`. If it fails with an SQLSTATE that matches `expected`, undoes it and returns the error. */
+  async attempt(expected: RegExp, work: () => Promise<unknown>): Promise<DecreeError | undefined> {
+    await this.query('SAVEPOINT attempt')
+    try {
+      await work()
+      await this.query('RELEASE attempt')
+      return undefined
+    } catch (thrown) {
+      const error = DecreeError.from(thrown)
+      if (!expected.test(sqlStateOf(error.cause) ?? '')) throw error
+      await this.query('ROLLBACK TO attempt; RELEASE attempt')
+      return error
+    }
   }
 
-  async #claim(module: string): Promise<void> {
-    const subject = `the schema ${identifier(this.schema)} in ${this.#address}`
-    await this.#send(SETTINGS)
-    const [server] = await this.query<{ locked: boolean; usable: boolean }>(
-      `SELECT pg_try_advisory_lock(hashtextextended('decree mirror ' || $1, 0)) AS locked,
-        getdatabaseencoding() = 'UTF8' AND current_setting('server_version_num')::int >= 130000 AS usable`,
-      [this.schema],
+  /** Runs statements that need exclusive locks, unless a query is in the way. The caller should commit soon. */
+  async alter(statements: readonly string[]): Promise<boolean> {
+    const text = [`SET LOCAL lock_timeout = ${ALTER_LOCK_MS_MAX}`, ...statements, 'SET LOCAL lock_timeout = 0'].join(
+      ';',
     )
-    if (!server?.usable) throw invalid(`${this.#address} must be PostgreSQL 13 or newer, with the encoding UTF8`)
-    const [found] = await this.query<{ ours: boolean }>(
-      `SELECT EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = '_decree_mirror') AS ours
-        FROM pg_namespace n WHERE nspname = $1`,
-      [this.schema],
-    )
-    if (found?.ours === false) throw invalid(`${subject} was not created by mirror; choose another one with --schema`)
-    if (found !== undefined) {
-      const [stored] = await this.query<{ format: number; module: string }>(
-        `SELECT format, module FROM ${identifier(this.schema)}._decree_mirror`,
-      )
-      if (stored?.format !== FORMAT) throw new DecreeError('version_mismatch', `${subject} needs a newer decree-client`)
-      if (stored.module !== module)
-        throw invalid(`${subject} is a copy of the module ${stored.module}; choose another one with --schema`)
-    }
-    if (!server.locked) throw new DecreeError('unreachable', `another mirror is using ${subject}`)
-    if (found === undefined) await this.query(creationOf(this.schema, module))
-    await this.commit()
+    return (await this.attempt(/^(55P03|40P01)$/, () => this.query(text))) === undefined
+  }
+
+  /** Applies a setting to this transaction and to all later ones. */
+  async set(setting: string): Promise<void> {
+    await this.query(`SET LOCAL ${setting}`)
+    this.#begin += `; SET LOCAL ${setting}`
+  }
+
+  /** Excludes other mirrors until the connection closes. Returns false if one of them is using the schema. */
+  async lock(): Promise<boolean> {
+    const [row] = await this.query<{ locked: boolean }>(`SELECT pg_try_advisory_xact_lock(${this.#lockId}) AS locked`)
+    this.#isLocked = row?.locked === true
+    return this.#isLocked
+  }
+
+  /** Commits, and begins the next transaction. A session-level lock covers the moment between them. */
+  async commit(): Promise<void> {
+    const call = (name: string) => (this.#isLocked ? `SELECT pg_advisory_${name}(${this.#lockId});` : '')
+    await this.query(`${call('lock')} COMMIT; ${this.#begin}; ${call('xact_lock')} ${call('unlock')}`)
+  }
+
+  /** Begins a transaction whose statements all see the same state. */
+  async beginSnapshot(): Promise<void> {
+    await this.query(`COMMIT; ${this.#begin.replace('READ COMMITTED', 'REPEATABLE READ, READ ONLY')}`)
+  }
+
+  /** Rolls back the open transaction. */
+  close(): Promise<void> {
+    return this.#client.end()
   }
 }
 
@@ -133,18 +152,4 @@ async function connect(url: string): Promise<Client> {
     const { code, message } = cause instanceof PostgresRejection ? cause : rejectionToConnect(addressIn(url), cause)
     throw new DecreeError(code, message, { cause })
   }
-}
-
-function creationOf(schema: string, module: string): string {
-  const functions = Object.entries(CONVERSIONS).map(
-    ([type, body]) =>
-      `CREATE FUNCTION _${type}(jsonb) RETURNS ${type} LANGUAGE sql IMMUTABLE PARALLEL SAFE AS ${literal(`SELECT ${body}`)}`,
-  )
-  return `CREATE SCHEMA ${identifier(schema)};
-    CREATE TABLE _decree_mirror (module text PRIMARY KEY, format int NOT NULL, relations text NOT NULL);
-    INSERT INTO _decree_mirror VALUES (${literal(module)}, ${FORMAT}, '[]');
-    CREATE TABLE _status (module text PRIMARY KEY, position text NOT NULL, revision bigint, current_at timestamptz);
-    INSERT INTO _status VALUES (${literal(module)}, '0');
-    CREATE TABLE _unstorable (key text COLLATE "C" PRIMARY KEY, relation text NOT NULL, problem text NOT NULL);
-    ${functions.join(';')}`
 }

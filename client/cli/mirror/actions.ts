@@ -1,0 +1,81 @@
+// Runs what the options of `mirror` select, and words the result.
+import { countText, formatIsoSeconds } from '../../admin/words.ts'
+import { invalid } from '../../arguments.ts'
+import type { CommandResult } from '../command-result.ts'
+import { readProgress } from './archive-progress.ts'
+import { dueRow, selectRules } from './archive-rules.ts'
+import { type MirrorOptions, mirror, openTarget } from './mirror.ts'
+import { scanRecords } from './records.ts'
+import type { Status } from './schema.ts'
+import { Source } from './source.ts'
+import { verify } from './verify.ts'
+
+export interface Outcome extends CommandResult {
+  readonly isComplete: boolean
+}
+
+function withProblems(text: string, schema: string, { revision, records, others }: Status, fields: object): Outcome {
+  const except = records > 0 ? `, except for ${countText(records, 'record')} listed in ${schema}._problems` : ''
+  const problems = records + others.length
+  return {
+    text: [text + except, ...others].join('\n'),
+    fields: { schema, revision, problems, ...fields },
+    isComplete: problems === 0,
+  }
+}
+
+export async function runMirror(options: MirrorOptions): Promise<Outcome> {
+  const { schema, archived, ...status } = await mirror(options)
+  const text = `${schema} is current at revision ${status.revision}`
+  if (options.archive.rules.length === 0) return withProblems(text, schema, status, {})
+  return withProblems(`${countText(archived, 'record')} archived; ${text}`, schema, status, { archived })
+}
+
+async function withSource<T>(options: MirrorOptions, act: (source: Source) => Promise<T>): Promise<T> {
+  const source = await Source.connect(options.source)
+  return act(source).finally(() => source.close())
+}
+
+export function runVerification(options: MirrorOptions): Promise<Outcome> {
+  return withSource(options, async (source) => {
+    const target = await openTarget(source, options)
+    const { schema } = target
+    const { status, findings } = await verify(source, target, options.progress).finally(() => target.close())
+    const { compared, changed, differences, examples } = findings
+    const skipped = changed === 0 ? '' : `, and ${countText(changed, 'record')} changed meanwhile`
+    const counts = `at revision ${status.revision} (${countText(compared, 'record')} compared${skipped})`
+    const fields = { compared, changed, differences, examples }
+    const outcome = withProblems(`${schema} matches the store ${counts}`, schema, status, fields)
+    if (differences === 0) return outcome
+    const summary = `${schema} has ${countText(differences, 'difference')} ${counts}; to repair the views, run mirror --rebuild`
+    return { ...outcome, text: [...examples, summary].join('\n'), isComplete: false }
+  })
+}
+
+/** Counts the records that are due, from Decree alone. */
+export function runDryRun(options: MirrorOptions): Promise<Outcome> {
+  return withSource(options, async (source) => {
+    await source.loadModule()
+    const { rules, problems } = selectRules(source.module, options.archive)
+    for (const problem of problems.values()) throw invalid(problem)
+    const nowMs = Math.min((await readProgress(source.request, source.module.name)).nowMs, Date.now())
+    const keys = []
+    for (const rule of rules) {
+      const counts = { key: rule.key, before: formatIsoSeconds(nowMs - rule.ageMs), due: 0, kept: 0 }
+      let read = 0
+      for await (const { records } of scanRecords(source.bulkRequest, rule.declared)) {
+        const rows = records.map((record) => dueRow(rule, rule.declared, record, nowMs - rule.ageMs))
+        counts.due += rows.filter((row) => typeof row === 'string').length
+        counts.kept += rows.filter((row) => row === null).length
+        read += records.length
+        options.progress.show(`${countText(read, 'record')} of ${rule.key} read`)
+      }
+      keys.push(counts)
+    }
+    const lines = keys.map(({ key, before, due, kept }) => {
+      const except = kept === 0 ? '' : `; ${countText(kept, 'other')} cannot be archived`
+      return `${countText(due, 'record')} of ${key} from before ${before} would be archived${except}`
+    })
+    return { text: lines.join('\n'), fields: { keys }, isComplete: true }
+  })
+}

@@ -1,0 +1,153 @@
+import { Rate } from '../../admin/rate.ts'
+import { countText, formatIsoSeconds } from '../../admin/words.ts'
+import { LIMITS } from '../../limits.ts'
+import { dueRow, type Rule, timeOf } from './archive-rules.ts'
+import type { Archives } from './archives.ts'
+import type { Reporter } from './follow.ts'
+import type { Layout } from './layout.ts'
+import { readRecords } from './records.ts'
+import { declarationOf, type Relation } from './relations.ts'
+import { KEY_HASH } from './schema.ts'
+import type { Source } from './source.ts'
+import { hashOf, tablesOf } from './statements.ts'
+import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
+
+const PASS_INTERVAL_MS = 1_000
+/** Each pass reads the records that must stay again, so it rests this long for each of them. */
+const KEPT_RECORD_MS = 10
+const KEPT = 'they expire, have an owner, own other keys, or do not fit their declaration'
+
+/** One walk through the records of a key that are older than `before`, from the oldest. */
+interface Pass {
+  readonly before: number
+  after: readonly [time: string, key: string]
+  isExhausted: boolean
+  /** Whether a record has changed while it was being moved. The next pass tries it again. */
+  isRaced: boolean
+  moved: number
+  kept: number
+  readonly rate: Rate
+}
+
+/** Chooses the records to archive, one batch per key and step. */
+export class Archiver {
+  readonly #source: Source
+  readonly #target: Target
+  readonly #layout: Layout
+  readonly #archives: Archives
+  readonly #rules: readonly Rule[]
+  readonly #reporter: Reporter
+  /** The current pass of each relation, or the time at which the next one begins. */
+  readonly #passes = new Map<string, Pass | number>()
+  readonly #finished = new Set<Rule>()
+
+  constructor(
+    source: Source,
+    target: Target,
+    layout: Layout,
+    archives: Archives,
+    rules: readonly Rule[],
+    reporter: Reporter,
+    onMoved: (records: number) => void,
+  ) {
+    this.#source = source
+    this.#target = target
+    this.#layout = layout
+    this.#archives = archives
+    this.#rules = rules
+    this.#reporter = reporter
+    archives.onSettled = (name, moved, left) => {
+      onMoved(moved)
+      const pass = this.#passes.get(name)
+      if (typeof pass !== 'object') return
+      pass.moved += moved
+      pass.isRaced ||= left > 0
+    }
+  }
+
+  /** Whether each rule has finished a pass that has missed no record. */
+  get isDone(): boolean {
+    return this.#finished.size === this.#rules.length
+  }
+
+  /** Call this just after a commit of the copy. The next commit completes the step. */
+  async step(): Promise<void> {
+    for (const relation of this.#layout.relations.values()) {
+      const rule = this.#rules.find(({ key }) => key === relation.key.name)
+      const state = this.#passes.get(relation.name)
+      if (rule === undefined || (typeof state === 'number' && performance.now() < state)) continue
+      if (state === undefined) await this.#prepare(rule, relation)
+      const pass = typeof state === 'object' ? state : this.#begin(rule, relation)
+      if (pass.isExhausted || !(await this.#moveBatch(rule, relation, pass))) await this.#finish(rule, relation, pass)
+    }
+  }
+
+  async #prepare(rule: Rule, relation: Relation): Promise<void> {
+    const { raw } = tablesOf(relation)
+    const definition = `${raw} (${timeOf(rule, relation)}, key)`
+    const index = `CREATE INDEX IF NOT EXISTS _due_${hashOf(definition)} ON ${definition}; ANALYZE ${raw}`
+    await this.#target.query(index, [], WHOLE_TABLE_MS_MAX)
+    const unsafe = await this.#target.query(`SELECT WHERE current_setting('fsync') = 'off'`)
+    if (unsafe.length > 0)
+      this.#reporter.log('warning: PostgreSQL runs without fsync, so a crash can destroy the archive')
+  }
+
+  #begin({ ageMs }: Rule, { name }: Relation): Pass {
+    // If either clock is ahead, records would leave before the module rejects their repeated requests.
+    const before = Math.min(this.#archives.nowMs, Date.now()) - ageMs
+    const after = [`${-(2n ** 63n)}`, ''] as const
+    const pass = { before, after, isExhausted: false, isRaced: false, moved: 0, kept: 0, rate: new Rate() }
+    this.#passes.set(name, pass)
+    return pass
+  }
+
+  /** Returns false if no record is left. The batch is read from Decree, so the archive does not depend on the copy. */
+  async #moveBatch(rule: Rule, relation: Relation, pass: Pass): Promise<boolean> {
+    const { raw, archive } = tablesOf(relation)
+    const time = timeOf(rule, relation)
+    const stored = declarationOf(relation, rule.declared.value)
+    const candidates = await this.#target.query<{ key: string; time: string; hash: number }>(
+      `SELECT key, ${time} AS time, ${KEY_HASH} AS hash FROM ${raw} r WHERE ${time} < $1 AND (${time}, key) > ($2, $3)
+          AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key OFFSET 0) ORDER BY ${time}, key LIMIT ${LIMITS.pageEntriesMax}`,
+      [pass.before, ...pass.after],
+    )
+    if (candidates.length === 0) return false
+    const hashes = new Map(candidates.map(({ key, hash }) => [key, hash]))
+    const { records: found, count } = await readRecords(this.#source.bulkRequest, [...hashes.keys()])
+    const last = candidates[count - 1]
+    if (last !== undefined) pass.after = [last.time, last.key]
+    pass.isExhausted = count === candidates.length && count < LIMITS.pageEntriesMax
+    const records = found.flatMap((record) => {
+      const { key, revision } = record
+      const row = dueRow(rule, stored, record, pass.before)
+      if (row === null) pass.kept += 1
+      return typeof row === 'string' ? { key, revision: Number(revision), hash: hashes.get(key) ?? 0, row } : []
+    })
+    this.#showProgress(relation, pass)
+    if (records.length > 0) await this.#archives.move(relation, { before: pass.before, records })
+    return true
+  }
+
+  #showProgress({ name }: Relation, { moved, rate, after, isExhausted }: Pass): void {
+    if (isExhausted || !rate.sample(moved) || moved === 0) return
+    const time = new Date(Number(after[0]))
+    const reached = Number.isNaN(time.getTime()) ? after[0] : formatIsoSeconds(time.getTime())
+    const text = `${countText(moved, 'record')} of ${name} archived, up to ${reached}, ${Math.round(rate.perSecond)} per second`
+    this.#reporter.progress.show(text)
+  }
+
+  async #finish(rule: Rule, { name }: Relation, { before, kept, isRaced }: Pass): Promise<void> {
+    this.#passes.set(name, performance.now() + PASS_INTERVAL_MS + kept * KEPT_RECORD_MS)
+    this.#reporter.progress.clear()
+    if (isRaced) return
+    const problem =
+      kept === 0 ? null : `${countText(kept, 'old record')} of ${name} cannot be archived, because ${KEPT}`
+    await this.#target.query(
+      'UPDATE _archives SET archived_before = to_timestamp($2 / 1000.0), problem = $3 WHERE relation = $1',
+      [name, before, problem],
+    )
+    await this.#target.query('UPDATE _status SET complete = false WHERE $1', [problem !== null])
+    await this.#target.commit()
+    this.#finished.add(rule)
+  }
+}

@@ -1,0 +1,149 @@
+// The SQL for a relation's tables. `raw` has the records that are in Decree, and `archive` those that were moved out of it,
+// both as JSON. `typed` is computed from these two, and has one row per key. The view selects its columns.
+import { hash } from 'node:crypto'
+import { type Column, identifier, literal, type Relation, staleColumns } from './relations.ts'
+
+/** A view may use these names, but the typed table cannot. */
+const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
+const INDEX_COLUMNS_MAX = 32
+const REUSED = 'Decree has a record with the key of an archived one; the view shows the archived record'
+const SET_ASIDE = 'the record was archived in a history that a restore of Decree has discarded; see _set_aside'
+
+export type TableKind = 'raw' | 'typed' | 'archive'
+
+export const tableName = (kind: TableKind, view: string): string => `_${kind}_${view}`
+export const hashOf = (sql: string): string => hash('sha256', sql).slice(0, 16)
+
+export function tablesOf({ name }: Pick<Relation, 'name'>): Record<TableKind, string> {
+  const table = (kind: TableKind) => identifier(tableName(kind, name))
+  return { raw: table('raw'), typed: table('typed'), archive: table('archive') }
+}
+
+/** Returns a column's name in the typed table. Other names are in lower case, so the replacement is free. */
+export function columnName({ name }: Pick<Column, 'name'>): string {
+  return identifier(RESERVED_COLUMNS.has(name) ? name.toUpperCase() : name)
+}
+
+export function createTable(kind: TableKind, relation: Relation): string {
+  const table = tablesOf(relation)[kind]
+  const prefix = { raw: 'key', typed: 'tkey', archive: 'akey' }[kind]
+  const key = `text COLLATE "C" CONSTRAINT ${identifier(`_${prefix}_${relation.name}`)} PRIMARY KEY`
+  const record = `key ${key}, parts jsonb NOT NULL, value jsonb NOT NULL`
+  if (kind === 'raw') return `CREATE TABLE ${table} (${record})`
+  const index = `CREATE INDEX ${identifier(`_${kind === 'typed' ? 'unfit' : 'batch'}_${relation.name}`)} ON ${table}`
+  if (kind === 'archive') return `CREATE TABLE ${table} (${record}, batch bigint NOT NULL); ${index} (batch)`
+  const columns = relation.columns.map((column) => `${columnName(column)} ${column.type}`)
+  return `CREATE TABLE ${table} (${[...columns, `_key ${key}`, '_problem text'].join()});
+    ${index} (_key) WHERE _problem IS NOT NULL`
+}
+
+/** Returns the statements that change the typed table's columns. `wanted` begins with the same columns as `current`. */
+export function alterColumns(current: Relation, wanted: readonly Column[]): string[] {
+  const alter = `ALTER TABLE ${tablesOf(current).typed}`
+  return wanted.flatMap((column, at) => {
+    const old = current.columns[at]
+    if (old === undefined) return `${alter} ADD ${columnName(column)} ${column.type}`
+    return old.name === column.name ? [] : `${alter} RENAME ${columnName(old)} TO ${columnName(column)}`
+  })
+}
+
+/** Returns the index on the key's parts. Its name changes if other columns take their place. */
+export function partsIndexOf(relation: Relation): { readonly name: string; readonly definition: string } | undefined {
+  const parts = relation.columns.filter(({ isDeclared, origin }) => isDeclared && origin?.startsWith('part '))
+  if (parts.length === 0) return undefined
+  const indexed = parts.slice(0, INDEX_COLUMNS_MAX)
+  const definition = `${tablesOf(relation).typed} (${indexed.map(columnName).join()})`
+  return { name: `_parts_${hashOf(definition + indexed.map(({ type }) => type))}`, definition }
+}
+
+/** Returns a query for the rows that the typed table should have. `filter` returns the condition for a column of keys. */
+export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): string {
+  const { raw, archive } = tablesOf(relation)
+  // `#>` fetches a large value once, instead of once for each mention.
+  const select = (table: string, isReused: string) =>
+    `SELECT key, parts, value #> '{}' AS value, ${isReused} AS is_reused FROM ${table} own WHERE ${filter('key')}`
+  const has = (table: string) => `EXISTS (SELECT FROM ${table} WHERE key = own.key)`
+  const records = relation.isArchived
+    ? `${select(archive, has(raw))} UNION ALL ${select(raw, 'false')} AND NOT ${has(archive)}`
+    : select(raw, 'false')
+  const misfits = relation.columns.flatMap(({ name, fits }) =>
+    fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
+  )
+  const columns = [
+    'key AS _key',
+    `CASE WHEN is_reused THEN ${literal(REUSED)} ${misfits.join(' ')} END AS _problem`,
+    ...relation.columns.map((column) => `_${column.type}(${column.filtered ?? column.json}) AS ${columnName(column)}`),
+  ]
+  return `SELECT ${columns.join()} FROM (${records} OFFSET 0) records`
+}
+
+/** A hash of everything that determines the typed rows of given records. */
+export const fillingOf = (relation: Relation): string => hashOf(projectionOf({ ...relation, isArchived: false }))
+
+export type KeyFilter = (column: string) => string
+export const ALL_KEYS: KeyFilter = () => 'true'
+export const GIVEN_KEYS: KeyFilter = (column) => `${column} = ANY($1)`
+
+function rowOf({ columns }: Relation, alias: string): string {
+  return ['_problem', ...columns.map(columnName)].map((name) => `${alias}${name}`).join()
+}
+
+/** Returns a query for the typed rows that are missing or wrong, with their right values. */
+export function wrongRows(relation: Relation, filter: KeyFilter): string {
+  return `SELECT * FROM (${projectionOf(relation, filter)} OFFSET 0) p WHERE NOT EXISTS (SELECT FROM ${tablesOf(relation).typed} t
+    WHERE t._key = p._key AND ROW(${rowOf(relation, 't.')}) IS NOT DISTINCT FROM ROW(${rowOf(relation, 'p.')}))`
+}
+
+/** Returns the FROM and WHERE clauses for the typed rows that have no record. */
+export function surplusRows(relation: Relation, filter: KeyFilter): string {
+  const { raw, typed, archive } = tablesOf(relation)
+  const absent = (relation.isArchived ? [raw, archive] : [raw]).map(
+    (table) => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`,
+  )
+  return `FROM ${typed} t WHERE ${filter('t._key')} AND ${absent.join(' AND ')}`
+}
+
+/** Returns a statement that writes the typed rows that `query` selects. */
+export function upsertTyped(relation: Relation, query: string): string {
+  const columns = rowOf(relation, '')
+  return `INSERT INTO ${tablesOf(relation).typed} (_key, ${columns}) ${query}
+    ON CONFLICT (_key) DO UPDATE SET (${columns}) = ROW(${rowOf(relation, 'excluded.')})`
+}
+
+/** The condition is always true. It makes `DROP TABLE … CASCADE` on the raw table remove the view. */
+export function viewQuery(relation: Relation): string {
+  const { raw, typed } = tablesOf(relation)
+  const columns = relation.columns.map((column) => `${columnName(column)} AS ${identifier(column.name)}`)
+  return `SELECT ${columns.join()} FROM ${typed} WHERE ${literal(raw)}::regclass IS NOT NULL`
+}
+
+export function problemsQuery(relations: readonly Relation[]): string {
+  const selects = relations.map(
+    (relation) =>
+      `SELECT ${literal(relation.name)}, _key, _problem FROM ${tablesOf(relation).typed} WHERE _problem IS NOT NULL`,
+  )
+  return [
+    'SELECT relation, key, problem FROM _unstorable',
+    'SELECT relation, NULL, problem FROM _archives WHERE problem IS NOT NULL',
+    `SELECT relation, key, ${literal(SET_ASIDE)} FROM _set_aside`,
+    ...selects,
+    ...relations.flatMap(staleViewsQuery),
+  ].join(' UNION ALL ')
+}
+
+/** Finds the user's views that read a stale column. It reads the catalog, so that it also finds later views. */
+function staleViewsQuery(relation: Relation): string[] {
+  const stale = staleColumns(relation).map(({ name }) => literal(name))
+  if (stale.length === 0) return []
+  const name = literal(relation.name)
+  const message = 'the view %s.%I reads %s.%s, which the module no longer fills'
+  return [
+    `(SELECT DISTINCT ${name}, NULL, format('${message}', v.relnamespace::regnamespace, v.relname, ${name}, attname) COLLATE "default"
+      FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid
+        JOIN pg_depend d ON refclassid = 'pg_class'::regclass AND refobjid = c.oid AND refobjsubid = attnum
+        JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND objid = r.oid JOIN pg_class v ON v.oid = ev_class
+      WHERE c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = '_status'::regclass)
+        AND c.relname IN (${name}, ${literal(tableName('typed', relation.name))}) AND attname IN (${stale.join()})
+        AND (v.relname <> ${name} OR v.relnamespace <> c.relnamespace))`,
+  ]
+}

@@ -1,0 +1,131 @@
+// Compares a snapshot of the copy with Decree. Records that have changed since the snapshot cannot be compared, but the
+// mirror rewrites their rows anyway.
+import { quoted } from '../../../lang/tools/visible.ts'
+import { countText } from '../../admin/words.ts'
+import { invalid } from '../../arguments.ts'
+import type { Progress } from '../command-result.ts'
+import { hasSameTotals, NO_TOTALS, progressKey, readProgress } from './archive-progress.ts'
+import { readTotals } from './archives.ts'
+import { scanRecords } from './records.ts'
+import { declarationOf, type Relation } from './relations.ts'
+import { PendingRows } from './rows.ts'
+import { enterExistingSchema, KEY_HASH, readStatus, type Status } from './schema.ts'
+import type { Source } from './source.ts'
+import { ALL_KEYS, fillingOf, surplusRows, tablesOf, wrongRows } from './statements.ts'
+import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
+
+const EXAMPLES_MAX = 10
+
+export class Findings {
+  compared = 0
+  /** The records that were written or deleted after the snapshot. */
+  changed = 0
+  differences = 0
+  readonly examples: string[] = []
+
+  add(text: string, count = 1): void {
+    this.differences += count
+    if (count > 0 && this.examples.length < EXAMPLES_MAX) this.examples.push(text)
+  }
+}
+
+/** Takes no lock, and changes nothing. */
+export async function verify(source: Source, target: Target, progress: Progress) {
+  await enterExistingSchema(target, source.module.name)
+  const load = async () => {
+    const [schema] = await target.query<{ relations: Relation[] }>('SELECT relations::json FROM _decree_mirror')
+    return schema?.relations ?? []
+  }
+  // Decree is read first, so that it is ahead of the snapshot only by a batch that is being moved.
+  const hasArchive = (await load()).some(({ isArchived }) => isArchived)
+  const archives = hasArchive ? (await readProgress(source.request, source.module.name)).byKey : undefined
+  await target.beginSnapshot()
+  const relations = await load()
+  const status = await readStatus(target)
+  if (status.position === '0') throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
+  const findings = new Findings()
+  await compareRecords(source, target, relations, status, findings, progress)
+  const totals = await readTotals(target)
+  for (const relation of relations) {
+    const { name } = relation
+    const count = async (query: string) =>
+      (await target.query<{ n: number }>(`SELECT (${query})::float8 AS n`, [], WHOLE_TABLE_MS_MAX))[0]?.n ?? 0
+    progress.show(`checking the columns of ${name}`)
+    if (relation.filled === fillingOf(relation)) {
+      const wrong = await count(`SELECT count(*) FROM (${wrongRows(relation, ALL_KEYS)}) wrong`)
+      const surplus = await count(`SELECT count(*) ${surplusRows(relation, ALL_KEYS)}`)
+      findings.add(
+        `the view ${name} has ${countText(wrong + surplus, 'missing, wrong or surplus row')}`,
+        wrong + surplus,
+      )
+    }
+    if (!relation.isArchived) continue
+    const { archive } = tablesOf(relation)
+    const own = totals.get(name) ?? NO_TOTALS
+    const records = await count(`SELECT count(*) FROM ${archive}`)
+    const checksum = await count(`SELECT coalesce(sum(${KEY_HASH}), 0) FROM ${archive}`)
+    const moving = (await target.query('SELECT FROM _moving WHERE relation = $1', [name])).length
+    const expected = archives?.get(progressKey(source.module.name, relation.key.name)) ?? NO_TOTALS
+    const isIntact = hasSameTotals({ ...own, records, checksum }, expected.batch === own.batch ? expected : own)
+    if (!isIntact || expected.batch > own.batch + moving)
+      findings.add(`the archive of ${name} does not have the records that Decree has moved`)
+  }
+  return { status, findings }
+}
+
+async function compareRecords(
+  source: Source,
+  target: Target,
+  relations: readonly Relation[],
+  { position, revision }: Status,
+  findings: Findings,
+  progress: Progress,
+): Promise<void> {
+  const surplus: string[] = []
+  const deleted = new Set<string>()
+  let endRevision: bigint | undefined
+  const scan = async () => {
+    for (const relation of relations) {
+      const declared = declarationOf(relation)
+      for await (const { records, after, last } of scanRecords(source.bulkRequest, declared)) {
+        const rows = new PendingRows([declared], () => undefined)
+        const own = records.filter((record) => rows.add(record))
+        const changed = new Set(own.flatMap((record) => (record.revision > revision ? record.key : [])))
+        const differing = await target.query<{ key: string; is_missing: boolean; is_surplus: boolean }>(
+          `SELECT key, c.value IS NULL AS is_missing, d.value IS NULL AS is_surplus
+            FROM (SELECT (r ->> 0) COLLATE "C" AS key, r -> 1 AS parts, r -> 2 AS value FROM jsonb_array_elements($1) r) d
+            FULL JOIN (SELECT * FROM ${tablesOf(relation).raw} WHERE key > $2 AND ($3::text IS NULL OR key <= $3)) c USING (key)
+            WHERE (d.parts, d.value) IS DISTINCT FROM (c.parts, c.value)`,
+          [`[${[...(rows.byRelation.get(declared.name)?.values() ?? [])].join()}]`, after ?? '', last],
+          WHOLE_TABLE_MS_MAX,
+        )
+        for (const { key, is_missing, is_surplus } of differing) {
+          if (is_surplus) surplus.push(key)
+          else if (!changed.has(key))
+            findings.add(`${quoted(key)} ${is_missing ? 'is missing from' : 'differs in'} the copy`)
+        }
+        findings.compared += own.length - changed.size
+        findings.changed += changed.size
+        progress.show(`${countText(findings.compared, 'record')} compared`)
+      }
+    }
+    endRevision = await source.sampleRevision()
+  }
+  const stop = new AbortController()
+  const collectDeletions = async () => {
+    for await (const part of source.watch(
+      relations.map((each) => declarationOf(each)),
+      position,
+      stop.signal,
+    )) {
+      if (part.reset) throw invalid(`${target.subject} is too old, or is a copy of another cluster; run mirror first`)
+      for (const { key, value } of part.changes) if (value === null) deleted.add(key)
+      if (part.last && endRevision !== undefined && part.revision >= endRevision) return
+    }
+  }
+  await Promise.all([scan(), collectDeletions()]).finally(() => stop.abort())
+  for (const key of surplus) {
+    if (deleted.has(key)) findings.changed += 1
+    else findings.add(`${quoted(key)} is in the copy, but not in Decree`)
+  }
+}
