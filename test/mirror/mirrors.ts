@@ -7,15 +7,20 @@ import { waitFor } from '../support/wait.ts'
 
 /** Runs `mirror` commands from a cluster to a PostgreSQL server. Each running command has a name. */
 export class Mirrors extends Processes {
+  /** The database of the commands that start from now on. */
+  url: string
+  /** Options for Node.js. */
+  nodeOptions: readonly string[] = []
   readonly #postgres: PostgresServer
 
   constructor(servers: readonly string[], postgres: PostgresServer) {
     super(servers)
     this.#postgres = postgres
+    this.url = postgres.url()
   }
 
   start(name: string, module: string, ...options: string[]): void {
-    this.run(name, [process.execPath, CLIENT, ...this.#arguments(module), ...options])
+    this.run(name, [process.execPath, ...this.nodeOptions, CLIENT, ...this.#arguments(module), ...options])
   }
 
   once(module: string, ...options: string[]) {
@@ -23,7 +28,7 @@ export class Mirrors extends Processes {
   }
 
   #arguments(module: string): string[] {
-    return ['--server-ip', this.addresses.join(), 'mirror', module, this.#postgres.url()]
+    return ['--server-ip', this.addresses.join(), 'mirror', module, this.url]
   }
 
   async prints(name: string, text: string): Promise<void> {
@@ -43,7 +48,7 @@ export class Mirrors extends Processes {
   }
 }
 
-export async function connectSql(postgres: PostgresServer): Promise<Client & AsyncDisposable> {
+export async function connectSql(postgres: Pick<PostgresServer, 'url'>): Promise<Client & AsyncDisposable> {
   const client = new Client(postgres.url())
   await client.connect()
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() })

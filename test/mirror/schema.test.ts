@@ -1,34 +1,20 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import { type Database, float, key } from '../../client/index.ts'
+import { float, key } from '../../client/index.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { connect } from '../support/patience.ts'
-import { PostgresServer } from '../support/postgres-server.ts'
 import { connectSql, Mirrors } from './mirrors.ts'
+import { shareSite } from './site.ts'
 
-let postgres: PostgresServer
-let cluster: ProcessCluster
-let db: Database
-let mirrors: Mirrors
-
-beforeAll(async () => {
-  ;[cluster, postgres] = await Promise.all([ProcessCluster.start(1), PostgresServer.start()])
-  db = await connect({ servers: cluster.addresses })
-  mirrors = new Mirrors(cluster.addresses, postgres)
-})
-afterEach(() => mirrors.killAll())
-afterAll(() => Promise.all([mirrors.stop(), db.close().then(() => cluster.stop()), postgres.stop()]))
-
-const deploy = (name: string, keys: string) =>
-  administer(cluster.addresses).modules.deploy(`module ${name}; ${keys} export program nothing() {}`, { force: true })
+const site = shareSite()
 
 test('values and names arrive exactly, in typed columns', async () => {
+  const { postgres, db, mirrors, deploy } = site
   const [odd, long] = ['a"\'\\; --', 'é'.repeat(40)]
   await deploy(
     'typed',
-    `key order("order", id: int, shop: string): {id: int, paidAt: int?, price: float, ok: bool, logo: bytes, tags: [int],
+    `key order("order", id: int, shop: string): {id: int, paidAt: int?, price: float, ok: bool, logo: bytes, tags: [int], xmin: int?,
        ${JSON.stringify(odd)}: string, "${long}1": string, "${long}2": "a" | "b"};
      key problems("problems"): string; key _status("status"): {};`,
   )
@@ -51,6 +37,7 @@ test('values and names arrive exactly, in typed columns', async () => {
       ok: false,
       logo: Buffer.of(0, 255),
       tags: `[${highest}]`,
+      xmin: null,
       [odd]: text,
       ['é'.repeat(26)]: '',
       [`${'é'.repeat(26)}_2`]: 'b',
@@ -60,6 +47,7 @@ test('values and names arrive exactly, in typed columns', async () => {
 })
 
 test('records that do not fit are reported until they are corrected, and stop nothing', async () => {
+  const { postgres, db, mirrors, deploy } = site
   await deploy(
     'unfit',
     'key row("row", id: string): {n: int, note: string?, data: bytes?, lines: [{[string]: {n: int}}]?};',
@@ -87,12 +75,13 @@ test('records that do not fit are reported until they are corrected, and stop no
 })
 
 test("a new version waits for reports without stopping the copy, and keeps the user's objects", async () => {
+  const { postgres, db, mirrors, deploy } = site
   await deploy('shop', 'key item("item", id: string): {price: int, size: int}; key old("old"): int;')
   await db.run('put "item/tea" {price: 4, size: 1, colour: "green"}; put "old" 1; put "sale/a" 7;')
   mirrors.start('mirror', 'shop')
   await mirrors.prints('mirror', 'shop is current')
   postgres.query(`CREATE VIEW shop.sale AS SELECT price, size, value FROM shop.item, shop.old;
-    CREATE INDEX by_size ON shop._raw_item (shop._bigint(value -> 'size'));
+    CREATE INDEX by_size ON shop._typed_item (size);
     ALTER VIEW shop.item SET (security_barrier);
     CREATE ROLE analyst; GRANT USAGE ON SCHEMA shop TO analyst; GRANT SELECT ON shop.item TO analyst`)
   await using report = await connectSql(postgres)
@@ -103,10 +92,15 @@ test("a new version waits for reports without stopping the copy, and keeps the u
   )
   await mirrors.prints('mirror', 'when no query is using them')
   await db.put('old', 2)
-  await mirrors.shows('SELECT * FROM shop.sale, shop.sale_2', '4|1|2|a|7')
+  await mirrors.shows('SELECT *, (SELECT complete FROM shop._status) FROM shop.sale, shop.sale_2', '4|1|2|a|7|f')
   await mirrors.kill('mirror')
   await report.query('COMMIT')
-  expect(await mirrors.once('shop')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('copying') })
+  expect(await mirrors.once('shop')).toMatchObject({ status: 5, stderr: expect.not.stringContaining('copying') })
+  expect(postgres.query('SELECT problem FROM shop._problems ORDER BY 1').split('\n')).toEqual(
+    ['item.price_old', 'item.size', 'old.value'].map(
+      (column) => `the view shop.sale reads ${column}, which the module no longer fills`,
+    ),
+  )
   expect(mirrors.output('mirror').match(/(?<=copying all records of ).*/g)).toEqual(['item, old', 'sale_2'])
   expect(postgres.query('SELECT * FROM shop.sale, shop.sale_2')).toBe('4|1|2|a|7')
   expect(postgres.query('SET ROLE analyst; SELECT id, sku, colour, price / 8, price_old FROM shop.item')).toBe(
@@ -119,10 +113,11 @@ test("a new version waits for reports without stopping the copy, and keeps the u
 
   postgres.query('DROP VIEW shop.item CASCADE; DROP TABLE shop._raw_old, shop._raw_sale_2 CASCADE')
   expect(await mirrors.once('shop')).toMatchObject({ status: 0 })
-  expect(postgres.query('SELECT * FROM shop.item, shop.sale')).toBe('tea|green|4|a|7')
+  expect(postgres.query('SELECT * FROM shop.item, shop.sale_2')).toBe('tea|green|4|a|7')
 })
 
 test('expiry arrives, and the status follows writes to other keys', async () => {
+  const { db, mirrors, deploy } = site
   await deploy('visits', 'key visit("visit", id: string): int;')
   await db.run('put "visit/a" 1; put "visit/c" 4;')
   await db.put('visit/b', 2, { owner: 'visit/a' })
@@ -138,6 +133,7 @@ test('expiry arrives, and the status follows writes to other keys', async () => 
 })
 
 test('a foreign schema is rejected, and a token needs only the right to read until it is revoked', async () => {
+  const { postgres } = site
   await using guarded = await ProcessCluster.start(1)
   await using own = new Mirrors(guarded.addresses, postgres)
   const file = (name: string, text: string) => {
@@ -151,6 +147,7 @@ test('a foreign schema is rejected, and a token needs only the right to read unt
   const rejection = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
   const keys = 'key b("a", "b"): int; key c("a", "c", n: int): int;'
   expect(await once(`module m; ${keys}`)).toMatchObject({ status: 0 })
+  postgres.query('CREATE TABLE public.own ()')
   expect(await once(`module m; ${keys}`, '--schema', 'public')).toMatchObject(rejection('was not created by mirror'))
   expect(await once(`module n; ${keys}`, '--schema', 'm')).toMatchObject(rejection('is a copy of the module m'))
   expect(await once(`module n; ${keys} key d("d"): int;`)).toMatchObject(rejection('token with --read ""'))

@@ -1,64 +1,22 @@
-import { spawn } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectPostgres } from '../../client/postgres.ts'
-import { freePort } from '../../proto/testing/addresses.ts'
-import { killAndWait } from '../support/commands.ts'
+import { withPoolerOf } from '../support/pooler.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { openStore } from './open-store.ts'
 
 let server: PostgresServer
-let directory: string
 
 beforeAll(async () => {
   server = await PostgresServer.start()
-  directory = mkdtempSync(join(tmpdir(), 'decree-pooler-'))
 })
 
 afterAll(async () => {
   await server.stop()
-  rmSync(directory, { recursive: true })
 })
 
-/** Calls `use` with the URL of a PgBouncer in front of the server. */
-async function withPooler(mode: string, use: (url: string) => Promise<void>, more = {}): Promise<void> {
-  const port = await freePort('127.0.0.1')
-  const settings = {
-    listen_addr: '127.0.0.1',
-    listen_port: port,
-    unix_socket_dir: '',
-    auth_type: 'any',
-    admin_users: 'postgres',
-    pool_mode: mode,
-    ...more,
-    // PgBouncer refuses to run as root.
-    user: process.getuid?.() === 0 ? 'postgres' : '',
-  }
-  const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}`)
-  const file = join(directory, `${mode}.ini`)
-  writeFileSync(
-    file,
-    `[databases]\n* = host=127.0.0.1 port=${server.port} user=postgres\n[pgbouncer]\n${lines.join('\n')}\n`,
-  )
-  const pooler = spawn('pgbouncer', [file])
-  try {
-    await new Promise<void>((resolve, reject) => {
-      let log = ''
-      pooler.on('error', reject)
-      pooler.on('close', () => reject(new Error(`PgBouncer exited: ${log}`)))
-      pooler.stderr.on('data', (chunk) => {
-        log += chunk
-        if (log.includes('process up')) resolve()
-      })
-    })
-    await use(`postgres://postgres@127.0.0.1:${port}/postgres`)
-  } finally {
-    await killAndWait(pooler)
-  }
-}
+const withPooler = (mode: string, use: (url: string) => Promise<void>, more = {}) =>
+  withPoolerOf(server, mode, use, more)
 
 test('PgBouncer is supported in session pooling mode', () =>
   withPooler('session', async (url) => {

@@ -20,6 +20,9 @@
 //
 // The interpreter also needs proto/gen:
 // - 0.5.0-interpreter: export { compile } from './lang/program.ts'; export { toEncoded } from './node/codec/encoded-value.ts'
+//
+// So does the mirror:
+// - 0.8.0-mirror: export { mirror } from './client/cli/mirror/mirror.ts'; export { clusterOf } from './client/cli/shared-options.ts'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'

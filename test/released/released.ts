@@ -61,6 +61,11 @@ export function unpackInterpreter(version: '0.5.0', directory: string): string {
   return unpackLibrary(`${version}-interpreter`, directory)
 }
 
+/** Like `unpackChecker`, for a script that exports `mirror` and `clusterOf`. */
+export function unpackMirror(version: '0.8.0', directory: string): string {
+  return unpackLibrary(`${version}-mirror`, directory)
+}
+
 function unpackLibrary(name: string, directory: string): string {
   const script = join(directory, 'library.mjs')
   unpack(name, script)

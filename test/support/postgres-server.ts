@@ -78,8 +78,8 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   /** Returns an SQL dump that `query` can load into another server. */
-  dump(): string {
-    return execFileSync(join(this.bin, 'pg_dump'), [this.url()], { encoding: 'utf8', stdio: 'pipe' })
+  dump(...options: string[]): string {
+    return execFileSync(join(this.bin, 'pg_dump'), [...options, this.url()], { encoding: 'utf8', stdio: 'pipe' })
   }
 
   /** Enables TLS with the given certificate and key files. */

@@ -17,6 +17,8 @@ export class Relay {
   #target: Target
   /** Whether the server's responses are dropped. */
   isMuted = false
+  /** Lowering the delay would reorder the data in transit. */
+  roundTripMs: number
 
   /** `roundTripMs` delays everything that is sent in one direction. */
   static async open(target: Target, roundTripMs = 0, delayed: Direction = 'responses'): Promise<Relay> {
@@ -28,6 +30,7 @@ export class Relay {
 
   private constructor(target: Target, roundTripMs: number, delayed: Direction) {
     this.#target = target
+    this.roundTripMs = roundTripMs
     this.#server = createServer((near) => {
       const far = connect(this.#target)
       this.#pairs.set(near, far)
@@ -44,8 +47,8 @@ export class Relay {
         })
         one.on('data', (bytes) => {
           if (one === far && this.isMuted) return
-          if (one === (delayed === 'responses' ? far : near) && roundTripMs > 0)
-            setTimeout(() => other.write(bytes), roundTripMs)
+          if (one === (delayed === 'responses' ? far : near) && this.roundTripMs > 0)
+            setTimeout(() => other.write(bytes), this.roundTripMs)
           else other.write(bytes)
         })
       }

@@ -7,7 +7,6 @@ import type { Reporter } from './follow.ts'
 import type { Layout } from './layout.ts'
 import { readRecords } from './records.ts'
 import { declarationOf, type Relation } from './relations.ts'
-import { KEY_HASH } from './schema.ts'
 import type { Source } from './source.ts'
 import { hashOf, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
@@ -106,14 +105,16 @@ export class Archiver {
     const { raw, archive } = tablesOf(relation)
     const time = timeOf(rule, relation)
     const stored = declarationOf(relation, rule.declared.value)
-    const candidates = await this.#target.query<{ key: string; time: string; hash: number }>(
-      `SELECT key, ${time} AS time, ${KEY_HASH} AS hash FROM ${raw} r WHERE ${time} < $1 AND (${time}, key) > ($2, $3)
+    const candidates = await this.#target.query<{ key: string; time: string }>(
+      `SELECT key, ${time} AS time FROM ${raw} r WHERE ${time} < $1 AND (${time}, key) > ($2, $3)
           AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key OFFSET 0) ORDER BY ${time}, key LIMIT ${LIMITS.pageEntriesMax}`,
       [pass.before, ...pass.after],
     )
     if (candidates.length === 0) return false
-    const hashes = new Map(candidates.map(({ key, hash }) => [key, hash]))
-    const { records: found, count } = await readRecords(this.#source.bulkRequest, [...hashes.keys()])
+    const { records: found, count } = await readRecords(
+      this.#source.bulkRequest,
+      candidates.map(({ key }) => key),
+    )
     const last = candidates[count - 1]
     if (last !== undefined) pass.after = [last.time, last.key]
     pass.isExhausted = count === candidates.length && count < LIMITS.pageEntriesMax
@@ -121,10 +122,10 @@ export class Archiver {
       const { key, revision } = record
       const row = dueRow(rule, stored, record, pass.before)
       if (row === null) pass.kept += 1
-      return typeof row === 'string' ? { key, revision: Number(revision), hash: hashes.get(key) ?? 0, row } : []
+      return typeof row === 'string' ? { key, revision: Number(revision), row } : []
     })
     this.#showProgress(relation, pass)
-    if (records.length > 0) await this.#archives.move(relation, { before: pass.before, records })
+    if (records.length > 0) await this.#archives.move(relation, pass.before, records)
     return true
   }
 

@@ -19,7 +19,7 @@ import type { Layout } from './layout.ts'
 import { readRecords } from './records.ts'
 import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
-import { GIVEN_KEYS, tablesOf } from './statements.ts'
+import { GIVEN_KEYS, ROW_HASH, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 /** How often a schema without an archive looks for one in Decree. */
@@ -45,6 +45,8 @@ interface Comparison {
   readonly progress: (Progress & { readonly revision: number }) | undefined
   readonly pending: Batch | undefined
 }
+
+const listOfRows = (records: readonly { readonly row: string }[]) => `[${records.map(({ row }) => row).join()}]`
 
 export async function readTotals(target: Target): Promise<ReadonlyMap<string, Totals>> {
   const rows = await target.query<Totals & { relation: string }>(
@@ -103,13 +105,18 @@ export class Archives {
   }
 
   /** Commits a batch durably, and then deletes its records from Decree. Call this just after a commit. */
-  async move(relation: Relation, batch: Omit<Batch, 'from'>): Promise<void> {
-    const whole = { ...batch, from: (await readTotals(this.#target)).get(relation.name) ?? NO_TOTALS }
+  async move(relation: Relation, before: number, due: readonly Omit<Batch['records'][number], 'hash'>[]) {
+    const from = await this.#totalsOf(relation)
+    const hashes = await this.#target.query<{ hash: number }>(
+      `SELECT ${ROW_HASH} AS hash FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, at) ORDER BY at`,
+      [listOfRows(due)],
+    )
+    const batch = { from, before, records: due.map((record, at) => ({ ...record, hash: hashes[at]?.hash ?? 0 })) }
     await this.#target.query(`SELECT set_config('synchronous_commit', 'on', true)
       WHERE current_setting('synchronous_commit') <> 'remote_apply'`)
-    await this.#target.query('INSERT INTO _moving VALUES ($1, $2)', [relation.name, JSON.stringify(whole)])
+    await this.#target.query('INSERT INTO _moving VALUES ($1, $2)', [relation.name, JSON.stringify(batch)])
     await this.#target.commit()
-    await this.#delete(relation, whole)
+    await this.#delete(relation, batch)
   }
 
   #delete(relation: Relation, batch: Batch): Promise<void> {
@@ -117,6 +124,10 @@ export class Archives {
     return deleteBatch(this.#source.bulkRequest, this.#keyOf(relation), this.#id, batch).catch((error) =>
       this.#explain(error),
     )
+  }
+
+  async #totalsOf({ name }: Relation): Promise<Totals> {
+    return (await readTotals(this.#target)).get(name) ?? NO_TOTALS
   }
 
   #keyOf({ key }: Relation): string {
@@ -177,7 +188,9 @@ export class Archives {
       pending !== undefined && progress?.batch === own.batch + 1 && !this.#isForeign(progress)
     const text = JSON.stringify(differing.map(({ progress }) => progress))
     if (text !== this.#disagreement.text) this.#disagreement = { text, revision: current }
-    // Any other difference may come from a restored cluster, which the watch must reach first.
+    // Any other difference may come from a new or restored cluster, which the watch must reach first.
+    if (current < revision && !differing.every(isMoved))
+      throw new DecreeError('unreachable', 'the cluster has been replaced by one with a lower revision')
     for (const each of differing) {
       const needed = isMoved(each) ? BigInt(each.progress?.revision ?? 0) : this.#disagreement.revision
       if (revision < needed) return needed
@@ -205,8 +218,8 @@ export class Archives {
   /** Ends the pending batch. `batch` becomes the number of the archive's last batch. */
   async #insert(relation: Relation, records: readonly { readonly row: string }[], batch: number): Promise<void> {
     await this.#target.query(
-      `INSERT INTO ${tablesOf(relation).archive} SELECT r ->> 0, r -> 1, r -> 2, $2 FROM jsonb_array_elements($1) r`,
-      [`[${records.map(({ row }) => row).join()}]`, batch],
+      `INSERT INTO ${tablesOf(relation).archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${ROW_HASH} FROM jsonb_array_elements($1) r`,
+      [listOfRows(records), batch],
     )
     await this.#setBatch(relation, batch)
   }
@@ -248,7 +261,7 @@ export class Archives {
   /** Throws unless both sides now have the same totals, or the user accepts the archive as it is. */
   async #check(comparison: Comparison): Promise<void> {
     const { relation, progress } = comparison
-    const own = (await readTotals(this.#target)).get(relation.name) ?? NO_TOTALS
+    const own = await this.#totalsOf(relation)
     if (!this.#isForeign(progress) && hasSameTotals(own, progress ?? NO_TOTALS)) return
     const { problem } = this.#acceptLoss({ ...comparison, own })
     const batch = Math.max(own.batch, progress?.batch ?? 0) + 1
@@ -299,7 +312,7 @@ export class Archives {
       after = rows[count - 1]?.key ?? after
     }
     await this.#setBatch(relation, batch)
-    const { records } = (await readTotals(this.#target)).get(relation.name) ?? NO_TOTALS
+    const { records } = await this.#totalsOf(relation)
     this.#log(`${countText(records - own.records, 'record')} of ${relation.name} recovered from the copy`)
   }
 }

@@ -12,7 +12,7 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { granteesOf, KEY_HASH, restrict } from './schema.ts'
+import { granteesOf, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -196,7 +196,7 @@ export class Layout {
         CREATE TRIGGER count_${event} AFTER ${event} ON ${archive} ${rows} EXECUTE FUNCTION _count_archived(${name})`,
     )
     const count = `INSERT INTO _archives (relation, records, checksum)
-      SELECT ${name}, count(*), coalesce(sum(${KEY_HASH}), 0) FROM ${archive}
+      SELECT ${name}, count(*), coalesce(sum(hash), 0) FROM ${archive}
       ON CONFLICT (relation) DO UPDATE SET records = excluded.records, checksum = excluded.checksum`
     await this.#target.query([...triggers, count].join(';'), [], WHOLE_TABLE_MS_MAX)
   }

@@ -88,9 +88,6 @@ async function createFormat1(target: Target, module: string): Promise<void> {
     ${functions.join(';')}`)
 }
 
-/** A 32-bit hash of the column `key`. An archive's checksum is the sum of these hashes. */
-export const KEY_HASH = `('x' || encode(substr(sha256(convert_to(key, 'UTF8')), 1, 4), 'hex'))::bit(32)::int`
-
 function upgradeStatements(): readonly string[] {
   const trigger = (name: string, body: string) =>
     `CREATE FUNCTION ${name}() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$ BEGIN
@@ -112,7 +109,7 @@ function upgradeStatements(): readonly string[] {
       '_count_archived',
       `IF TG_OP = 'TRUNCATE' THEN UPDATE _archives SET records = 0, checksum = 0 WHERE relation = TG_ARGV[0];
         ELSE UPDATE _archives SET records = records + sign * count, checksum = checksum + sign * sum
-          FROM (SELECT count(*), coalesce(sum(${KEY_HASH}), 0) AS sum FROM changed) totals,
+          FROM (SELECT count(*), coalesce(sum(hash), 0) AS sum FROM changed) totals,
             (SELECT CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END AS sign) signs WHERE relation = TG_ARGV[0];
         END IF`,
     ),

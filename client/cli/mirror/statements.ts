@@ -9,6 +9,9 @@ const INDEX_COLUMNS_MAX = 32
 const REUSED = 'Decree has a record with the key of an archived one; the view shows the archived record'
 const SET_ASIDE = 'the record was archived in a history that a restore of Decree has discarded; see _set_aside'
 
+/** A 32-bit hash of `r`, which is `[key, parts, value]` as jsonb. An archive's checksum is the sum of these hashes. */
+export const ROW_HASH = `('x' || encode(substr(sha256(convert_to(r::text, 'UTF8')), 1, 4), 'hex'))::bit(32)::int`
+
 export type TableKind = 'raw' | 'typed' | 'archive'
 
 export const tableName = (kind: TableKind, view: string): string => `_${kind}_${view}`
@@ -31,7 +34,8 @@ export function createTable(kind: TableKind, relation: Relation): string {
   const record = `key ${key}, parts jsonb NOT NULL, value jsonb NOT NULL`
   if (kind === 'raw') return `CREATE TABLE ${table} (${record})`
   const index = `CREATE INDEX ${identifier(`_${kind === 'typed' ? 'unfit' : 'batch'}_${relation.name}`)} ON ${table}`
-  if (kind === 'archive') return `CREATE TABLE ${table} (${record}, batch bigint NOT NULL); ${index} (batch)`
+  if (kind === 'archive')
+    return `CREATE TABLE ${table} (${record}, batch bigint NOT NULL, hash int NOT NULL); ${index} (batch)`
   const columns = relation.columns.map((column) => `${columnName(column)} ${column.type}`)
   return `CREATE TABLE ${table} (${[...columns, `_key ${key}`, '_problem text'].join()});
     ${index} (_key) WHERE _problem IS NOT NULL`

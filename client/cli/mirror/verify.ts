@@ -9,7 +9,7 @@ import { readTotals } from './archives.ts'
 import { scanRecords } from './records.ts'
 import { declarationOf, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
-import { enterExistingSchema, KEY_HASH, readStatus, type Status } from './schema.ts'
+import { enterExistingSchema, readStatus, type Status } from './schema.ts'
 import type { Source } from './source.ts'
 import { ALL_KEYS, fillingOf, surplusRows, tablesOf, wrongRows } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
@@ -63,7 +63,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
     const { archive } = tablesOf(relation)
     const own = totals.get(name) ?? NO_TOTALS
     const records = await count(`SELECT count(*) FROM ${archive}`)
-    const checksum = await count(`SELECT coalesce(sum(${KEY_HASH}), 0) FROM ${archive}`)
+    const checksum = await count(`SELECT coalesce(sum(hash), 0) FROM ${archive}`)
     const moving = (await target.query('SELECT FROM _moving WHERE relation = $1', [name])).length
     const expected = archives?.get(progressKey(source.module.name, relation.key.name)) ?? NO_TOTALS
     const isIntact = hasSameTotals({ ...own, records, checksum }, expected.batch === own.batch ? expected : own)
