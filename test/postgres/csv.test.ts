@@ -123,6 +123,47 @@ test.for(Array.from({ length: rounds(20, 1) }, (_, n) => SEED + n))(
   },
 )
 
+test.for(['Europe/Berlin', 'America/St_Johns'])('times imported in %s are exported unchanged', async (zone) => {
+  const { name, as, dump } = declare('{local: int, instant: int, day: int, locals: [int?], days: [int]}')
+  const file = join(directory, 'copy.csv')
+  // The series cover the hours that each zone repeats. In 1880, both zones had offsets with seconds.
+  postgres.query(`SET timezone = 'UTC';
+    CREATE TABLE ${name} AS
+      SELECT row_number() OVER () AS id, t AS local, t::timestamptz AS instant, t::date AS day,
+        ARRAY[t, NULL] AS locals, ARRAY[t::date] AS days
+      FROM (
+        SELECT unnest('{2026-07-01 12:00:00.123, 1880-01-01, 0001-01-01, 9999-12-31 23:59:59}'::timestamp[])
+        UNION SELECT start + n * interval '30 min'
+          FROM unnest('{2026-10-25, 2026-11-01}'::timestamp[]) start, generate_series(0, 12) n
+      ) times (t);
+    \\copy ${name} TO '${file}' (FORMAT csv, HEADER)`)
+  expect(await client('import', file, ...FORMAT, ...as, '--time-zone', zone)).toMatchObject({ status: 0, stderr: '' })
+  const exported = await dump('--timestamps', 'local,instant,locals', '--dates', 'day,days', '--time-zone', zone)
+  expect(exported).toMatchObject({ status: 0, stderr: '' })
+  postgres.query(`SET timezone = 'Asia/Tokyo';
+    CREATE TABLE ${name}_back (LIKE ${name});
+    \\copy ${name}_back FROM '${save('copy.csv', exported.stdout)}' (FORMAT csv, HEADER MATCH)`)
+  const rows = (table: string) => postgres.query(`SELECT t FROM ${table} t ORDER BY id`)
+  expect(rows(`${name}_back`)).toBe(rows(name))
+})
+
+test('an import warns about a time that a clock change skips, even after another warning for the column', async () => {
+  const { load, dump } = declare('{at: int}')
+  const zone = ['--time-zone', 'Europe/Berlin']
+  const { stderr } = await load('id,at\n1,2026-01-01 00:00:00.000001\n2,2026-03-29 02:30:00\n', ...FORMAT, ...zone)
+  expect(stderr).toMatch(/rounded down.*"2026-03-29 02:30:00", which a clock change skips/s)
+  expect((await dump('--timestamps', 'at', ...zone)).stdout).toContain('2,2026-03-29T03:30:00.000+02:00\n')
+})
+
+test.for([
+  ['--time-zone UTC', '--time-zone needs --timestamps'],
+  ['--timestamps at --time-zone Berlin', 'there is no time zone "Berlin"'],
+  ['--timestamps at --dates at', 'only one of'],
+  ['--dates note', '--dates takes int columns'],
+] as const)('an export rejects %s', async ([args, message]) => {
+  await expect(declare('{at: int, note: string}').dump(...args.split(' '))).rejects.toThrow(message)
+})
+
 test('cells become values of the declared types', async () => {
   const { load, values } = declare('{id: int, dueAt: [int], ok: bool, tags: [string?], note: string?}')
   const times = '"{1970-01-02,""1970-01-01 01:00:01"",""1970-01-01 00:00:00.001999+00""}"'

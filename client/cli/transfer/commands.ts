@@ -72,8 +72,10 @@ export function addTransferCommands(define: Define, streams: Streams): void {
         throw new UsageError(`--${plain ? 'plain' : 'columns'} needs --format csv or tsv.`)
       }
       const isDeclared = given.module !== undefined && given.as !== undefined && format === 'postgres-csv'
-      if ((given.module ?? given.as ?? given.timestamps ?? given.jsonb) !== undefined && !isDeclared)
+      if ((given.module ?? given.as ?? given.timestamps ?? given.dates ?? given.jsonb) !== undefined && !isDeclared)
         throw new UsageError('an export by declaration needs --module, --as and --format postgres-csv.')
+      if (given.timeZone !== undefined && given.timestamps === undefined)
+        throw new UsageError('--time-zone needs --timestamps.')
       warnAboutIgnoredFiles(streams.stderr, given.module)
       const { exportEntries } = await import('./export.ts')
       const { fromBackup, fromCluster } = await import('./export-source.ts')
@@ -92,6 +94,8 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     .option('--module <file>', 'postgres-csv: the module that declares the key of --as')
     .option('--as <name>', "export this declaration's records, with a column for each part and field")
     .option('--timestamps <names>', 'with --as: int columns to write as timestamps, separated by commas', names)
+    .option('--time-zone <name>', 'the zone of --timestamps, as given to import (default: UTC); use --dates for dates')
+    .option('--dates <names>', 'with --as: int columns to write for the type date, separated by commas', names)
     .option('--jsonb <names>', 'with --as: columns to write as JSON, separated by commas', names)
     .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
 }

@@ -1,4 +1,5 @@
 import type { Type } from '../../../lang/ast.ts'
+import { namedZone, zoneProblem } from '../../../lang/builtins/time-zones.ts'
 import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
 import { declaredPrefix, parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
@@ -31,17 +32,24 @@ export async function declaredTable(file: string, options: ExportCommandOptions,
     if (found !== undefined && more.length === 0) return found
     throw new UsageError(`${JSON.stringify(name)} is not one of the columns of ${declared.name}: ${formatNames(all)}.`)
   }
-  const [timestamps, jsonb] = [options.timestamps?.map(resolve), options.jsonb?.map(resolve)]
+  const { timeZone } = options
+  const zone = timeZone === undefined ? undefined : namedZone(timeZone)
+  if (timeZone !== undefined && zone === undefined) throw new UsageError(`--time-zone: ${zoneProblem(timeZone)}.`)
+  const optionsOf = (name: string) =>
+    (['timestamps', 'dates', 'jsonb'] as const).filter((option) => options[option]?.map(resolve).includes(name))
   const formOf = (name: string): Form => {
     const kind = innermostKind(types.get(name))
-    if (!timestamps?.includes(name))
-      return jsonb?.includes(name) || ['any', 'map', 'record'].includes(kind) ? 'json' : 'array'
-    if (kind === 'int' && !jsonb?.includes(name)) return 'timestamp'
-    throw new UsageError(`--timestamps takes int columns that are not in --jsonb, but names ${name}.`)
+    const [option, ...more] = optionsOf(name)
+    if (more.length > 0) throw new UsageError(`${name} can be in only one of --timestamps, --dates and --jsonb.`)
+    if (option === undefined) return ['any', 'map', 'record'].includes(kind) ? 'json' : 'array'
+    if (option === 'jsonb') return 'json'
+    if (kind === 'int') return 'timestamp'
+    throw new UsageError(`--${option} takes int columns, but names ${name}.`)
   }
   const columns = (options.columns?.map(resolve) ?? all).map((name) => ({
     name,
     form: formOf(name),
+    zone: optionsOf(name).includes('timestamps') ? zone : undefined,
     partAt: declared.parts.findIndex((part) => typeof part !== 'string' && part.name === name),
   }))
   const isRecord = required(declared.value).kind === 'record'
@@ -60,13 +68,13 @@ export async function declaredTable(file: string, options: ExportCommandOptions,
       for (const name of fields.keys())
         if (!types.has(name)) warn('field', name, `is not exported, because ${declared.name} does not declare it`)
       const parts = parseKey(key)
-      return columns.map(({ name, form, partAt }) =>
+      return columns.map(({ name, form, zone, partAt }) =>
         inColumn(name, () => {
           const [field, part] = [fields.get(name), parts[partAt]]
-          if (part === undefined) return writeValue(field, form)
+          if (part === undefined) return writeValue(field, form, zone)
           if (String(toLanguageValue(field ?? NULL_VALUE) ?? part) !== String(part))
             throw invalid('differs between the key and the value; rename the part in the module')
-          return writeValue(encodeValue(part, 'the key'), form)
+          return writeValue(encodeValue(part, 'the key'), form, zone)
         }),
       )
     },

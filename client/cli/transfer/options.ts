@@ -36,6 +36,10 @@ export interface ExportCommandOptions extends SharedOptions {
   readonly as?: string
   /** The declared ints to write as timestamps. */
   readonly timestamps?: readonly string[]
+  /** The zone in which `timestamps` are written. Default UTC. */
+  readonly timeZone?: string
+  /** The declared ints to write in UTC whatever `timeZone` is, because `import` reads a date as midnight UTC. */
+  readonly dates?: readonly string[]
   /** The declared fields to write as JSON, whatever their type. */
   readonly jsonb?: readonly string[]
   readonly format: ExportFormat

@@ -35,7 +35,7 @@ export function readPostgresTable(
     if (cells.length !== names.length) return `the header has ${names.length} cells, but the row has ${cells.length}`
     const read = ({ at, type }: Column): Input => {
       const [name = '', cell = null] = [names[at], cells[at]]
-      const onLoss = (what: string) => note('column', name, what)
+      const onLoss = (what: string, topic?: string) => note('column', name, what, topic)
       return cell === null ? null : inColumn(name, () => readValue(cell, type, { zone, onLoss }))
     }
     const args = parts.map((part) => {

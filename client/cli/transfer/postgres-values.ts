@@ -18,7 +18,8 @@ import type { Cell } from './postgres-csv.ts'
 export interface CellContext {
   /** The zone of timestamps without an offset. */
   readonly zone: Zone | undefined
-  readonly onLoss: (what: string) => void
+  /** See `FieldWarner`. */
+  readonly onLoss: (what: string, topic?: string) => void
 }
 
 /** Matches `numeric` and `money`, including `5.00`, which could mean 5 or 500. */
@@ -64,7 +65,10 @@ function readTimestamp(text: string, { zone, onLoss }: CellContext): bigint {
   if (/\.\d{3}0*[1-9]/.test(text)) onLoss(has(text, 'is rounded down to milliseconds; a string would keep all digits'))
   if (!time.hasClock || time.offsetMs !== undefined) return BigInt(time.localMs - (time.offsetMs ?? 0))
   if (zone === undefined) throw invalid(has(text, 'has no time zone; specify one, as in --time-zone UTC'))
-  return BigInt(fromLocal(time.localMs, zone))
+  const ms = fromLocal(time.localMs, zone)
+  if (ms + zone(ms) !== time.localMs)
+    onLoss(has(text, 'a clock change skips in this time zone; such times are moved forward'), 'skipped time')
+  return BigInt(ms)
 }
 
 function readJson(text: string, { onLoss }: CellContext): Input {
@@ -107,13 +111,16 @@ function readArray(text: string, declared: Type, context: CellContext): Input {
 /** How a column is written. `array` and `timestamp` write lists as arrays, whereas `text` writes them as JSON. */
 export type Form = 'text' | 'array' | 'timestamp' | 'json'
 
-export function writeValue(value: WireValue | undefined, form: Form): Cell {
+/** `zone` applies to the form `timestamp`. The default is UTC. */
+export function writeValue(value: WireValue | undefined, form: Form, zone?: Zone): Cell {
   if (value === undefined || isNull(value)) return null
   if (form === 'json') return formatValue(value, 'compact')
-  if (form !== 'text' && asList(value) !== undefined) return writeElement(value, form).text
+  if (form !== 'text' && asList(value) !== undefined) return writeElement(value, form, zone).text
   if (form === 'timestamp') {
-    const time: string | null = new Date(Number(asInt(value))).toJSON()
-    if (time !== null && /^(?!0000)\d/.test(time)) return time
+    const ms = Number(asInt(value))
+    // The last second of 9999 in UTC is a common sentinel, which has no valid local time east of Greenwich.
+    const time = (zone && formatLocalTime(ms, zone)) ?? formatTime(ms)
+    if (time !== undefined) return time
     throw invalid(`has ${abbreviate(formatValue(value, 'compact'))}, which is not a time in the years 1 to 9999`)
   }
   const bytes = asBytes(value)
@@ -122,11 +129,25 @@ export function writeValue(value: WireValue | undefined, form: Form): Cell {
   return text
 }
 
+/** Returns undefined outside the years 1 to 9999. */
+function formatTime(ms: number): string | undefined {
+  const time: string | null = new Date(ms).toJSON()
+  return time !== null && /^(?!0000)\d/.test(time) ? time : undefined
+}
+
+/** Appends the zone's offset, which PostgreSQL applies to a `timestamptz` and ignores for a `timestamp`. */
+function formatLocalTime(ms: number, zone: Zone): string | undefined {
+  if (Number.isNaN(new Date(ms).getTime())) return undefined
+  const offsetMs = zone(ms)
+  const offset = new Date(Math.abs(offsetMs)).toISOString().slice(11, 19).replace(/:00$/, '')
+  return formatTime(ms + offsetMs)?.replace('Z', `${offsetMs < 0 ? '-' : '+'}${offset}`)
+}
+
 /** `shape` lists the lengths of an array's dimensions. */
-function writeElement(value: WireValue, form: Form): { readonly text: string; readonly shape: string } {
-  const items = asList(value)?.map((item) => writeElement(item, form))
+function writeElement(value: WireValue, form: Form, zone?: Zone): { readonly text: string; readonly shape: string } {
+  const items = asList(value)?.map((item) => writeElement(item, form, zone))
   if (items === undefined) {
-    const text = writeValue(value, form)
+    const text = writeValue(value, form, zone)
     const needsQuotes = text !== null && /^$|^null$|[\s{},"\\]/i.test(text)
     return { text: needsQuotes ? `"${text.replace(/["\\]/g, '\\$&')}"` : (text ?? 'NULL'), shape: '' }
   }

@@ -106,17 +106,18 @@ export function contentOf(base64: string): string | Uint8Array {
 export const PROGRESS_PREFIX = 'import-progress/'
 
 /** Warns that a column or field may not be stored as intended. The message has the form `the field "price" <what>`. */
-export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string) => void
+export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string, topic?: string) => void
 
 /**
  * Returns a function that warns at most once per column or field of a file. Columns and fields without a name are
- * identified by number.
+ * identified by number. A warning with a `topic` is counted separately, so that an earlier warning does not hide it.
  */
 export function createFieldWarner(notify: (text: string) => void): FieldWarner {
-  const warned = new Set<string | number>()
-  return (kind, name, what) => {
-    if (warned.has(name)) return
-    warned.add(name)
+  const warned = new Set<string>()
+  return (kind, name, what, topic) => {
+    const id = JSON.stringify([name, topic])
+    if (warned.has(id)) return
+    warned.add(id)
     const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(abbreviate(name))}`
     notify(`${place} ${what}`)
   }
