@@ -98,12 +98,15 @@ class Operator {
     this.#world = world
     this.#application = new Application(world)
     this.#application.intervalMs = choices.pick([150, 400, 1_000])
-    this.#settings = {
+    const settings = {
       continuous: choices.chance(0.9),
       everyMs: choices.pick([7_000, 25_000, HOUR_MS]),
       fileMs: choices.pick([1_000, 5_000, 60_000]),
       keep: choices.pick([1, 3, 48]),
     }
+    // Half the runs use the shortest permitted age limit.
+    const hasAgeLimit = choices.stream('age limit').chance(0.5)
+    this.#settings = { ...settings, maxAgeMs: hasAgeLimit ? settings.keep * settings.everyMs : undefined }
   }
 
   async run(): Promise<void> {

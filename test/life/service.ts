@@ -9,7 +9,7 @@ import { ADDRESSES, type World } from './world.ts'
 
 export const ACCESS: ClusterAccess = { servers: ADDRESSES, credentials: credentialsOf({}) }
 
-export type Settings = Pick<WriterOptions, 'everyMs' | 'keep' | 'fileMs' | 'continuous'>
+export type Settings = Pick<WriterOptions, 'everyMs' | 'keep' | 'maxAgeMs' | 'fileMs' | 'continuous'>
 
 /** One process of `backup --every`. */
 export class Service {

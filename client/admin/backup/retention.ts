@@ -1,9 +1,9 @@
 import { rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
-import { entriesText } from '../words.ts'
+import { countText, entriesText } from '../words.ts'
 import type { Backup } from './backup.ts'
-import { type Chain, type Directory, readDirectory } from './directory.ts'
+import { type Chain, type Directory, listFiles, readDirectory } from './directory.ts'
 import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
 import { countKeysAndClose } from './recovery.ts'
@@ -49,6 +49,17 @@ export async function bytesOf(files: Directory['files']): Promise<number> {
   return bytes
 }
 
+/** Returns a warning if the directory contains backups or change files that are older than `maxAgeMs`. */
+export async function describeOverdueFiles(directory: string, maxAgeMs: number): Promise<string | undefined> {
+  const overdue = (await listFiles(directory)).filter(({ namedMs }) => Date.now() - namedMs > maxAgeMs)
+  const [oldest] = overdue
+  if (oldest === undefined) return undefined
+  return (
+    `keeping ${countText(overdue.length, 'file')} older than --max-age, starting with ${basename(oldest.path)}; a backup ` +
+    'is kept if --keep covers it, if it is not copied yet, if it is unreadable, or if data may have been lost'
+  )
+}
+
 /** Deletes the backups in `old` with their changes, and returns the size of the deleted files. */
 async function remove({ chains, files }: Directory, old: ReadonlySet<number>): Promise<number> {
   // A failed backup leaves a change file with its name, which is needed for as long as the backup before it.
@@ -74,14 +85,17 @@ async function remove({ chains, files }: Directory, old: ReadonlySet<number>): P
 export class Retention {
   readonly #directory: string
   readonly #keep: number
+  readonly #tierMsMax: number | undefined
   /**
    * Backup summaries by timestamp. They are cached because counting a backup's entries requires reading the whole file.
    */
   readonly #summaries = new Map<number, Summary>()
 
-  constructor(directory: string, keep: number) {
+  /** See `outdatedBackups` for `keep` and `tierMsMax`. */
+  constructor(directory: string, keep: number, tierMsMax?: number) {
     this.#directory = directory
     this.#keep = keep
+    this.#tierMsMax = tierMsMax
   }
 
   /** Records a new backup. Returns a warning if the cluster seems to have lost data since the previous backup. */
@@ -119,6 +133,7 @@ export class Retention {
       this.#keep,
       madeMs ?? Date.now(),
       newest?.origin.timeMs,
+      this.#tierMsMax,
     )
     const old = new Set(
       await this.#safeToDelete(

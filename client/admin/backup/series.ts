@@ -63,12 +63,16 @@ export async function removePartial(directory: string): Promise<void> {
  *
  * A clock that jumps ahead would make every backup look old. So we compute ages from this machine's time (`nowMs`) or
  * the cluster's time (`clusterMs`), whichever is earlier.
+ *
+ * `tierMsMax` limits the age of the daily and weekly backups. It is measured from `nowMs` alone, because the time of an
+ * idle cluster stands still.
  */
 export function outdatedBackups(
   all: readonly number[],
   keep: number,
   nowMs: number,
   clusterMs = nowMs,
+  tierMsMax = Number.POSITIVE_INFINITY,
 ): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
   // Always keep the backup that we just took, even if a clock change makes other backups look newer. Its timestamp is
@@ -77,6 +81,7 @@ export function outdatedBackups(
   for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()
     for (const ms of times) {
+      if (nowMs - ms > tierMsMax) break
       const period = Math.floor((ms + offsetMs) / periodMs)
       if (Math.min(nowMs, clusterMs) - ms <= keptMs && !periods.has(period)) kept.add(ms)
       periods.add(period)

@@ -15,7 +15,7 @@ import { openValidBackup } from './reader.ts'
 import { Recording } from './recording.ts'
 import { countKeysAndClose } from './recovery.ts'
 import type { EntriesProgress } from './restore.ts'
-import { Retention } from './retention.ts'
+import { describeOverdueFiles, Retention } from './retention.ts'
 import { backupName, removePartial } from './series.ts'
 import { SpaceBudget } from './space.ts'
 import { syncDirectoryAsync } from './whole-file.ts'
@@ -43,6 +43,8 @@ export interface WriterOptions {
   readonly everyMs: number
   /** The number of recent backups to keep, in addition to the daily and weekly ones (see `outdatedBackups`). */
   readonly keep: number
+  /** The age that no file should exceed, in ms. It must be at least `keep * everyMs`. By default there is no limit. */
+  readonly maxAgeMs?: number | undefined
   /** Whether to record the changes between the backups. Default false. */
   readonly continuous?: boolean | undefined
   /** A program and its arguments that copy a finished file elsewhere. See `Archive`. */
@@ -52,7 +54,10 @@ export interface WriterOptions {
   /** Only tests override `FILE_MS` and `LAST_COPIES_MS_MAX`. */
   readonly fileMs?: number
   readonly lastCopiesMs?: number
-  /** Receives a message when backups are deleted for lack of space, a draft fails, or a stop has to wait for copies. */
+  /**
+   * Receives a message when backups are deleted for lack of space, files exceed `maxAgeMs`, a draft fails, or a stop has
+   * to wait for copies.
+   */
   readonly warn: (warning: string) => void
   /** Receives the progress of both steps of a full backup. */
   readonly onProgress?: (step: 'saved' | 'verified', progress: EntriesProgress) => void
@@ -79,13 +84,14 @@ export class BackupWriter {
 
   /** `access` is called for each connection, because tokens may be rotated. */
   constructor(access: () => Promise<ClusterAccess>, directory: string, options: WriterOptions) {
-    const { everyMs, continuous = false, archiveCommand, lastCopiesMs = LAST_COPIES_MS_MAX } = options
+    const { everyMs, maxAgeMs, continuous = false, archiveCommand, lastCopiesMs = LAST_COPIES_MS_MAX } = options
     this.#access = access
     this.#directory = directory
     this.#options = options
     this.#state = createWriterState({ everyMs, isContinuous: continuous, hasArchive: !!archiveCommand, lastCopiesMs })
     this.#lease = new Lease(directory)
-    this.#retention = new Retention(directory, options.keep)
+    // Files are deleted only after each backup, so those that would exceed the limit before the next one must go too.
+    this.#retention = new Retention(directory, options.keep, maxAgeMs && maxAgeMs - everyMs)
     this.#space = new SpaceBudget(directory, options.minFreeBytes)
     this.#archive = archiveCommand && new Archive(directory, archiveCommand)
     this.#recording = new Recording(directory, this.#archive, async () => {
@@ -169,7 +175,10 @@ export class BackupWriter {
       }
       case 'prune': {
         const isPending = (path: string) => this.#archive?.has(path) === false
-        return { type: 'pruned', deleted: await this.#retention.prune(task.madeMs, isPending) }
+        const deleted = await this.#retention.prune(task.madeMs, isPending)
+        const { maxAgeMs } = this.#options
+        if (maxAgeMs !== undefined) this.#warn(await describeOverdueFiles(this.#directory, maxAgeMs))
+        return { type: 'pruned', deleted }
       }
       case 'resume':
         await this.#space.checkRecording()

@@ -42,6 +42,7 @@ interface BackupCommandOptions extends SharedOptions {
   readonly skipDamaged?: boolean
   readonly every?: string
   readonly keep?: string
+  readonly maxAge?: string
   readonly continuous?: boolean
   readonly archiveCommand?: string
   readonly minFree?: string
@@ -59,6 +60,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     async (given, [file = '']) => {
       if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
+      if (given.maxAge !== undefined) throw new UsageError('--max-age needs --every.')
       if (given.continuous) throw new UsageError('--continuous needs --every.')
       if (given.archiveCommand !== undefined) throw new UsageError('--archive-command needs --every.')
       if (given.minFree !== undefined) throw new UsageError('--min-free needs --every.')
@@ -74,6 +76,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       '--keep <number>',
       `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
+    .option('--max-age <time>', 'with --every: delete daily and weekly backups before they reach this age, such as 30d')
     .option('--continuous', 'with --every: also record all changes between the backups')
     .option('--archive-command <command>', 'with --every: copy each finished file, as in "rclone copy {path} remote:"')
     .option('--min-free <size>', 'with --every: the disk space to leave free (default: 1GiB)')
@@ -198,6 +201,7 @@ async function runScheduledBackups(
     throw new UsageError(`--every takes a time such as 30m, 1h or 1d, up to 7d, not ${JSON.stringify(every)}.`)
   }
   const keep = parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX)
+  const maxAgeMs = given.maxAge === undefined ? undefined : parseMaxAge(given.maxAge, everyMs, keep)
   const minFreeBytes = given.minFree === undefined ? undefined : parseSize(given.minFree)
   if (given.minFree !== undefined && minFreeBytes === undefined)
     throw new UsageError(`--min-free takes a size such as 500MB or 10GiB, not ${quoted(given.minFree)}.`)
@@ -228,6 +232,7 @@ async function runScheduledBackups(
   const writer = new BackupWriter(() => accessOf(given), directory, {
     everyMs,
     keep,
+    maxAgeMs,
     continuous: given.continuous,
     archiveCommand: given.archiveCommand === undefined ? undefined : parseArchiveCommand(given.archiveCommand),
     minFreeBytes,
@@ -235,8 +240,22 @@ async function runScheduledBackups(
     warn,
     report,
   })
+  if (maxAgeMs !== undefined && given.archiveCommand !== undefined)
+    warn('--max-age does not delete the copies that --archive-command makes; limit their age at the destination')
   await finishOnSignal((stop) => writer.run(stop))
   return 0
+}
+
+/** Parses `--max-age`. Throws `UsageError` if the backups that `--keep` promises would exceed that age. */
+function parseMaxAge(text: string, everyMs: number, keep: number): number {
+  const ms = parseValidity(text)
+  if (ms === undefined) throw new UsageError(`--max-age takes a time such as 12h or 30d, not ${quoted(text)}.`)
+  const keepMax = Math.floor(ms / everyMs)
+  if (keepMax === 0) throw new UsageError('--max-age must be at least as long as --every.')
+  if (keep <= keepMax) return ms
+  throw new UsageError(
+    `--keep ${keep} would keep backups for longer than --max-age ${text}; use --keep ${keepMax} or less.`,
+  )
 }
 
 /** Splits a command into words at spaces outside quotes. No shell ever sees the command or a file's name. */
