@@ -7,7 +7,8 @@ import { PostgresServer } from '../support/postgres-server.ts'
 import { readPage } from './blocks.ts'
 import { commandsOf, withCompiledScripts } from './shell.ts'
 
-test('the page leads from a table to Decree, and back to a report', async () => {
+/** Runs the blocks of a page in order, and returns the output of its SQL. */
+async function follow(page: string): Promise<string[]> {
   await using postgres = await PostgresServer.start()
   await using cluster = await ProcessCluster.start(1)
   postgres.query(`CREATE TABLE account (id int, holder text, balance numeric(9, 2), opened_at timestamptz);
@@ -18,7 +19,7 @@ test('the page leads from a table to Decree, and back to a report', async () => 
     env: { ...process.env, DECREE_SERVER_IP: cluster.addresses.join(), DECREE_TIMEOUT: '60s' },
   }
   const results: string[] = []
-  for (const block of readPage('docs/beside-postgres.md').blocks.filter(({ language }) => language !== 'table')) {
+  for (const block of readPage(page).blocks.filter(({ language }) => language !== 'table')) {
     if (block.language === 'decree') writeFileSync(join(place.cwd, block.note), block.text)
     else if (block.language === 'sql') results.push(postgres.query(`\\cd '${place.cwd}'\n${block.text}`))
     else
@@ -27,5 +28,19 @@ test('the page leads from a table to Decree, and back to a report', async () => 
         expect(await runCommand(['sh', '-c', line], place)).toMatchObject({ status: 0 })
       }
   }
-  expect(results).toEqual(['COPY 2', 'CREATE VIEW\n2026|17.49', expect.stringMatching(/^00:00:/), 'CREATE INDEX'])
+  return results
+}
+
+test('the page leads from a table to Decree, and back to a report', async () => {
+  expect(await follow('docs/beside-postgres.md')).toEqual([
+    'COPY 2',
+    'CREATE VIEW\n2026|17.49',
+    expect.stringMatching(/^00:00:.*\|t$/),
+    'CREATE INDEX',
+    expect.stringContaining('ALTER DEFAULT PRIVILEGES'),
+  ])
+})
+
+test('the page on archives moves a record, which the view still shows', async () => {
+  expect(await follow('docs/archive.md')).toEqual([expect.stringMatching(/^250\nentry\|1\|90 days/), 'UPDATE 1'])
 })

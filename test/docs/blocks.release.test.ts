@@ -14,7 +14,9 @@ import { Stage } from './stage.ts'
 import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
 // path.release.test.ts, readme.test.ts and beside-postgres.release.test.ts follow the other pages from start to end.
-const PAGES = pages().filter(({ path }) => ![...TUTORIAL, 'README.md', 'docs/beside-postgres.md'].includes(path))
+const PAGES = pages().filter(
+  ({ path }) => ![...TUTORIAL, 'README.md', 'docs/beside-postgres.md', 'docs/archive.md'].includes(path),
+)
 const BANK = fileIn('docs/first-module.md', 'bank.decree')
 /** The pages that assume that the introduction's module is deployed, and its client generated. */
 const CALLING_BANK = ['docs/frameworks.md', 'docs/live-queries.md', 'docs/reference/library.md']
