@@ -139,7 +139,7 @@ export class LedgerModel {
       const columns = [...STABLE_COLUMNS, ...declared].filter((name) => name in (status[view][0] ?? { id: 0 }))
       const textOf = (row: Row) => columns.map((name) => `${name}=${row[name] ?? null}`).join(' ')
       const actual: string[] = status[view].map(textOf)
-      const rows = [...(state?.rows ?? [])].flatMap(([name, row]) => (name.startsWith(`${view}/`) ? row : []))
+      const rows = [...(state?.rows ?? [])].flatMap(([name, row]) => (name.startsWith(`${view}/`) ? [row] : []))
       const expected = rows.sort((a, b) => Number(a.id) - Number(b.id)).map(textOf)
       if (isDeepStrictEqual(actual, expected)) continue
       const except = (some: string[], others: string[]) => some.filter((row) => !others.includes(row)).slice(0, 5)

@@ -1,7 +1,10 @@
+import { mkdtempSync } from 'node:fs'
+import { join } from 'node:path'
 import { Client } from 'pg'
 import type { Database } from '../../client/index.ts'
+import { unpackMirror } from '../released/released.ts'
 import { Processes } from '../support/cluster.ts'
-import { CLIENT, run } from '../support/commands.ts'
+import { CLIENT, run, runCommand } from '../support/commands.ts'
 import type { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -52,4 +55,15 @@ export async function connectSql(postgres: Pick<PostgresServer, 'url'>): Promise
   const client = new Client(postgres.url())
   await client.connect()
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() })
+}
+
+/** Runs `mirror --once` of release 0.8.0. */
+export function runReleasedMirror(mirrors: Mirrors, module: string) {
+  const library = unpackMirror('0.8.0', mkdtempSync(join(mirrors.directory, 'released-')))
+  const script = `const [library, module, server, url] = process.argv.slice(1)
+    const { mirror, clusterOf } = await import(library)
+    const source = { module, access: clusterOf({ serverIp: [server] }), timeoutMs: 60000 }
+    await mirror({ source, url, once: true, progress: { show() {}, clear() {} }, log() {} })`
+  const given = [library, module, ...mirrors.addresses, mirrors.url]
+  return runCommand([process.execPath, '--input-type=module', '--eval', script, ...given])
 }

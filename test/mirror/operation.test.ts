@@ -1,31 +1,16 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { unpackMirror } from '../released/released.ts'
-import { runCommand } from '../support/commands.ts'
 import { withPoolerOf } from '../support/pooler.ts'
-import { connectSql } from './mirrors.ts'
+import { connectSql, runReleasedMirror } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
-
-/** Runs `mirror --once` of release 0.8.0. */
-function runReleasedMirror(module: string) {
-  const library = unpackMirror('0.8.0', mkdtempSync(join(site.mirrors.directory, 'released-')))
-  const script = `const [library, module, server, url] = process.argv.slice(1)
-    const { mirror, clusterOf } = await import(library)
-    const source = { module, access: clusterOf({ serverIp: [server] }), timeoutMs: 60000 }
-    await mirror({ source, url, once: true, progress: { show() {}, clear() {} }, log() {} })`
-  const given = [library, module, ...site.cluster.addresses, site.postgres.url()]
-  return runCommand([process.execPath, '--input-type=module', '--eval', script, ...given])
-}
 
 test("a schema of 0.8.0 is upgraded without a reload, and keeps the user's views, grants and indexes", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('old', `key user("old", id: string): {name: string, at: int, "it's \\\\": int?}; key n("olds"): int;`)
   await db.run('put "old/a" {name: "Ann", at: 1000}; put "old/b" {name: "Ben", at: 2000}; put "olds" 2;')
-  expect(await runReleasedMirror('old')).toMatchObject({ status: 0 })
+  expect(await runReleasedMirror(mirrors, 'old')).toMatchObject({ status: 0 })
   postgres.query(`CREATE VIEW report AS SELECT name, value FROM old.user, old.n;
     CREATE INDEX ON old._raw_user (old._text(value -> 'name'), old._bigint(value -> 'it''s \\'));
     CREATE INDEX ON old._raw_user (to_timestamp(old._bigint(value -> 'at') / 1000.0));
@@ -39,7 +24,7 @@ test("a schema of 0.8.0 is upgraded without a reload, and keeps the user's views
     postgres.query(`SET enable_seqscan = off; EXPLAIN SELECT * FROM old.user WHERE ${filter}`)
   for (const filter of [`name = 'Ann'`, 'to_timestamp(at / 1000.0) = now()', `id = 'a'`])
     expect(plan(filter)).toContain('Index Cond')
-  expect(await runReleasedMirror('old')).toMatchObject({
+  expect(await runReleasedMirror(mirrors, 'old')).toMatchObject({
     stderr: expect.stringContaining('needs a newer decree-client'),
   })
 })

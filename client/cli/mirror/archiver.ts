@@ -71,10 +71,10 @@ export class Archiver {
 
   /** Call this just after a commit of the copy. The next commit completes the step. */
   async step(): Promise<void> {
-    for (const relation of this.#layout.relations.values()) {
-      const rule = this.#rules.find(({ key }) => key === relation.key.name)
+    for (const rule of this.#rules) {
+      const relation = this.#layout.relation(this.#layout.names.get(rule.key) ?? '')
       const state = this.#passes.get(relation.name)
-      if (rule === undefined || (typeof state === 'number' && performance.now() < state)) continue
+      if (typeof state === 'number' && performance.now() < state) continue
       if (state === undefined) await this.#prepare(rule, relation)
       const pass = typeof state === 'object' ? state : this.#begin(rule, relation)
       if (pass.isExhausted || !(await this.#moveBatch(rule, relation, pass))) await this.#finish(rule, relation, pass)

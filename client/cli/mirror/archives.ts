@@ -1,7 +1,6 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
-import { LIMITS } from '../../limits.ts'
 import {
   type Batch,
   deleteBatch,
@@ -15,12 +14,12 @@ import {
   type Totals,
 } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
+import { ArchiveTable, type DueRecord, readTotals } from './archive-table.ts'
 import type { Layout } from './layout.ts'
-import { readRecords } from './records.ts'
 import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
-import { GIVEN_KEYS, ROW_HASH, tablesOf } from './statements.ts'
-import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
+import { ALL_KEYS, GIVEN_KEYS } from './statements.ts'
+import type { Target } from './target.ts'
 
 /** How often a schema without an archive looks for one in Decree. */
 const LOOK_INTERVAL_MS = 5_000
@@ -28,7 +27,7 @@ const LOOK_INTERVAL_MS = 5_000
 /** PostgreSQL and Decree disagree about an archive. The mirror stops, because its next commit could delete the last copies. */
 export class ArchiveMismatch extends DecreeError {
   constructor(relation: string, problem: string) {
-    const advice = 'the copy is unchanged. Restore what is missing, or see --accept-loss in docs/archive.md'
+    const advice = 'the copy is unchanged. See "After a restore" in docs/archive.md'
     super('invalid_argument', `the archive of ${relation} ${problem}; ${advice}`)
   }
 }
@@ -44,15 +43,6 @@ interface Comparison {
   readonly own: Totals
   readonly progress: (Progress & { readonly revision: number }) | undefined
   readonly pending: Batch | undefined
-}
-
-const listOfRows = (records: readonly { readonly row: string }[]) => `[${records.map(({ row }) => row).join()}]`
-
-export async function readTotals(target: Target): Promise<ReadonlyMap<string, Totals>> {
-  const rows = await target.query<Totals & { relation: string }>(
-    'SELECT relation, batch::float8, records::float8, checksum::float8 FROM _archives',
-  )
-  return new Map(rows.map(({ relation, ...totals }) => [relation, totals]))
 }
 
 /**
@@ -84,7 +74,7 @@ export class Archives {
     const pending = await target.query<{ relation: string; batch: Batch }>('SELECT relation, batch::json FROM _moving')
     for (const { relation, batch } of pending) await archives.#delete(layout.relation(relation), batch)
     for (const comparison of (await archives.#compare()).differing)
-      if (archives.#isBehind(comparison)) await archives.#salvage(comparison)
+      if (archives.#isBehind(comparison)) await archives.#recover(comparison)
     return archives
   }
 
@@ -100,23 +90,13 @@ export class Archives {
   async suspend(key: string, reason: string): Promise<void> {
     const problem = `archiving is suspended, because ${reason}`
     this.#log(`warning: ${problem}`)
-    const name = [...this.#layout.relations.values()].find((relation) => relation.key.name === key)?.name
+    const name = this.#layout.names.get(key)
     await this.#target.query('UPDATE _archives SET problem = $2 WHERE relation = $1', [name, problem])
   }
 
   /** Commits a batch durably, and then deletes its records from Decree. Call this just after a commit. */
-  async move(relation: Relation, before: number, due: readonly Omit<Batch['records'][number], 'hash'>[]) {
-    const from = await this.#totalsOf(relation)
-    const hashes = await this.#target.query<{ hash: number }>(
-      `SELECT ${ROW_HASH} AS hash FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, at) ORDER BY at`,
-      [listOfRows(due)],
-    )
-    const batch = { from, before, records: due.map((record, at) => ({ ...record, hash: hashes[at]?.hash ?? 0 })) }
-    await this.#target.query(`SELECT set_config('synchronous_commit', 'on', true)
-      WHERE current_setting('synchronous_commit') <> 'remote_apply'`)
-    await this.#target.query('INSERT INTO _moving VALUES ($1, $2)', [relation.name, JSON.stringify(batch)])
-    await this.#target.commit()
-    await this.#delete(relation, batch)
+  async move(relation: Relation, before: number, due: readonly DueRecord[]): Promise<void> {
+    await this.#delete(relation, await this.#tableOf(relation).prepare(before, due))
   }
 
   #delete(relation: Relation, batch: Batch): Promise<void> {
@@ -126,8 +106,8 @@ export class Archives {
     )
   }
 
-  async #totalsOf({ name }: Relation): Promise<Totals> {
-    return (await readTotals(this.#target)).get(name) ?? NO_TOTALS
+  #tableOf(relation: Relation): ArchiveTable {
+    return new ArchiveTable(this.#target, this.#layout, relation)
   }
 
   #keyOf({ key }: Relation): string {
@@ -202,6 +182,7 @@ export class Archives {
     for (const [relation, keys] of refills) await this.#layout.refill(relation, GIVEN_KEYS, [keys])
     for (const each of differing) {
       if (!isMoved(each) && !this.#isBehind(each)) await this.#rollBack(each)
+      this.#pending.delete(each.relation.name)
       await this.#check(each)
     }
     return revision
@@ -210,62 +191,34 @@ export class Archives {
   /** Moves the records that Decree has deleted to the archive, and returns their keys. */
   async #settle({ relation, progress, pending }: Comparison): Promise<string[]> {
     const moved = pending?.records.filter((_, at) => progress?.moved[at] === '1') ?? []
-    await this.#insert(relation, moved, progress?.batch ?? 0)
+    await this.#tableOf(relation).append(moved, progress?.batch ?? 0)
     this.onSettled(relation.name, moved.length, (pending?.records.length ?? 0) - moved.length)
     return moved.map(({ key }) => key)
   }
 
-  /** Ends the pending batch. `batch` becomes the number of the archive's last batch. */
-  async #insert(relation: Relation, records: readonly { readonly row: string }[], batch: number): Promise<void> {
-    await this.#target.query(
-      `INSERT INTO ${tablesOf(relation).archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${ROW_HASH} FROM jsonb_array_elements($1) r`,
-      [listOfRows(records), batch],
-    )
-    await this.#setBatch(relation, batch)
-  }
-
-  async #setBatch({ name }: Relation, batch: number): Promise<void> {
-    await this.#target.query(
-      'WITH ended AS (DELETE FROM _moving WHERE relation = $1) UPDATE _archives SET batch = $2 WHERE relation = $1',
-      [name, batch],
-    )
-    this.#pending.delete(name)
-  }
-
-  /** After a restore of Decree, takes the later batches out of the archive. Records that Decree now lacks are set aside. */
+  /** After a restore of Decree, takes the later batches out of the archive. */
   async #rollBack({ relation, own, progress, pending }: Comparison): Promise<void> {
     const { batch } = progress ?? NO_TOTALS
     if (batch === own.batch && pending === undefined) return
-    const { raw, archive } = tablesOf(relation)
-    const run = (text: string, values: unknown[] = []) => this.#target.query(text, values, WHOLE_TABLE_MS_MAX)
-    const isLive = `EXISTS (SELECT FROM ${raw} WHERE key = a.key AND value = a.value)`
-    if (pending !== undefined) await this.#insert(relation, pending.records, own.batch + 1)
-    // Without any record, the cluster may be a new or incomplete one. It must not take the whole history out of the view.
-    const keepsAll =
-      progress === undefined && (await run(`SELECT FROM ${archive} a WHERE NOT ${isLive} LIMIT 1`)).length > 0
-    const later = `batch > ${batch} ${keepsAll ? `AND ${isLive}` : ''}`
-    await run(`CREATE TEMPORARY TABLE _returned ON COMMIT DROP AS SELECT key FROM ${archive} a WHERE ${later}`)
-    await run(
-      `WITH a AS (DELETE FROM ${archive} a WHERE ${later} RETURNING *)
-        INSERT INTO _set_aside SELECT $1, key, parts, value FROM a WHERE NOT ${isLive}`,
-      [relation.name],
-    )
-    await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM _returned)`)
-    await run('DROP TABLE _returned')
-    if (keepsAll) return
-    await this.#setBatch(relation, batch)
-    await run('UPDATE _archives SET archived_before = NULL WHERE relation = $1', [relation.name])
+    const table = this.#tableOf(relation)
+    if (pending !== undefined) await table.append(pending.records, own.batch + 1)
+    // An empty or unrelated cluster must not take the whole history out of the view.
+    if (progress === undefined && !(await table.isFromSameStore())) return
+    await table.rollBackTo(batch)
     this.#log(`Decree was restored, so the archive of ${relation.name} has returned to batch ${batch}`)
   }
 
   /** Throws unless both sides now have the same totals, or the user accepts the archive as it is. */
   async #check(comparison: Comparison): Promise<void> {
     const { relation, progress } = comparison
-    const own = await this.#totalsOf(relation)
+    const table = this.#tableOf(relation)
+    const own = await table.totals()
     if (!this.#isForeign(progress) && hasSameTotals(own, progress ?? NO_TOTALS)) return
-    const { problem } = this.#acceptLoss({ ...comparison, own })
+    const problem = this.#describe({ ...comparison, own })
+    if (!this.#options.acceptsLoss || !relation.isArchived) throw new ArchiveMismatch(relation.name, problem)
     const batch = Math.max(own.batch, progress?.batch ?? 0) + 1
-    await this.#setBatch(relation, batch)
+    await table.append([], batch)
+    await this.#layout.refill(relation, ALL_KEYS)
     const accepted = { ...own, batch, copy: this.#id, before: progress?.before ?? 0, moved: '' }
     await overwriteProgress(this.#source.request, this.#keyOf(relation), accepted).catch((error) =>
       this.#explain(error),
@@ -273,46 +226,32 @@ export class Archives {
     this.#log(`warning: the archive of ${relation.name} ${problem}; it continues with these records`)
   }
 
-  #acceptLoss({ relation, own, progress }: Comparison): { readonly problem: string; readonly rule: Rule } {
+  #describe({ relation, own, progress }: Comparison): string {
     const has = `has ${countText(own.records, 'record')}`
-    const where = this.#isForeign(progress) ? ' to another schema' : ''
-    const problem =
-      progress === undefined
-        ? `${has}, but Decree has no ${quoted(this.#keyOf(relation))}`
-        : progress.records === own.records && where === ''
-          ? 'has other records than Decree has moved'
-          : `${has}, but Decree has moved ${countText(progress.records, 'record')}${where}`
-    const rule = this.#options.rules.find(({ key }) => key === relation.key.name)
-    if (!this.#options.acceptsLoss || rule === undefined) throw new ArchiveMismatch(relation.name, problem)
-    return { problem, rule }
+    if (progress === undefined) return `${has}, but Decree has no ${quoted(this.#keyOf(relation))}`
+    const moved = `${has}, but Decree has moved ${countText(progress.records, 'record')}`
+    if (this.#isForeign(progress)) return `${moved} to another schema`
+    return progress.records === own.records ? 'has other records than Decree has moved' : moved
   }
 
-  /** After a restore of PostgreSQL, archives the rows that Decree has moved since. Catching up would delete them. */
-  async #salvage(comparison: Comparison): Promise<void> {
+  /** Handles a schema that lacks batches, before catching up deletes the rows that it may still have of them. */
+  async #recover(comparison: Comparison): Promise<void> {
     const { relation, own, progress } = comparison
-    const { rule } = this.#acceptLoss(comparison)
-    const { raw, archive } = tablesOf(relation)
+    const table = this.#tableOf(relation)
     const batch = Math.max(own.batch, progress?.batch ?? 0)
-    for (let after = ''; ; ) {
-      const rows = await this.#target.query<{ key: string; row: string }>(
-        `SELECT key, jsonb_build_array(key, parts, value)::text AS row FROM ${raw} r
-          WHERE key > $1 AND ${timeOf(rule, relation)} < $2 AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key)
-          ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`,
-        [after, progress?.before],
-        WHOLE_TABLE_MS_MAX,
-      )
-      if (rows.length === 0) break
-      const { records, count } = await readRecords(
-        this.#source.bulkRequest,
-        rows.map(({ key }) => key),
-      )
-      const live = new Set(records.map(({ key }) => key))
-      const gone = rows.slice(0, count).filter(({ key }) => !live.has(key))
-      await this.#insert(relation, gone, batch)
-      after = rows[count - 1]?.key ?? after
+    const isReinserted = !this.#isForeign(progress) && hasSameTotals({ ...own, batch }, progress ?? NO_TOTALS)
+    const rule = this.#options.rules.find(({ key }) => this.#layout.names.get(key) === relation.name)
+    const isDeclared = [...this.#layout.names.values()].includes(relation.name)
+    if (!isReinserted) {
+      // Only the rule says which rows can be saved. A key that is no longer declared cannot have one.
+      const mayAccept = this.#options.acceptsLoss && relation.isArchived && (rule !== undefined || !isDeclared)
+      if (!mayAccept) throw new ArchiveMismatch(relation.name, this.#describe(comparison))
+      if (rule) await table.salvage(this.#source.bulkRequest, timeOf(rule, relation), progress?.before ?? 0, batch)
+      const recovered = (await table.totals()).records - own.records
+      this.#log(`${countText(recovered, 'record')} of ${relation.name} recovered from the copy`)
     }
-    await this.#setBatch(relation, batch)
-    const { records } = await this.#totalsOf(relation)
-    this.#log(`${countText(records - own.records, 'record')} of ${relation.name} recovered from the copy`)
+    await table.append([], batch)
+    this.#pending.delete(relation.name)
+    await this.#layout.refill(relation, ALL_KEYS)
   }
 }

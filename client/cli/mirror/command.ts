@@ -64,13 +64,17 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       '--accept-partial-indexes',
       'with --archive: accept that counts, sums and unique indexes ignore the archive',
     )
-    .option('--accept-loss', 'with --archive and --once: continue although archived records are missing')
+    .option('--accept-loss', 'with --once: continue although archived records are missing')
 }
 
 function archiveOptionsOf(given: Options): ArchiveOptions {
   const { archive = [], by = [], olderThan = [], acceptPartialIndexes = false, acceptLoss = false } = given
-  const needArchive = { by: by[0], 'older-than': olderThan[0], 'dry-run': given.dryRun }
-  const flags = { ...needArchive, 'accept-partial-indexes': acceptPartialIndexes, 'accept-loss': acceptLoss }
+  const flags = {
+    by: by[0],
+    'older-than': olderThan[0],
+    'dry-run': given.dryRun,
+    'accept-partial-indexes': acceptPartialIndexes,
+  }
   for (const [name, value] of Object.entries(flags))
     if (value && archive.length === 0) throw new UsageError(`--${name} needs --archive.`)
   if (acceptLoss && !given.once)

@@ -47,8 +47,11 @@ export class Copy {
       const { raw, typed, archive } = tablesOf(relation)
       const run = (text: string, values: unknown[] = []) =>
         this.#target.query<{ key: string }>(text, values, WHOLE_TABLE_MS_MAX)
-      const reused = relation.isArchived ? await run(`SELECT key FROM ${raw} JOIN ${archive} USING (key)`) : []
-      await run(`DELETE FROM ${typed} ${relation.isArchived ? `USING ${raw} WHERE _key = key` : ''}`)
+      // These subqueries look up each live record. As joins, they could read the whole archive.
+      const isReused = `EXISTS (SELECT FROM ${archive} WHERE key = r.key OFFSET 0)`
+      const isLive = `ctid = ANY(ARRAY(SELECT (SELECT ctid FROM ${typed} WHERE _key = r.key) FROM ${raw} r))`
+      const reused = relation.isArchived ? await run(`SELECT key FROM ${raw} r WHERE ${isReused}`) : []
+      await run(`DELETE FROM ${typed} WHERE ${relation.isArchived ? isLive : 'true'}`)
       await run(`DELETE FROM ${raw}`)
       await run('DELETE FROM _unstorable WHERE relation = $1', [name])
       await this.layout.refill(relation, GIVEN_KEYS, [reused.map(({ key }) => key)])

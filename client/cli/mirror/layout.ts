@@ -1,4 +1,5 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { inheritFromRaw } from './inherit.ts'
 import {
   claimName,
@@ -47,6 +48,8 @@ export class Layout {
   readonly unloaded: DeclaredKey[] = []
   /** The relations by name, with the columns that their typed tables have now. */
   readonly relations = new Map<string, Relation>()
+  /** For each declaration of this version, the name of its relation. */
+  readonly names = new Map<string, string>()
   /** Whether the views show this version of the module. */
   isComplete = false
   readonly #target: Target
@@ -74,14 +77,20 @@ export class Layout {
     const layout = new Layout(target, log)
     const stored = await layout.#load()
     const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
+    const retired = new Set(stored.filter(({ key }) => !keys.some(({ name }) => name === key.name)))
     for (const declared of keys) {
-      const old = stored.find(({ key }) => key.name === declared.name)
+      // A renamed declaration continues its archive. In a new relation, it would lack its history.
+      const isRenamed = (old: Relation) =>
+        old.isArchived && retired.has(old) && canBeSameKey(declarationOf(old), declared)
+      const old = stored.find(({ key }) => key.name === declared.name) ?? stored.find(isRenamed)
+      if (old !== undefined && retired.delete(old))
+        log(`the view of ${declared.name} is called ${old.name}, like its archive`)
       await layout.#adopt(old?.name ?? layout.#chooseName(declared, taken), declared, old, archived)
     }
-    for (const retired of stored.filter(({ key }) => !keys.some(({ name }) => name === key.name))) {
-      const columns = retired.columns.map(undeclared)
-      if (layout.#has('raw', retired) || retired.isArchived) await layout.#register(retired, { ...retired, columns })
-      else await layout.#dropTyped(retired)
+    for (const old of retired) {
+      const columns = old.columns.map(undeclared)
+      if (layout.#has('raw', old) || old.isArchived) await layout.#register(old, { ...old, columns })
+      else await layout.#dropTyped(old)
     }
     await layout.#save()
     return layout
@@ -122,7 +131,9 @@ export class Layout {
   }
 
   async #adopt(name: string, declared: DeclaredKey, old: Relation | undefined, archived: readonly string[]) {
-    const key = old && hasSameKeys(old.key, declared) ? old.key : storedKeyOf(declared)
+    const key =
+      old && hasSameKeys(old.key, declared) ? old.key : storedKeyOf(declared, old?.isArchived ? old.key : undefined)
+    this.names.set(declared.name, name)
     const columns = columnsOf(declared, key, old?.columns ?? [])
     const wanted = { ...old, name, key, columns, ...(archived.includes(declared.name) && { isArchived: true }) }
     for (const column of staleColumns(wanted)) {

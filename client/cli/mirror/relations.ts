@@ -69,11 +69,19 @@ const SQL_TYPES: Partial<Record<Type['kind'], Column['type']>> = {
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
 
-export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
+/** Archived rows are not reloaded, so the names of an `earlier` key remain if it has parts in the same places. */
+export function storedKeyOf({ name, parts }: DeclaredKey, earlier?: StoredKey): StoredKey {
   const unnamed = ({ name, ...type }: Type): Type => type
+  const placesOf = (key: Pick<StoredKey, 'parts'>) => key.parts.map((part) => typeof part).join()
+  const names = earlier && placesOf(earlier) === placesOf({ parts }) ? earlier.parts : parts
   return {
-    name,
-    parts: parts.map((part) => (typeof part === 'string' ? part : { name: part.name, type: unnamed(part.type) })),
+    name: earlier?.name ?? name,
+    parts: parts.map((part, at) => {
+      const named = names[at]
+      return typeof part === 'string' || typeof named !== 'object'
+        ? part
+        : { name: named.name, type: unnamed(part.type) }
+    }),
   }
 }
 
@@ -155,9 +163,11 @@ function declaredColumns({ parameters, value }: DeclaredKey, stored: StoredKey):
     return { name, origin, type: sqlType(type), json, isDeclared: true, ...(filtered !== json && { filtered }) }
   }
   const storedParameters = stored.parts.filter((part) => typeof part !== 'string')
-  const parts = parameters.map(({ name, type }, at) =>
-    column('part', name, type, `parts -> ${literal(storedParameters[at]?.name ?? name)}`),
-  )
+  const parts = parameters.map(({ name, type }, at) => {
+    const json = `parts -> ${literal(storedParameters[at]?.name ?? name)}`
+    // Only an archived row can lack a part. Its value stays valid if a union loses it.
+    return { ...column('part', name, type, json), fits: `_${sqlType(type)}(${json}) IS NOT NULL` }
+  })
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
     return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value) }]

@@ -1,5 +1,4 @@
 // Creates, checks and upgrades the objects that belong to no single relation. See docs/internals/formats.md.
-import { randomUUID } from 'node:crypto'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { CONVERSIONS, identifier, literal } from './relations.ts'
@@ -61,12 +60,14 @@ export async function claimSchema(target: Target, module: string): Promise<boole
   if (!isLocked) return false
   if (format === 0) await createFormat1(target, module)
   if (format < FORMAT) {
-    if (!(await target.alter(upgradeStatements())))
+    if (!(await target.alter(upgradeStatements(target.schema))))
       throw new DecreeError('unreachable', `${target.subject} needs an upgrade, but a query is using _status`)
     await restrict(target, '_moving')
     await restrict(target, '_set_aside')
   }
-  await target.commit()
+  // A commit that was interrupted while it waited for a standby is visible, but a failover can still lose it.
+  await target.query('UPDATE _moving SET batch = batch')
+  await target.commitDurably()
   return true
 }
 
@@ -88,14 +89,15 @@ async function createFormat1(target: Target, module: string): Promise<void> {
     ${functions.join(';')}`)
 }
 
-function upgradeStatements(): readonly string[] {
+function upgradeStatements(schema: string): readonly string[] {
   const trigger = (name: string, body: string) =>
     `CREATE FUNCTION ${name}() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$ BEGIN
       PERFORM set_config('search_path', quote_ident(TG_TABLE_SCHEMA), true); ${body}; RETURN NULL; END $$`
   return [
     'ALTER TABLE _status ADD complete boolean NOT NULL DEFAULT false',
     'ALTER TABLE _decree_mirror ADD id text, ADD problems text, ADD rebuild boolean NOT NULL DEFAULT false',
-    `UPDATE _decree_mirror SET format = ${FORMAT}, id = '${randomUUID()}'`,
+    // A random id would make a restored schema of format 1 look like a second copy, which may delete archived records.
+    `UPDATE _decree_mirror SET format = ${FORMAT}, id = ${literal(schema)}`,
     `CREATE TABLE _archives (relation text PRIMARY KEY, records bigint NOT NULL DEFAULT 0, archived_before timestamptz,
       problem text, checksum bigint NOT NULL DEFAULT 0, batch bigint NOT NULL DEFAULT 0)`,
     'CREATE TABLE _moving (relation text PRIMARY KEY, batch text NOT NULL)',

@@ -63,10 +63,10 @@ export function partsIndexOf(relation: Relation): { readonly name: string; reado
 /** Returns a query for the rows that the typed table should have. `filter` returns the condition for a column of keys. */
 export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): string {
   const { raw, archive } = tablesOf(relation)
-  // `#>` fetches a large value once, instead of once for each mention.
+  // `#>` fetches a large value once, instead of once for each mention. OFFSET prevents a scan of the other table.
   const select = (table: string, isReused: string) =>
     `SELECT key, parts, value #> '{}' AS value, ${isReused} AS is_reused FROM ${table} own WHERE ${filter('key')}`
-  const has = (table: string) => `EXISTS (SELECT FROM ${table} WHERE key = own.key)`
+  const has = (table: string) => `EXISTS (SELECT FROM ${table} WHERE key = own.key OFFSET 0)`
   const records = relation.isArchived
     ? `${select(archive, has(raw))} UNION ALL ${select(raw, 'false')} AND NOT ${has(archive)}`
     : select(raw, 'false')

@@ -123,6 +123,13 @@ export class Target {
     await this.query(`${call('lock')} COMMIT; ${this.#begin}; ${call('xact_lock')} ${call('unlock')}`)
   }
 
+  /** Like `commit`, but waits for the disk and any synchronous standby, whatever the role's settings are. */
+  async commitDurably(): Promise<void> {
+    await this.query(`SELECT set_config('synchronous_commit', 'on', true)
+      WHERE current_setting('synchronous_commit') <> 'remote_apply'`)
+    await this.commit()
+  }
+
   /** Begins a transaction whose statements all see the same state. */
   async beginSnapshot(): Promise<void> {
     await this.query(`COMMIT; ${this.#begin.replace('READ COMMITTED', 'REPEATABLE READ, READ ONLY')}`)

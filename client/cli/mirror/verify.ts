@@ -5,7 +5,7 @@ import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { Progress } from '../command-result.ts'
 import { hasSameTotals, NO_TOTALS, progressKey, readProgress } from './archive-progress.ts'
-import { readTotals } from './archives.ts'
+import { readTotals } from './archive-table.ts'
 import { scanRecords } from './records.ts'
 import { declarationOf, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
@@ -68,7 +68,9 @@ export async function verify(source: Source, target: Target, progress: Progress)
     const expected = archives?.get(progressKey(source.module.name, relation.key.name)) ?? NO_TOTALS
     const isIntact = hasSameTotals({ ...own, records, checksum }, expected.batch === own.batch ? expected : own)
     if (!isIntact || expected.batch > own.batch + moving)
-      findings.add(`the archive of ${name} does not have the records that Decree has moved`)
+      findings.add(
+        `the archive of ${name} lacks records that Decree has moved; do not rebuild, and see docs/archive.md`,
+      )
   }
   return { status, findings }
 }
