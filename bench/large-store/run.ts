@@ -13,6 +13,7 @@ import { EtcdStore } from './etcd.ts'
 import { ledgerCommand } from './ledger.ts'
 import { mirrorCommand } from './mirror.ts'
 import { PHASES, timed } from './phases.ts'
+import { reportsCommand } from './reports.ts'
 import type { Store } from './store.ts'
 import { HEADER, Trial, type TrialOptions } from './trial.ts'
 
@@ -38,6 +39,7 @@ const command = new Command('npm run bench -- large-store')
   .addCommand(ledgerCommand)
   .addCommand(drillCommand)
   .addCommand(mirrorCommand)
+  .addCommand(reportsCommand)
   .action(compare)
 
 const stores: Store[] = []
