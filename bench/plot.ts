@@ -82,6 +82,62 @@ export function drawContention({ hotPercents, lines }: Contention): Promise<stri
   })
 }
 
+/** Charts that share a time axis. Each line has one value per element of `minutes`, which is NaN for a gap. */
+export interface Timeline {
+  readonly minutes: readonly number[]
+  readonly events: readonly { readonly name: string; readonly minute: number }[]
+  readonly charts: readonly {
+    readonly title: string
+    readonly lines: readonly { readonly name: string; readonly values: readonly number[] }[]
+  }[]
+}
+
+const TIMELINE_CHART_HEIGHT = 200
+
+/** Plots the charts below each other as SVG, with a vertical line for each event. */
+export function drawTimeline({ minutes, events, charts }: Timeline): Promise<string> {
+  const topOf = (n: number) => n * TIMELINE_CHART_HEIGHT
+  const markLine = (hasLabels: boolean) => ({
+    symbol: 'none',
+    lineStyle: { color: '#888888' },
+    label: { show: hasLabels, formatter: '{b}', fontSize: 11 },
+    data: events.map(({ name, minute }) => ({ name, xAxis: minute })),
+  })
+  return render(topOf(charts.length) + 20, {
+    title: charts.map(({ title }, n) => ({ text: title, left: 10, top: topOf(n) + 4, textStyle: { fontSize: 14 } })),
+    grid: charts.map((_, n) => ({
+      left: MARGIN.left,
+      right: 90,
+      top: topOf(n) + MARGIN.top + 5,
+      height: TIMELINE_CHART_HEIGHT - MARGIN.top - 30,
+    })),
+    xAxis: charts.map((_, gridIndex) => ({
+      gridIndex,
+      max: Math.round(10 * Math.max(0, ...minutes)) / 10,
+      splitLine: { show: false },
+      name: gridIndex === charts.length - 1 ? 'minutes' : '',
+      nameLocation: 'middle',
+      nameGap: 28,
+    })),
+    yAxis: charts.map((_, gridIndex) => ({ gridIndex, splitNumber: 4 })),
+    series: charts.flatMap(({ lines }, n) =>
+      lines.map(({ name, values }, which) => ({
+        type: 'line',
+        name,
+        xAxisIndex: n,
+        yAxisIndex: n,
+        color: COLORS[which % COLORS.length],
+        showSymbol: false,
+        lineStyle: { width: 1.5 },
+        endLabel: { show: true, formatter: '{a}', color: 'inherit' },
+        labelLayout: { moveOverlap: 'shiftY' },
+        markLine: which === 0 ? markLine(n === 0) : undefined,
+        data: values.map((value, at) => [minutes[at], Number.isFinite(value) ? rounded(value) : null]),
+      })),
+    ),
+  })
+}
+
 async function render(height: number, option: object): Promise<string> {
   const echarts = await import('echarts')
   const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, width: WIDTH, height })

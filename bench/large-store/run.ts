@@ -7,6 +7,7 @@ import { listOf, number, oneOf, wholeNumber } from '../../test/harness/option-va
 import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { projectRoot } from '../../test/support/commands.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
+import { archiveCommand } from './archive.ts'
 import { DecreeStore } from './decree.ts'
 import { drillCommand } from './drill.ts'
 import { EtcdStore } from './etcd.ts'
@@ -40,6 +41,7 @@ const command = new Command('npm run bench -- large-store')
   .addCommand(drillCommand)
   .addCommand(mirrorCommand)
   .addCommand(reportsCommand)
+  .addCommand(archiveCommand)
   .action(compare)
 
 const stores: Store[] = []
