@@ -53,8 +53,8 @@ const MUTANTS: readonly { bug: string; event: Event; mutation: [string, string] 
 test.each(MUTANTS)(
   'the model detects that $bug',
   async ({ event, mutation }) => {
-    // The mirror chooses the lagging follower in half of its starts, and a race needs many batches.
-    const events = Array.from({ length: event === 'migration' ? 1_000 : 20 }, () => event)
+    // One listing in four moves to the lagging follower, and a race needs many batches.
+    const events = Array.from({ length: event === 'migration' ? 1_000 : 50 }, () => event)
     const lag = event === 'new key' ? { lagMs: LAG_MS } : {}
     await expect(runScenario({ seed: SEED, events, archives: true, mutation, ...lag })).rejects.toThrow('it lacks [')
   },

@@ -79,6 +79,8 @@ test('a mirror works behind a pooler in transaction mode, and leaves nothing in 
     await db.put('pooled', 1)
     await mirrors.shows('SELECT value FROM pooled.n', '1')
     expect(await mirrors.once('pooled')).toMatchObject({ stderr: expect.stringContaining('another mirror is using') })
+    // Autovacuum depends on these counts, which a session reports only between transactions.
+    await mirrors.shows(`SELECT n_tup_ins FROM pg_stat_user_tables WHERE relid = 'pooled._raw_n'::regclass`, '1')
     await mirrors.kill('mirror')
     await expect.poll(async () => (await report.query(state)).rows).toEqual(before)
   })

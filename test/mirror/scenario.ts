@@ -88,7 +88,6 @@ async function startSite(lagMs: number | undefined) {
   }))
   const start = async () => {
     relay.switchTo({ host, port: Number(port) })
-    relay.roundTripMs = 0
     for (const address of addresses) cluster.start(address)
     if ((await leaderOf(addresses)) !== first) await administer(addresses).handOff({ to: first, ...PATIENT })
   }
@@ -96,7 +95,8 @@ async function startSite(lagMs: number | undefined) {
   return {
     addresses: addresses.slice(0, 2),
     directory: cluster.directory,
-    lag: () => Object.assign(relay, { roundTripMs: lagMs ?? 0 }),
+    /** Delays what the other nodes send. A watch that connects later is not delayed, so it sees the lag. */
+    lag: () => relay.slowDown(lagMs ?? 0),
     async recreate() {
       await cluster.killAll()
       for (const address of addresses) cluster.loseDisk(address)
@@ -146,8 +146,8 @@ class Run {
       'new key': async () => {
         await model.addKey()
         await this.#catchUp()
-        // A restart finds the key sooner than the next poll, and may choose another node.
-        await this.#restart()
+        // The first record in this currency makes the mirror find the key before the next poll.
+        await model.addCurrency()
       },
       'new currency': model.addCurrency,
       'other fields': () => model.changeField().then(() => this.#work()),

@@ -14,11 +14,11 @@ export class Relay {
   readonly #sockets = new Set<Socket>()
   /** Maps each client connection to its upstream connection. */
   readonly #pairs = new Map<Socket, Socket>()
+  /** The delays that `slowDown` has set, by client connection. */
+  readonly #delaysMs = new WeakMap<Socket, number>()
   #target: Target
   /** Whether the server's responses are dropped. */
   isMuted = false
-  /** Lowering the delay would reorder the data in transit. */
-  roundTripMs: number
 
   /** `roundTripMs` delays everything that is sent in one direction. */
   static async open(target: Target, roundTripMs = 0, delayed: Direction = 'responses'): Promise<Relay> {
@@ -30,7 +30,6 @@ export class Relay {
 
   private constructor(target: Target, roundTripMs: number, delayed: Direction) {
     this.#target = target
-    this.roundTripMs = roundTripMs
     this.#server = createServer((near) => {
       const far = connect(this.#target)
       this.#pairs.set(near, far)
@@ -47,8 +46,9 @@ export class Relay {
         })
         one.on('data', (bytes) => {
           if (one === far && this.isMuted) return
-          if (one === (delayed === 'responses' ? far : near) && this.roundTripMs > 0)
-            setTimeout(() => other.write(bytes), this.roundTripMs)
+          const delayMs = this.#delaysMs.get(near) ?? roundTripMs
+          if (one === (delayed === 'responses' ? far : near) && delayMs > 0)
+            setTimeout(() => other.write(bytes), delayMs)
           else other.write(bytes)
         })
       }
@@ -73,6 +73,11 @@ export class Relay {
   switchTo(target: Target): void {
     this.setTarget(target)
     for (const socket of this.#sockets) socket.destroy()
+  }
+
+  /** Raises the delay of the current connections. Later ones keep the original delay. */
+  slowDown(roundTripMs: number): void {
+    for (const near of this.#pairs.keys()) this.#delaysMs.set(near, roundTripMs)
   }
 
   /** Silently discards everything sent on the current connections. */

@@ -115,6 +115,13 @@ export class Archiver {
       this.#source.bulkRequest,
       candidates.map(({ key }) => key),
     )
+    // The earlier batches of this pass have been moved.
+    if (pass.moved > 0 && !pass.isRaced)
+      await this.#target.query(
+        `UPDATE _archives SET archived_before = greatest(archived_before, to_timestamp(greatest($2::bigint, 0) / 1000.0))
+          WHERE relation = $1`,
+        [relation.name, pass.after[0]],
+      )
     const last = candidates[count - 1]
     if (last !== undefined) pass.after = [last.time, last.key]
     pass.isExhausted = count === candidates.length && count < LIMITS.pageEntriesMax

@@ -223,8 +223,11 @@ export class Layout {
 
   /** Recomputes the typed rows of the keys that `filter` selects, and writes those that differ. */
   async refill(relation: Relation, filter: KeyFilter, values: unknown[] = []): Promise<void> {
-    await this.#target.query(`DELETE ${surplusRows(relation, filter)}`, values, WHOLE_TABLE_MS_MAX)
-    await this.#target.query(upsertTyped(relation, wrongRows(relation, filter)), values, WHOLE_TABLE_MS_MAX)
+    const run = async () => {
+      await this.#target.query(`DELETE ${surplusRows(relation, filter)}`, values, WHOLE_TABLE_MS_MAX)
+      await this.#target.query(upsertTyped(relation, wrongRows(relation, filter)), values, WHOLE_TABLE_MS_MAX)
+    }
+    await (filter === ALL_KEYS ? this.#target.withScans(run) : run())
   }
 
   /** Fills the new columns and updates the views. Call this just before a commit. */

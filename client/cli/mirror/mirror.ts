@@ -114,7 +114,7 @@ async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run:
       await requestReload(target, reload === 'rebuild')
     }
     while (!(await claimSchema(target, name))) {
-      if (reload === undefined) throw new DecreeError('unreachable', `another mirror is using ${target.subject}`)
+      if (reload === undefined) throw target.inUse()
       const status = await readStatus(target)
       if (status.position !== '0') return { ...status, schema: target.schema, archived: 0 }
       await target.commit()

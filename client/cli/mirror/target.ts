@@ -21,6 +21,8 @@ const QUERY_MS_MAX = 60_000
 export const WHOLE_TABLE_MS_MAX = 6 * 3_600_000
 /** Altering a table or view waits for the queries that use it, and later queries wait behind us. So we try briefly. */
 const ALTER_LOCK_MS_MAX = 200
+/** How often the session leaves its transaction. Only then does it report its writes, which autovacuum depends on. */
+const IDLE_INTERVAL_MS = 5_000
 
 /**
  * A reload is one long transaction, so timeouts for reports must not apply. The TCP settings release the lock of a
@@ -29,11 +31,11 @@ const ALTER_LOCK_MS_MAX = 200
 const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;
   SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL tcp_keepalives_count = 4;
-  SET LOCAL tcp_user_timeout = 30000`
+  SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off`
 
 /**
- * A connection to the mirror's schema. It is always in a transaction, so a pooler cannot switch its session, and
- * nothing remains in that session after the connection has closed.
+ * A connection to the mirror's schema. Its settings and its lock belong to a transaction, so nothing remains in a
+ * pooler's session after the connection has closed. Each commit begins the next transaction.
  */
 export class Target {
   readonly schema: string
@@ -45,6 +47,9 @@ export class Target {
   /** The statements that begin each transaction. */
   #begin: string
   #isLocked = false
+  /** Whether no pooler is between us and the server. */
+  #isDirect = false
+  #idleDueMs = 0
 
   /** Throws a DecreeError, with the code `unreachable` if a retry may help. Names in statements refer to `schema`. */
   static async open(url: string, schema: string): Promise<Target> {
@@ -53,6 +58,9 @@ export class Target {
     const target = new Target(await connect(url), addressIn(url), schema)
     try {
       await target.query(target.#begin)
+      const [backend] = await target.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')
+      // A pooler invents the process id that it reports when a client connects.
+      target.#isDirect = 'processID' in target.#client && target.#client.processID === backend?.pid
       return target
     } catch (error) {
       await target.close()
@@ -120,7 +128,26 @@ export class Target {
   /** Commits, and begins the next transaction. A session-level lock covers the moment between them. */
   async commit(): Promise<void> {
     const call = (name: string) => (this.#isLocked ? `SELECT pg_advisory_${name}(${this.#lockId});` : '')
-    await this.query(`${call('lock')} COMMIT; ${this.#begin}; ${call('xact_lock')} ${call('unlock')}`)
+    const end = `${call('lock')} COMMIT`
+    const begin = `${this.#begin}; ${call('xact_lock')} ${call('unlock')}`
+    if (performance.now() < this.#idleDueMs) return void (await this.query(`${end}; ${begin}`))
+    this.#idleDueMs = performance.now() + IDLE_INTERVAL_MS
+    // A pooler may switch the session now, so another mirror can take over there.
+    await this.query(this.#isDirect ? end : 'COMMIT')
+    await this.query(this.#isDirect ? begin : this.#begin)
+    if (!this.#isDirect && this.#isLocked && !(await this.lock())) throw this.inUse()
+  }
+
+  inUse(): DecreeError {
+    return new DecreeError('unreachable', `another mirror is using ${this.subject}`)
+  }
+
+  /** Runs statements that visit all records. Otherwise the planner must use indexes, whatever its statistics say. */
+  async withScans<T>(work: () => Promise<T>): Promise<T> {
+    await this.query('SET LOCAL enable_seqscan = on')
+    const result = await work()
+    await this.query('SET LOCAL enable_seqscan = off')
+    return result
   }
 
   /** Like `commit`, but waits for the disk and any synchronous standby, whatever the role's settings are. */

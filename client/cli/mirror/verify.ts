@@ -48,8 +48,10 @@ export async function verify(source: Source, target: Target, progress: Progress)
   const totals = await readTotals(target)
   for (const relation of relations) {
     const { name } = relation
-    const count = async (query: string) =>
-      (await target.query<{ n: number }>(`SELECT (${query})::float8 AS n`, [], WHOLE_TABLE_MS_MAX))[0]?.n ?? 0
+    const count = async (query: string) => {
+      const run = () => target.query<{ n: number }>(`SELECT (${query})::float8 AS n`, [], WHOLE_TABLE_MS_MAX)
+      return (await target.withScans(run))[0]?.n ?? 0
+    }
     progress.show(`checking the columns of ${name}`)
     if (relation.filled === fillingOf(relation)) {
       const wrong = await count(`SELECT count(*) FROM (${wrongRows(relation, ALL_KEYS)}) wrong`)
