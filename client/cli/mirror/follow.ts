@@ -7,6 +7,7 @@ import { isSameCluster, parsePosition } from '../../watch/position.ts'
 import type { Progress } from '../command-result.ts'
 import type { Archives } from './archives.ts'
 import type { Copy } from './copy.ts'
+import { ListingPace } from './listing-pace.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
 
@@ -128,6 +129,7 @@ class PartWriter {
   readonly #reporter: Reporter
   readonly #rate = new Rate()
   #rows: PendingRows
+  #pace: ListingPace | undefined
   #isMidBatch = false
   /** Clearing a large table is slow, so it waits until there is something to write. */
   #isClearDue = false
@@ -147,7 +149,10 @@ class PartWriter {
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
     const { progress } = this.#reporter
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
-    if (first) this.records = 0
+    if (first) {
+      this.records = 0
+      this.#pace = last ? undefined : new ListingPace(() => this.#source.sampleRevision())
+    }
     if (reset) {
       // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
       this.#rows = new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
@@ -156,9 +161,10 @@ class PartWriter {
     this.#isMidBatch = !last
     for (const change of changes) {
       if (this.#rows.add(change)) this.records += 1
+      this.#pace?.count(change.revision)
       if (!this.#rows.isFull) continue
       await this.flush()
-      if (!last) await this.#source.giveWay()
+      await this.#pace?.rest()
     }
     if (last && !first) progress.clear()
     if (!last && this.#rate.sample(this.records))

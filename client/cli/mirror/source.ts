@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
@@ -19,9 +18,6 @@ import { isPath, loadSource } from '../selected-module.ts'
 const TIMEOUT_MS = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000
-/** While other clients write, a listing rests this many times as long as the leader takes to respond. */
-const REST_FACTOR = 4
-const REST_MS_MAX = 2_000
 
 export interface SourceOptions {
   /** The name of a deployed module, or a path. */
@@ -42,7 +38,6 @@ export class Source {
   /** Revisions of the cluster, with the times at which they were requested. */
   readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
   #loading: Promise<unknown> = Promise.resolve()
-  #restedAt = 0n
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
     const session = await connectSession(
@@ -91,14 +86,6 @@ export class Source {
     const revision = await this.#db.revision({ timeoutMs: this.#options.timeoutMs })
     if (this.#samples.push({ revision, atMs }) > SAMPLES_MAX) this.#samples.shift()
     return revision
-  }
-
-  /** Rests if other clients are writing. The longer their requests queue at the leader, the longer the rest. */
-  async giveWay(): Promise<void> {
-    const beganMs = performance.now()
-    const revision = await this.sampleRevision()
-    if (revision !== this.#restedAt) await pause(Math.min(REST_FACTOR * (performance.now() - beganMs), REST_MS_MAX))
-    this.#restedAt = revision
   }
 
   /** The latest time at which the cluster is known to have had no transaction after `revision`. */

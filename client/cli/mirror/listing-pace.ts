@@ -1,0 +1,41 @@
+import { setTimeout as pause } from 'node:timers/promises'
+
+/** A listing rests this many times as long as the leader takes to respond. */
+const REST_FACTOR = 4
+const REST_MS_MAX = 1_000
+/** The share of new changes at which a listing stops resting. It would otherwise never overtake the writers. */
+const NEW_SHARE_MAX = 0.5
+
+/** Slows one large batch down while other clients write. The longer their requests queue, the longer it rests. */
+export class ListingPace {
+  readonly #sampleRevision: () => Promise<bigint>
+  readonly #rest: (ms: number) => Promise<unknown>
+  #firstRevision: bigint | undefined
+  #lastRevision = 0n
+  #changes = 0
+  /** Those of `#changes` that were made after the batch began. */
+  #newChanges = 0
+
+  constructor(sampleRevision: () => Promise<bigint>, rest: (ms: number) => Promise<unknown> = pause) {
+    this.#rest = rest
+    this.#sampleRevision = sampleRevision
+  }
+
+  count(revision: bigint): void {
+    this.#changes += 1
+    if (revision > (this.#firstRevision ?? revision)) this.#newChanges += 1
+  }
+
+  async rest(): Promise<void> {
+    const isOvertaking = this.#newChanges <= NEW_SHARE_MAX * this.#changes
+    this.#changes = 0
+    this.#newChanges = 0
+    if (!isOvertaking) return
+    const beganMs = performance.now()
+    const revision = await this.#sampleRevision()
+    const restMs = Math.min(REST_FACTOR * (performance.now() - beganMs), REST_MS_MAX)
+    if (this.#firstRevision !== undefined && revision !== this.#lastRevision) await this.#rest(restMs)
+    this.#firstRevision ??= revision
+    this.#lastRevision = revision
+  }
+}
