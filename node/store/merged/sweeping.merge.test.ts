@@ -76,3 +76,18 @@ it('a checkpoint ignores a floor that rose after it began, because a crash could
   expect(checkpoint(() => entries.collect(1))).toBe(true)
   expect(checkpoint(() => undefined)).toBe(false)
 })
+
+it('obsolete tombstones are dropped although every checkpoint adds a needed one', () => {
+  const tables = new MemoryTables('the test')
+  const entries = new Entries(tables, NO_MARKS, [])
+  const deleteAndCheckpoint = (slot: number, count: number, floor: number): number => {
+    for (let n = 0; n < count; n += 1) entries.merge(`${slot}/${n}`, { slot, revision: slot, version: 0, value: null })
+    entries.collect(floor)
+    for (const change of entries.freeze(slot).changes) if (change !== undefined) tables.apply([change])
+    entries.thaw()
+    return tables.count('deletedEntries')
+  }
+  expect(deleteAndCheckpoint(1, 2_000, 0)).toBe(2_000)
+  expect(deleteAndCheckpoint(2, 1, 0)).toBe(2_001)
+  expect(deleteAndCheckpoint(3, 1, 2)).toBe(1)
+})

@@ -5,6 +5,8 @@ import { type Row, type RowChange, type Table, type Tables, walk } from '../tabl
 
 /** An extra checkpoint is worthwhile only if it can delete at least this many tombstones. */
 const SWEPT_MIN = 10_000
+/** Fewer tombstones than this can wait until all of them are obsolete. */
+const LEFT_MIN = 1_000
 /**
  * The maximum number of tombstones that `sweep` examines per checkpoint. There is a limit because a long checkpoint can
  * delay writes. Tombstones are read in chunks, so the last chunk may overshoot the limit.
@@ -25,6 +27,8 @@ export class Tombstones {
   #newest: number
   /** Number of tombstones that remained after the last complete `sweep`. */
   #sizeAfterSweep = 0
+  /** An upper bound on the slots of those tombstones. Unlike `#newest`, it does not rise while deletions continue. */
+  #newestAfterSweep: number
   /** The highest slot among the tombstones that this process has written. */
   #writtenSlotMax = 0
   /**
@@ -39,6 +43,7 @@ export class Tombstones {
     this.#table = table
     this.size = tables.count(table)
     this.#newest = applied
+    this.#newestAfterSweep = applied
   }
 
   /** Returns the key's encoded tombstone, if any. The bytes are valid only until the tables are next accessed. */
@@ -82,12 +87,13 @@ export class Tombstones {
    * the current checkpoint is already writing it.
    *
    * A sweep is expensive: it reads every tombstone, and may span several checkpoints. So a new sweep starts only when
-   * all tombstones can be deleted, or when their number has at least doubled since the last sweep.
+   * it can delete all tombstones that the last sweep left, or when their number has at least doubled since then.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#sweepProgress = null
+    const awaitedSlot = this.size < LEFT_MIN ? this.#newest : this.#newestAfterSweep
     const isDue =
-      this.#sweepProgress !== null || floor >= this.#newest || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
+      this.#sweepProgress !== null || floor >= awaitedSlot || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
     if (this.size === 0 || !isDue) return
     const source = {
       // The slots of damaged tombstones are unknown, so they must be repaired before they can be dropped.
@@ -115,6 +121,7 @@ export class Tombstones {
     this.#sweepProgress = null
     this.#sizeAfterSweep = this.size
     this.#newest = Math.max(round.newest, this.#writtenSlotMax)
+    this.#newestAfterSweep = this.#newest
   }
 }
 
