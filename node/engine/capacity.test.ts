@@ -65,6 +65,14 @@ describe('the space available for data', () => {
     )
   })
 
+  it('includes the gaps that deletions have left in pages, while half of the reserve is intact', () => {
+    const filled = { usedBytes: 700 * MiB, slackBytes: 300 * MiB, freeBytes: 240 * MiB }
+    expect(measureOnce(filled).ownShortage).not.toBeNull()
+    const thinned = { ...filled, usedBytes: 420 * MiB, slackBytes: 580 * MiB }
+    expect(measureOnce(thinned).ownShortage).toBeNull()
+    expect(measureOnce({ ...thinned, freeBytes: 128 * MiB }).ownShortage).not.toBeNull()
+  })
+
   it('includes free pages in the data file, even if other files have filled the disk', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(measureOnce(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)

@@ -174,7 +174,7 @@ interface SpaceLimit {
 }
 
 function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
-  const { usedBytes, reusableBytes, freeBytes, diskBytes, logReserveBytes = 0 } = usage
+  const { usedBytes, reusableBytes, slackBytes = 0, freeBytes, diskBytes, logReserveBytes = 0 } = usage
   const reservedBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
   const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
   const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
@@ -182,8 +182,12 @@ function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceL
   // Even on a full disk, new data can go into the data file's free pages. We reserve a quarter of the file as headroom,
   // because a commit writes new pages before it releases old ones. The headroom also covers writes that are already in
   // flight.
-  const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
-  const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes) : spareBytes)
+  const fileBytes = usedBytes + slackBytes + reusableBytes
+  const pagesBytes = reusableBytes - fileBytes / 4
+  // Insertions leave pages at least half full, so any further slack comes from deletions. New keys may not belong in
+  // those pages, and then extend the file. That may cost half of the reserve.
+  const gapsBytes = Math.min(slackBytes - (usedBytes + slackBytes) / 2, spareBytes + reservedBytes / 2)
+  const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes, gapsBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, reservedBytes, wouldDeletesHelp: true }
   return { bytes, leftBytes, reservedBytes, wouldDeletesHelp }
 }

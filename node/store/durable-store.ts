@@ -335,9 +335,9 @@ export class DurableStore {
     if (this.#hasFailed) throw this.#terminalError
     if (this.#detectDeletion()) void this.#saveUntilDone()
     const measure = (): Usage => {
-      const { used, reusable } = this.#storage.tables.bytes()
-      const usedBytes = used + this.checkpointer.bytesBehind
-      return { usedBytes, reusableBytes: reusable, ...this.#storage.measure() }
+      const { used, reusable, slack = 0 } = this.#storage.tables.bytes()
+      const usedBytes = used - slack + this.checkpointer.bytesBehind
+      return { usedBytes, slackBytes: slack, reusableBytes: reusable, ...this.#storage.measure() }
     }
     return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }

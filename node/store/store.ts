@@ -89,6 +89,8 @@ export interface Usage extends StorageUsage {
    * Deleted rows still count until the next checkpoint.
    */
   readonly usedBytes: number
+  /** The empty space in partly filled pages. It is neither used nor reusable, because only neighbouring keys fit there. */
+  readonly slackBytes?: number
   /**
    * Free space inside the store's files, available for new rows. If there is a lot of free space, the store shrinks its
    * files at the next startup.

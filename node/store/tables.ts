@@ -62,6 +62,8 @@ export interface TableBytes {
   readonly used: number
   /** Free space inside the file. New rows fill this space before the file grows. */
   readonly reusable: number
+  /** The part of `used` that is empty. Only rows with neighbouring keys can fill it. Default 0. */
+  readonly slack?: number
 }
 
 /** The row changes captured for a checkpoint. They are encoded lazily. */

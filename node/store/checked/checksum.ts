@@ -23,7 +23,11 @@ export interface FileRow extends Row {
 }
 
 /** A write to a data file. A null value deletes the row. */
-export type FileChange = Omit<FileRow, 'value'> & { readonly value: Uint8Array | null }
+export interface FileChange extends Omit<FileRow, 'value'> {
+  readonly value: Uint8Array | null
+  /** Set if the file is known to have no row with this key, which saves a lookup. */
+  readonly isNew?: boolean
+}
 
 /** The CRC-32 of each table's name, which seeds the checksums of its rows. */
 const TABLE_SEEDS = Object.fromEntries(FILE_TABLES.map((table) => [table, crc32(table)]))

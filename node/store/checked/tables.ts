@@ -301,8 +301,9 @@ export class CheckedTables implements Tables, Integrity {
     const row = value === null ? null : sealedRow(table, key, value)
     const checksum = row === null ? undefined : storedChecksum(row.value)
     if (this.#undoLogs.size > 0) this.#recordUndo(table, key, checksum)
+    const isNew = table === 'entries' && this.#manifest.get(table, key) === undefined
     this.#manifest.set(table, key, checksum)
-    return row ?? change
+    return { table, key, value: row?.value ?? null, isNew }
   }
 
   #recordUndo(table: Table, key: Uint8Array, newChecksum: number | undefined): void {

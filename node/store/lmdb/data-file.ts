@@ -12,7 +12,7 @@ import { DATA_FILE } from './compaction.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
 import { LoadedTwiceError } from './library.ts'
 import { checkMetaPages, readHeader } from './meta.ts'
-import { openLmdbTables, openTables } from './opening.ts'
+import { type Copy, openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
 import type { DataFileEvents } from './progress.ts'
@@ -24,12 +24,18 @@ import { inSteps } from './steps.ts'
 import { checkAndLoad, checkStructure } from './structure.ts'
 import type { LmdbTables } from './tables.ts'
 
+/** What a complete check has established about a data file. */
+export interface Verified {
+  readonly manifest: Manifest
+  readonly entryBytes: Copy['entryBytes']
+}
+
 /** The file that `trustOnce` has described, until the next file is opened. */
-let trusted: { readonly identity: string; readonly manifest: Manifest } | null = null
+let trusted: { readonly identity: string; readonly verified: Verified } | null = null
 
 /** Lets the next `openDataFile` skip the checks of a file that this process has just verified. */
-export function trustOnce(directory: string, manifest: Manifest): void {
-  trusted = { identity: identityOf(directory), manifest }
+export function trustOnce(directory: string, verified: Verified): void {
+  trusted = { identity: identityOf(directory), verified }
 }
 
 function identityOf(directory: string): string {
@@ -37,15 +43,15 @@ function identityOf(directory: string): string {
   return [directory, stats?.ino, stats?.mtimeNs].join()
 }
 
-function takeTrusted(directory: string): Manifest | null {
-  const manifest = trusted?.identity === identityOf(directory) ? trusted.manifest : null
+function takeTrusted(directory: string): Verified | null {
+  const verified = trusted?.identity === identityOf(directory) ? trusted.verified : null
   trusted = null
-  return manifest
+  return verified
 }
 
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
- * a StoreError `corrupt`, `newer_format` or `unusable`. If the caller has `verified` the file and supplies its manifest,
+ * a StoreError `corrupt`, `newer_format` or `unusable`. If the caller has `verified` the file,
  * the file is neither checked nor compacted.
  */
 export async function openDataFile(
@@ -58,11 +64,13 @@ export async function openDataFile(
   const crashes = new CrashRecord(directory)
   let file: DataFile | undefined
   try {
-    const known = verified && { manifest: verified, changes: [], isNew: false }
-    const { blocks, wasRewritten } = known === null ? await checkAtStartup(directory, crashes.isLooping, events) : {}
+    const known = verified && { manifest: verified.manifest, changes: [], isNew: false }
+    const { blocks, wasRewritten, entryBytes } =
+      known === null ? await checkAtStartup(directory, crashes.isLooping, events) : {}
     const lmdb = await crashes.write(() =>
       known === null ? openLmdbTables(directory, events.onCompaction, events.onConversion) : openTables(directory),
     )
+    lmdb.entryBytes ??= verified?.entryBytes ?? entryBytes
     file = new DataFile(lmdb, crashes, events)
     const pages = new PageFile(file.descriptor)
     const loaded =
@@ -94,7 +102,7 @@ async function checkAtStartup(
   directory: string,
   isCrashing: boolean,
   events: Partial<DataFileEvents>,
-): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean }> {
+): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Copy>> {
   // Without a log, the file is new or belongs to another application.
   if (!readdirSync(directory).some(isSegmentFile)) return {}
   const path = join(directory, DATA_FILE)
@@ -102,18 +110,18 @@ async function checkAtStartup(
   try {
     const pages = new PageFile(descriptor)
     const checked = await reading(path, checkAndLoad(pages))
-    const { fault, blocks } = checked
-    if (fault === null && !isCrashing) return { blocks }
+    const { fault, blocks, entryBytes } = checked
+    if (fault === null && !isCrashing) return { blocks, entryBytes }
     try {
       const { manifest, isNew } = await reading(`a record in ${directory}`, recoverManifest(directory, pages, checked))
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
-      await rewrite(directory, pages, manifest, [])
-      return { blocks: manifest, wasRewritten: true }
+      const copy = await rewrite(directory, pages, manifest, [])
+      return { blocks: manifest, wasRewritten: true, entryBytes: copy.entryBytes }
     } catch (thrown) {
       if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
       events.onRewriteSkipped?.(thrown)
-      return {}
+      return { entryBytes }
     }
   } finally {
     closeSync(descriptor)
@@ -219,11 +227,12 @@ export class DataFile implements RowFile {
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
-      await rewrite(this.place, pages, manifest, unwritten)
+      const copy = await rewrite(this.place, pages, manifest, unwritten)
       // lmdb identifies an open environment by its lock file, so the new file needs a new one.
       rmSync(join(this.place, 'lock.mdb'), { force: true })
       const old = this.lmdb
       this.lmdb = await openTables(this.place)
+      this.lmdb.entryBytes = copy.entryBytes
       closeSync(this.descriptor)
       this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
       this.#header = this.#readHeader()

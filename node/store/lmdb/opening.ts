@@ -28,18 +28,24 @@ export async function openLmdbTables(
   onConversion: OnConversion = () => undefined,
 ): Promise<LmdbTables> {
   const tables = await openTables(directory)
+  let copy: Copy | null
   try {
     const convert = conversionOf(tables, onConversion)
-    if (convert !== null) await convertTables(tables, convert)
-    else if (!(await compact(tables, onCompaction))) return tables
+    copy = await (convert === null ? compact(tables, onCompaction) : convertTables(tables, convert))
+    if (copy === null) return tables
   } catch (thrown) {
     await tables.close()
     throw thrown
   }
   await tables.close()
   installCopy(directory)
-  return openTables(directory)
+  const reopened = await openTables(directory)
+  reopened.entryBytes = copy.entryBytes
+  return reopened
 }
+
+/** What is known about a finished copy of the data file. */
+export type Copy = Pick<LmdbTables, 'entryBytes'>
 
 /** Recreates a data file that was deleted while open, by writing a snapshot of the tables to the original path. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
@@ -49,18 +55,17 @@ export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot):
   installCopy(place)
 }
 
-/** Writes a compacted copy of the data file if that would save enough space. Returns whether a copy was written. */
-async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<boolean> {
+/** Writes a compacted copy of the data file if that would save enough space. Returns null if no copy was written. */
+async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<Copy | null> {
   const bytes = tables.bytes()
-  if (!isCompactionDue(bytes, diskSpaceAt(tables.place).freeBytes)) return false
+  if (!isCompactionDue(bytes, diskSpaceAt(tables.place).freeBytes)) return null
   onCompaction(bytes.reusable, null)
   try {
-    await copyTables(tables, requireIntact)
-    return true
+    return await copyTables(tables, requireIntact)
   } catch (thrown) {
     removeCopy(tables.place)
     onCompaction(bytes.reusable, thrown)
-    return false
+    return null
   }
 }
 
@@ -73,10 +78,10 @@ const requireIntact: Convert = (table, rows) =>
   })
 
 /** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
-async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
+async function convertTables(tables: LmdbTables, convert: Convert): Promise<Copy> {
   checkSpaceForCopy(tables, 'converting the data from version 0.1.0')
   try {
-    await copyTables(tables, convert)
+    return await copyTables(tables, convert)
   } catch (thrown) {
     removeCopy(tables.place)
     const message = `the data in ${tables.place} cannot be converted from version 0.1.0: ${reasonOf(thrown)}.`
@@ -84,10 +89,10 @@ async function convertTables(tables: LmdbTables, convert: Convert): Promise<void
   }
 }
 
-async function copyTables(tables: LmdbTables, convert: Convert): Promise<void> {
+async function copyTables(tables: LmdbTables, convert: Convert): Promise<Copy> {
   const snapshot = tables.snapshot()
   try {
-    await copySnapshot(tables.place, snapshot, convert)
+    return await copySnapshot(tables.place, snapshot, convert)
   } finally {
     snapshot.release()
   }
@@ -97,12 +102,12 @@ async function copyTables(tables: LmdbTables, convert: Convert): Promise<void> {
  * Copies a snapshot into a new data file, row by row. lmdb's built-in compacting copy cannot be used, because the
  * process crashes if the first commit to such a copy frees many pages.
  */
-function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
+function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<Copy> {
   return writeCopy(directory, (copy) => copy.copy(snapshot, convert))
 }
 
 /** Creates a new data file, which `fill` populates. Call `installCopy` afterwards. */
-export async function writeCopy(directory: string, fill: (copy: LmdbTables) => Promise<void>): Promise<void> {
+export async function writeCopy(directory: string, fill: (copy: LmdbTables) => Promise<void>): Promise<Copy> {
   // Open the copy with syncing disabled. An unfinished copy is never used, so one sync at the end is enough.
   const copy = await openTables(beginCopy(directory), true)
   try {
@@ -111,6 +116,7 @@ export async function writeCopy(directory: string, fill: (copy: LmdbTables) => P
     await copy.close()
   }
   await finishCopy(directory)
+  return copy
 }
 
 /** Opens an lmdb environment whose structure is known to be intact. */

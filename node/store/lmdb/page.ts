@@ -8,6 +8,7 @@ export const OVERFLOW = 4
 /** Flags of a leaf node: the value is a reference to overflow pages, or describes a table. */
 export const BIG_VALUE = 1
 export const TABLE_VALUE = 2
+const OFFSET_BYTES = 2
 const NODE_BYTES = 8
 const REFERENCE_BYTES = 24
 
@@ -28,6 +29,21 @@ export const keyEnd = (bytes: Buffer, node: number): number => node + NODE_BYTES
 export const keyOf = (bytes: Buffer, node: number): Buffer => bytes.subarray(node + NODE_BYTES, keyEnd(bytes, node))
 export const flagsOf = (bytes: Buffer, node: number): number => shortAt(bytes, node + 4)
 export const childOf = (bytes: Buffer, node: number): number => bytes.readUIntLE(node, 6)
+
+/** The space that a row takes in its leaf, and in overflow pages if it is too large for half a leaf. */
+export function rowBytes(keyBytes: number, valueBytes: number, pageBytes: number): number {
+  const isLarge = NODE_BYTES + keyBytes + valueBytes > (pageBytes - HEADER_BYTES) / 2 - OFFSET_BYTES
+  const nodeBytes = NODE_BYTES + keyBytes + (isLarge ? REFERENCE_BYTES : valueBytes)
+  const overflowPages = isLarge ? Math.ceil((HEADER_BYTES + valueBytes) / pageBytes) : 0
+  return OFFSET_BYTES + nodeBytes + (nodeBytes & 1) + overflowPages * pageBytes
+}
+
+/** The sum of `rowBytes` for the rows of a leaf. */
+export function rowBytesIn({ bytes, nodes }: Page): number {
+  let sum = 0
+  for (const node of nodes) sum += rowBytes(shortAt(bytes, node + 6), bytes.readUInt32LE(node), bytes.length)
+  return sum
+}
 
 /** Compares a node's key with the bytes of `other` from `start` to `end`. */
 export function compareKey(bytes: Buffer, node: number, other: Uint8Array, start = 0, end = other.length): number {

@@ -5,7 +5,7 @@ import type { Manifest } from '../checked/manifest.ts'
 import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
 import { installCopy, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy } from './conversion.ts'
-import { writeCopy } from './opening.ts'
+import { type Copy, writeCopy } from './opening.ts'
 import type { PageFile } from './pages.ts'
 import { inSteps } from './steps.ts'
 
@@ -31,14 +31,14 @@ export async function rewrite(
   pages: PageFile,
   manifest: Manifest,
   unwritten: readonly FileChange[],
-): Promise<void> {
+): Promise<Copy> {
   checkSpaceForCopy(
     { place: directory, pageBytes: pages.pageBytes, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) },
     'rewriting the data',
   )
   const sources = await inSteps(findSources(pages, manifest, unwritten))
   try {
-    await writeCopy(directory, async (copy) => {
+    const written = await writeCopy(directory, async (copy) => {
       const rows: FileRow[] = []
       let bytes = 0
       for (const row of sortedRows(pages, manifest, unwritten, sources)) {
@@ -53,6 +53,7 @@ export async function rewrite(
     })
     if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
     installCopy(directory)
+    return written
   } finally {
     removeCopy(directory)
   }

@@ -15,6 +15,7 @@ import {
   OVERFLOW,
   type Page,
   parsePage,
+  rowBytesIn,
   TABLE_VALUE,
   type Tree,
   treeOf,
@@ -29,6 +30,8 @@ export interface Structure {
   readonly fault: string | null
   /** After a fault, the pages that are neither reachable nor free, such as the children of a damaged branch. */
   readonly orphans: readonly number[]
+  /** The space that the rows of the table `entries` take. Absent if the check has stopped at damage. */
+  readonly entryBytes?: number
 }
 
 /** By table, a function that receives its rows in any order, and must copy what it keeps. */
@@ -89,6 +92,7 @@ class Check {
   /** The leaves of the current chunk that have a visitor. Their large values can far exceed the chunk. */
   readonly #unvisited: (readonly [Page, (row: Row) => void])[] = []
   readonly #unreadable: number[] = []
+  #entryBytes = 0
 
   constructor(file: PageFile, meta: Meta, visitors: Visitors) {
     this.#file = file
@@ -115,7 +119,10 @@ class Check {
     const isListed =
       tables.length === this.#trees[0]?.rows && tables.every(([name]) => FILE_TABLES.some((table) => table === name))
     const isCatalogIntact = isListed && this.#trees.every(({ tree }) => tree.flags === 0)
-    if (walk.damaged === null) return { fault: isCatalogIntact ? null : 'has a damaged list of tables', orphans: [] }
+    if (walk.damaged === null) {
+      const fault = isCatalogIntact ? null : 'has a damaged list of tables'
+      return { fault, orphans: [], entryBytes: this.#entryBytes }
+    }
     const orphans: number[] = []
     // A hole in the file would add billions of orphans, but lies after the pages that the tables use.
     const orphansMax = (2 * file.usedBytes) / file.pageBytes
@@ -178,6 +185,7 @@ class Check {
     const { bytes, nodes } = page
     const leaves = this.#trees.find(({ end }) => leaf < end) as TreeLeaves
     leaves.rows += nodes.length
+    if (leaves.name === 'entries') this.#entryBytes += rowBytesIn(page)
     if (leaves !== this.#trees[0]) this.#claimValues(page)
     else if (nodes.some((node) => flagsOf(bytes, node) !== TABLE_VALUE)) return false
     const visit = this.#visitors.get(leaves.name)

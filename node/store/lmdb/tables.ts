@@ -8,6 +8,7 @@ import { STATE_KEY } from '../format/node-state.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
 import { readFresh } from './library.ts'
 import { FormatMark, paddedKey, unmarked } from './padding.ts'
+import { rowBytes } from './page.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
@@ -33,6 +34,11 @@ export class LmdbTables {
   readonly pageBytes: number
   /** Whether lmdb has reported damage, or has failed to split a page. */
   hasFailed = false
+  /**
+   * The space that the rows of the table `entries` take, or undefined if unknown. lmdb only counts pages, which
+   * deletions can leave three quarters empty. Whoever opens an existing file supplies the initial value.
+   */
+  entryBytes: number | undefined
   readonly #root: Root
   readonly #tables: Readonly<Record<FileTable, StoredRows>>
   /** The read transactions of the snapshots that are still valid. */
@@ -44,6 +50,7 @@ export class LmdbTables {
     this.#root = root
     this.#tables = tables
     this.pageBytes = this.#stats('state').pageSize
+    if (this.count('entries') === 0) this.entryBytes = 0
   }
 
   /** See `RowFile.get`. */
@@ -87,15 +94,23 @@ export class LmdbTables {
   }
 
   bytes(): TableBytes {
-    let [used, all] = [0, 0]
+    let used = 0
+    let all = 0
+    /** The leaves and overflow pages of each table. */
+    const tableBytes = new Map<FileTable, number>()
     for (const table of FILE_TABLES) {
       const stats = this.#attempt(() => this.#stats(table))
       if (stats === undefined) continue
       const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages, lastPageNumber } = stats
       used += (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize
       all = (lastPageNumber + 1) * pageSize
+      tableBytes.set(table, (treeLeafPageCount + overflowPages) * pageSize)
     }
-    return { used, reusable: all - used }
+    const entries = tableBytes.get('entries') ?? 0
+    const emptyShare = Math.max(0, entries - (this.entryBytes ?? entries)) / Math.max(1, entries)
+    // The manifest lists the same keys, so its pages are assumed to be as empty.
+    const slack = Math.round(emptyShare * (entries + (tableBytes.get('manifest') ?? 0)))
+    return { used, reusable: all - used, slack }
   }
 
   #stats(table: FileTable): TableStats {
@@ -109,6 +124,7 @@ export class LmdbTables {
   async commit(changes: readonly FileChange[]): Promise<void> {
     try {
       const marked = this.#marked(changes)
+      const growth = this.#entryGrowth(changes)
       await this.#root.batch(() => {
         for (const { table, key, value } of marked) {
           const padded = paddedKey(table, key)
@@ -117,6 +133,7 @@ export class LmdbTables {
           else this.#tables[table].put(padded, value)
         }
       })
+      if (this.entryBytes !== undefined) this.entryBytes += growth
     } catch (thrown) {
       const cause = await causeOf(thrown)
       if (isOutOfMemory(cause) || cause instanceof StoreError) throw cause
@@ -129,6 +146,20 @@ export class LmdbTables {
         )
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
+  }
+
+  /** How much the changes will add to `entryBytes`. */
+  #entryGrowth(changes: readonly FileChange[]): number {
+    let growth = 0
+    for (const { table, key, value, isNew } of changes) {
+      if (table !== 'entries') continue
+      growth += this.#sizeOfEntry(key, value) - (isNew ? 0 : this.#sizeOfEntry(key, this.get(table, key) ?? null))
+    }
+    return growth
+  }
+
+  #sizeOfEntry(key: Uint8Array, value: Uint8Array | null): number {
+    return value === null ? 0 : rowBytes(paddedKey('entries', key).length, value.length, this.pageBytes)
   }
 
   #marked(changes: readonly FileChange[]): readonly FileChange[] {
@@ -177,6 +208,7 @@ export class LmdbTables {
         const stored: { putSync(key: Uint8Array, value: unknown, options: object): unknown } = this.#tables[table]
         const padded = paddedKey(table, key)
         if (stored.putSync(padded, value, { append: true }) === false) stored.putSync(padded, value, {})
+        if (table === 'entries' && this.entryBytes !== undefined) this.entryBytes += this.#sizeOfEntry(key, value)
       }
     })
   }

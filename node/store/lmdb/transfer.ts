@@ -3,13 +3,12 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { loadManifest, RowVerifier } from '../checked/loading.ts'
-import type { Manifest } from '../checked/manifest.ts'
 import { diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 import { closedError, StoreError } from '../errors.ts'
 import type { Pausable, Tables } from '../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
 import { checkReserve, DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
-import { type DataFile, openDataFile, trustOnce } from './data-file.ts'
+import { type DataFile, openDataFile, trustOnce, type Verified } from './data-file.ts'
 import { META_PAGES, read } from './meta.ts'
 import { PageFile } from './pages.ts'
 import { inSteps } from './steps.ts'
@@ -70,7 +69,7 @@ export class ReceivedDataFile implements ReceivedFile {
   readonly #replacing: () => void
   #unsyncedBytes = 0
   #pages: PageFile | null = null
-  #opening: Promise<Awaited<ReturnType<typeof openDataFile>> & { readonly manifest: Manifest }> | undefined
+  #opening: Promise<Awaited<ReturnType<typeof openDataFile>> & { readonly verified: Verified }> | undefined
   #closing: Promise<void> | undefined
   #discarding: Promise<void> | undefined
 
@@ -105,26 +104,26 @@ export class ReceivedDataFile implements ReceivedFile {
 
   async open(): Promise<Tables> {
     const verifying = Promise.all([this.#verify(), this.#handle.sync()])
-    this.#opening = verifying.then(async ([manifest]) => ({
-      ...(await openDataFile(this.#directory, {}, () => undefined, manifest)),
-      manifest,
+    this.#opening = verifying.then(async ([verified]) => ({
+      ...(await openDataFile(this.#directory, {}, () => undefined, verified)),
+      verified,
     }))
     return (await this.#opening).tables
   }
 
   /** lmdb trusts its pages, so the file is read without lmdb first. */
-  async #verify(): Promise<Manifest> {
+  async #verify(): Promise<Verified> {
     const place = this.#directory
     const pages = new PageFile(this.#handle.fd)
     this.#pages = pages
     const run = <T>(work: Pausable<T>) =>
       inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
     const verifier = new RowVerifier()
-    const { fault, blocks } = await run(checkAndLoad(pages, (table, row) => verifier.add(table, row)))
+    const { fault, blocks, entryBytes } = await run(checkAndLoad(pages, (table, row) => verifier.add(table, row)))
     if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
     const loaded = await run(loadManifest(place, (table) => pages.rows(table), blocks))
     verifier.finish(place, loaded)
-    return loaded.manifest
+    return { manifest: loaded.manifest, entryBytes }
   }
 
   async install(): Promise<void> {
@@ -134,7 +133,7 @@ export class ReceivedDataFile implements ReceivedFile {
     this.#replacing()
     renameSync(join(this.#directory, DATA_FILE), join(this.#home, DATA_FILE))
     syncDirectory(this.#home)
-    trustOnce(this.#home, opened.manifest)
+    trustOnce(this.#home, { ...opened.verified, entryBytes: opened.file.lmdb.entryBytes })
   }
 
   discard(): Promise<void> {
