@@ -12,7 +12,7 @@ import { loadOpen } from './library.ts'
 import { PAGE_BYTES } from './meta.ts'
 import { unpaddedKey } from './padding.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
-import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
+import { type Convert, FREE_RUNS_MAX, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -154,6 +154,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
       noSync,
       // Otherwise a lookup reads hundreds of pages around each one that it needs. lmdb's types omit this option.
       ...{ noReadAhead: true },
+      ...{ maxFreeSpaceToLoad: FREE_RUNS_MAX },
       ...BINARY,
     })
   } catch (thrown) {

@@ -6,7 +6,7 @@ import { diskFullHint } from '../directory/directory.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../format/node-state.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
-import { readFresh } from './library.ts'
+import { ABORT, readFresh } from './library.ts'
 import { FormatMark, paddedKey, unmarked } from './padding.ts'
 import { rowBytes } from './page.ts'
 
@@ -26,6 +26,12 @@ interface TableStats {
   readonly lastPageNumber: number
 }
 
+/**
+ * lmdb loads no more of its free list once it holds this many runs of pages. Each commit verifies the loaded runs in
+ * quadratic time, which takes about 300 ms at lmdb's default of 50,000. See "Free list" in docs/internals/formats.md.
+ */
+export const FREE_RUNS_MAX = 5_000
+
 type Range = Parameters<StoredRows['getRange']>[0]
 
 /** The tables in an lmdb environment. Nothing is verified here; see `CheckedTables`. */
@@ -44,6 +50,8 @@ export class LmdbTables {
   /** The read transactions of the snapshots that are still valid. */
   readonly #readers = new Set<{ readonly transaction: Transaction }>()
   readonly #mark = new FormatMark()
+  /** The file's last page before the previous commit. */
+  #lastPage = Number.POSITIVE_INFINITY
 
   constructor(directory: string, root: Root, tables: Readonly<Record<FileTable, StoredRows>>) {
     this.place = directory
@@ -123,6 +131,7 @@ export class LmdbTables {
    */
   async commit(changes: readonly FileChange[]): Promise<void> {
     try {
+      this.#reloadFreeListIfStale()
       const marked = this.#marked(changes)
       const growth = this.#entryGrowth(changes)
       await this.#root.batch(() => {
@@ -146,6 +155,18 @@ export class LmdbTables {
         )
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
+  }
+
+  /**
+   * At `FREE_RUNS_MAX`, lmdb does not even load newly freed pages, so every large value would extend the file. An aborted
+   * transaction makes lmdb load the list again, beginning with those pages.
+   */
+  #reloadFreeListIfStale(): void {
+    const before = this.#lastPage
+    this.#lastPage = this.#attempt(() => this.#stats('state').lastPageNumber) ?? before
+    // While a snapshot is open, the file grows anyway.
+    if (this.#lastPage <= before || this.#readers.size > 0) return
+    if (this.bytes().reusable > (FREE_RUNS_MAX / 2) * this.pageBytes) this.#root.transactionSync(() => ABORT)
   }
 
   /** How much the changes will add to `entryBytes`. */
