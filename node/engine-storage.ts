@@ -43,6 +43,7 @@ export function storageOf(
   | 'write'
   | 'flush'
   | 'holdsStorage'
+  | 'isCompacting'
   | 'isBacklogged'
   | 'isStorageSlow'
   | 'serve'
@@ -73,6 +74,7 @@ export function storageOf(
     },
     flush: () => store.flush(),
     holdsStorage: () => store.isHeld,
+    isCompacting: () => store.isCompacting,
     isBacklogged: () => store.isBacklogged,
     isStorageSlow: () => store.isSlow,
     serve: ({ after: above, cursor }, isUrgent, done) => {

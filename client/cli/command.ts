@@ -13,6 +13,7 @@ import { isDirectory } from '../program/module-files.ts'
 import { encodeProgram, mayWrite } from '../program/program.ts'
 import { readCredentials } from './access.ts'
 import { addBackupCommands } from './admin/backup.ts'
+import { addCompactCommand } from './admin/compact.ts'
 import { addDoctorCommands } from './admin/doctor.ts'
 import { addMemberCommands } from './admin/members.ts'
 import { addMigrateCommand } from './admin/migrate.ts'
@@ -210,6 +211,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       JSON.stringify({ status: 'refused', from, leader, why: message }),
     )
   }).argument('[address]', 'ip or ip:port of the member')
+  addCompactCommand(define, streams)
   addMemberCommands(group('member', 'lists the members of the cluster, and adds, removes or replaces one'), streams)
   addTokenCommands(group('token', 'adds, lists, updates and revokes access tokens'), streams)
   addBackupCommands(define, streams)

@@ -35,6 +35,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   doctor: ['--server-ip 10.0.0.1'],
   'ready-to-stop': ['10.0.0.2'],
   handoff: ['10.0.0.2'],
+  compact: ['', '10.0.0.2'],
   'member list': [''],
   'member add': ['10.0.0.4'],
   'member remove': ['10.0.0.4'],

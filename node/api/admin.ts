@@ -7,6 +7,7 @@ import {
   AdminService,
   type ChangeMembersRequest,
   type ChangeMembersResponse,
+  type CompactResponse,
   type HandOffResponse,
   IndexReport,
   type ModulesResponse,
@@ -43,6 +44,8 @@ export interface AdminHandler extends BackupHandler {
   transfer(to: string): Promise<HandOffResponse>
   changeMembers(request: MemberRequest): ChangeMembersResponse
   restore(request: RestoreRequest): Promise<RestoreResponse>
+  /** Compacts this node's data file, unless `signal` is aborted first. */
+  compact(signal: AbortSignal): Promise<CompactResponse>
   /** Handles a token management request. Rejects with `NotAllowed` if the caller lacks permission. */
   changeTokens(request: TokenRequest, caller?: Caller): Promise<TokensResponse>
   /**
@@ -60,6 +63,11 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
       if (wanted !== null) send(null, handler.changeMembers(wanted))
     },
     restore: ({ request }, send) => reply(handler.restore(request), send),
+    compact: (call, send) => {
+      const cancelled = new AbortController()
+      call.on('cancelled', () => cancelled.abort(new Error('the client cancelled the request')))
+      reply(handler.compact(cancelled.signal), send)
+    },
     addToken: ({ request, metadata }, send) => {
       const wanted = decodeOrReject(() => decodeTokenRequest(request), send)
       if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)

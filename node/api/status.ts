@@ -16,10 +16,12 @@ export interface HeldStatus {
   /** Size of the data. This figure is at most one second old. */
   readonly usedBytes: number
   /**
-   * Size of the data files, including unused space inside them. The node reuses that space, but shrinks the files only
-   * at startup.
+   * Size of the data files, including unused space inside them. The node reuses that space, but only compaction
+   * shrinks the files.
    */
   readonly fileBytes: number
+  /** An estimate of the space that compaction would release. */
+  readonly reclaimableBytes: number
   /** The process's memory usage, excluding memory-mapped files. */
   readonly memoryBytes: number
   /** Number of watches that clients have open on this node. */

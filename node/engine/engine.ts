@@ -256,7 +256,10 @@ export class Engine {
   }
 
   /** The executor's status. */
-  get executor(): Pick<Executor, 'revision' | 'programs' | 'monitor' | 'unsentResponses' | 'warm'> {
+  get executor(): Pick<
+    Executor,
+    'revision' | 'programs' | 'monitor' | 'unsentResponses' | 'warm'
+  > {
     return this.#executor
   }
 
@@ -328,7 +331,7 @@ export class Engine {
       type: 'tick',
       collectMax: this.#watching.collectMax(core.state),
       isDamaged: this.isDamaged,
-      isPreparing: this.#executor.warm.isPreparing,
+      isPreparing: this.#executor.warm.isPreparing || this.#host.isCompacting?.() === true,
       busyMs: this.#executor.takeBusyMs(),
     })
     if (this.#replica !== null) this.#tickDistances(this.#replica)
@@ -347,7 +350,8 @@ export class Engine {
   #tickDistances({ core, config }: Replica): void {
     const to = this.#distances.tick(config, core.role === 'leader', this.#host.nowMs())
     if (to !== null) this.handOff(to)
-    if (this.#ticks % STORAGE_TICKS === 0 && core.role === 'leader' && !this.#host.holdsStorage()) this.handOff()
+    const checksStorage = this.#ticks % STORAGE_TICKS === 0 && core.role === 'leader'
+    if (checksStorage && (!this.#host.holdsStorage() || this.#host.isCompacting?.() === true)) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
     this.#log.onClockChecked(this.time.aheadMs)
     // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a

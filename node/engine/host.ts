@@ -41,6 +41,8 @@ export interface EngineHost {
   isBacklogged(): boolean
   /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
+  /** Whether the data file is being compacted. Another member should lead meanwhile, because checkpoints wait. */
+  isCompacting?(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
   /** Sends a message, which may be lost. */

@@ -133,6 +133,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     'Size of all data files, including the write-ahead log.',
     ({ status }) => status.held.fileBytes,
   ),
+  data_reclaimable_bytes: gauge(
+    'Estimated disk space that compaction would release.',
+    ({ status }) => status.held.reclaimableBytes,
+  ),
   journal_bytes: gauge('Size of the write-ahead log with its spare files.', ({ disk }) => disk?.journalBytes ?? null),
   disk_free_bytes: gauge('Free space on the file system that holds the data.', ({ disk }) => disk?.freeBytes ?? null),
   disk_size_bytes: gauge('Size of the file system that holds the data.', ({ disk }) => disk?.sizeBytes ?? null),

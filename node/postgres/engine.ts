@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { type ParseOutcome, ProgramCache } from '../../lang/index.ts'
 import type {
   ChangeMembersResponse,
+  CompactResponse,
   HandOffResponse,
   LoadStatus,
   ModulesResponse,
@@ -220,6 +221,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return { leader: '', why: NO_MEMBERS }
   }
 
+  async compact(): Promise<CompactResponse> {
+    return { bytesBefore: 0, bytesAfter: 0, why: 'the data is in PostgreSQL, which has its own command VACUUM' }
+  }
+
   changeMembers(): ChangeMembersResponse {
     return { leader: '', why: NO_MEMBERS, temporary: false }
   }
@@ -294,6 +299,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
         expiredSessions: 0,
         usedBytes: bytes,
         fileBytes: bytes,
+        reclaimableBytes: 0,
         memoryBytes: memoryOf(process.pid)?.ownBytes ?? 0,
         watches: this.watches.size,
         isFull: false,

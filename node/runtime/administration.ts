@@ -1,4 +1,5 @@
 import type { HandOffResponse } from '../../proto/gen/decree/v1/store.ts'
+import { reasonOf } from '../../proto/util/reason.ts'
 import { type AdminHandler, modulesResponse, restoreResponse, tokensResponse } from '../api/index.ts'
 import { readBackup } from '../backup.ts'
 import type { Engine } from '../engine/engine.ts'
@@ -6,12 +7,13 @@ import type { Log } from '../engine/event-log.ts'
 import { after } from '../shared/event-loop.ts'
 import { LIMITS } from '../shared/limits.ts'
 import type { Store } from '../store/index.ts'
+import { reclaimableBytesOf } from './status.ts'
 
 /** How long a leadership transfer waits for confirmation that the successor has taken over, in ms. */
 const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
-/** Handles administrative requests. Any node can serve a backup, but all other requests must go to the leader. */
+/** Handles administrative requests. Any node can serve a backup or compact its file, but all other requests must go to the leader. */
 export function createAdminHandler(engine: Engine, store: Store, log: Log): AdminHandler {
   const leader = (): string => engine.leader?.address ?? ''
   let backups = 0
@@ -50,6 +52,15 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
         yield* readBackup(store, engine.config?.cluster ?? '', { ...request, revision })
       } finally {
         backups -= 1
+      }
+    },
+    compact: async (signal) => {
+      log.info({ free: reclaimableBytesOf(engine.capacity.usage) }, 'compacting the data file')
+      try {
+        return { ...(await store.compact(signal)), why: '' }
+      } catch (error) {
+        log.warn({}, `the data file could not be compacted, and is used as it is: ${reasonOf(error)}`)
+        return { bytesBefore: 0, bytesAfter: 0, why: reasonOf(error) }
       }
     },
     restore: ({ undo, ...chunk }) =>

@@ -7,7 +7,7 @@ import type { Engine } from '../engine/engine.ts'
 import { FAULTS_MAX, recordAt } from '../engine/faults.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import { VERSION } from '../shared/version.ts'
-import { damageIn, hashState, type ReadView, type Store, unlessDamaged } from '../store/index.ts'
+import { damageIn, hashState, type ReadView, type Store, type Usage, unlessDamaged } from '../store/index.ts'
 import { ownMemoryBytes } from './process-memory.ts'
 
 /**
@@ -70,12 +70,18 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
     sessions: view.rowCounts.sessions - engine.lineage.epochs.length,
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
+    reclaimableBytes: reclaimableBytesOf(usage),
     memoryBytes: ownMemoryBytes(),
     watches: engine.watches.size,
     isFull: ownShortage !== null,
     warning,
     delay: collectionDelayOf(engine, nowMs),
   }
+}
+
+/** Estimates the space that compaction would release. A store without a data file has none. */
+export function reclaimableBytesOf({ fileBytes, reusableBytes, slackBytes = 0 }: Usage): number {
+  return Math.max(0, Math.min(fileBytes, reusableBytes + slackBytes))
 }
 
 /** Returns the status fields for the consistency check, in which members compare their data with each other. */

@@ -128,6 +128,8 @@ export class DurableStore {
   #closing: Promise<void> | null = null
   /** The file that `discardFile` would delete. */
   #received: Promise<ReceivedFile | null> = Promise.resolve(null)
+  /** Cancels the compaction in progress, if there is one. */
+  #compaction: AbortController | null = null
 
   constructor(
     storage: OpenStorage,
@@ -342,6 +344,36 @@ export class DurableStore {
     return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }
 
+  get isCompacting(): boolean {
+    return this.#compaction !== null
+  }
+
+  /**
+   * Rewrites the data file without its empty space, and without the values that were deleted before the call. Returns the
+   * file's size before and after. The store keeps working, even if the promise rejects because the copy has failed.
+   */
+  async compact(signal: AbortSignal): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> {
+    const { tables } = this.#storage
+    if (tables.compact === undefined) throw new Error('this node has no data file')
+    if (this.#terminalError !== null || this.#isDeleted) throw closedError(this.#place)
+    if (this.mayReceiveFile) throw new Error('this node has no data yet')
+    if (this.#compaction !== null) throw new Error('a compaction is already in progress')
+    const compaction = new AbortController()
+    this.#compaction = compaction
+    signal.addEventListener('abort', () => compaction.abort(signal.reason))
+    try {
+      signal.throwIfAborted()
+      this.checkpointer.overlay.forgetDecrees()
+      const before = await this.#checkpoint(() => tables.bytes())
+      compaction.signal.throwIfAborted()
+      await tables.compact(compaction.signal)
+      const after = tables.bytes()
+      return { bytesBefore: before.used + before.reusable, bytesAfter: after.used + after.reusable }
+    } finally {
+      this.#compaction = null
+    }
+  }
+
   /** Waits for the writes in progress, then releases the files and the lock. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -354,6 +386,7 @@ export class DurableStore {
     const error = writeError(this.#place, thrown)
     this.#hasFailed = true
     this.#terminalError ??= error
+    this.#compaction?.abort(error)
     this.checkpointer.end()
     for (const reject of this.#writing) reject(error)
     this.#writing.clear()
@@ -391,6 +424,7 @@ export class DurableStore {
     const { onDeleted } = this.#options
     if (this.#isDeleted || onDeleted === undefined || this.#storage.isDeleted?.() !== true) return false
     this.#isDeleted = true
+    this.#compaction?.abort(closedError(this.#place))
     this.checkpointer.loseLog()
     onDeleted(null)
     // The log was deleted, so the writes in progress will never finish. Wake `close` if it is waiting for them.
@@ -439,6 +473,7 @@ export class DurableStore {
 
   async #close(): Promise<void> {
     this.#terminalError ??= closedError(this.#place)
+    this.#compaction?.abort(this.#terminalError)
     for (const prevent of this.#retryTimers) prevent()
     const { lost } = this.#storage
     // If the received file cannot be deleted now, the next start deletes it.

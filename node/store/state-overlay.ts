@@ -304,6 +304,11 @@ export class StateOverlay {
     }
   }
 
+  /** Lets the next checkpoint delete the stored copies of chosen decrees, which may contain deleted values. */
+  forgetDecrees(): void {
+    this.#recentDecrees.forget(Number.POSITIVE_INFINITY)
+  }
+
   thaw(): void {
     this.#entries.thaw()
     this.#entries.expiries.thaw()

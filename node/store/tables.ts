@@ -125,6 +125,12 @@ export interface Tables {
   snapshot(): Snapshot
   /** The size of a large row that a commit would have to copy for open snapshots if it changed the row, and otherwise 0. */
   copiedBytes?(table: Table, key: Uint8Array): number
+  /**
+   * Rewrites the tables' file without its empty space and deleted rows. Reads continue, but commits wait. If the copy
+   * fails or `signal` is aborted, the promise rejects, and the old file stays in use. Calls must not overlap. Custom
+   * storage does not need to provide this method.
+   */
+  compact?(signal: AbortSignal): Promise<void>
   /** Present if the tables verify their rows. Custom storage does not need to provide it. */
   readonly integrity?: Integrity
 }

@@ -40,6 +40,7 @@ const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/decree.v1.Admin/HandOff': [new Uint8Array()],
   '/decree.v1.Admin/ListModules': [new Uint8Array()],
   '/decree.v1.Admin/ManageIndexes': [new Uint8Array()],
+  '/decree.v1.Admin/Compact': [new Uint8Array()],
   '/decree.v1.Admin/ListTokens': [new Uint8Array()],
   '/decree.v1.Admin/RemoveModule': [new Uint8Array()],
   '/decree.v1.Admin/Restore': [new Uint8Array()],

@@ -118,6 +118,7 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
         'getModule',
         'listModules',
         'manageIndexes',
+        'compact',
       ],
     ],
     ['client.KV', ['execute']],

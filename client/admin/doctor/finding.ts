@@ -48,6 +48,7 @@ export const FINDINGS = {
   'not-a-member': 'attention',
   'node-ips-outdated': 'attention',
   'tombstones-kept': 'attention',
+  'compaction-due': 'attention',
   'not-checked': 'attention',
 } as const
 

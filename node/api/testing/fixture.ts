@@ -32,6 +32,7 @@ export const STATUS: NodeStatus = {
     expiredSessions: 1,
     usedBytes: 5_000,
     fileBytes: 6_000,
+    reclaimableBytes: 500,
     memoryBytes: 7_000,
     watches: 6,
     isFull: true,

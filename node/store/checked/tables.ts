@@ -1,3 +1,4 @@
+import { assert } from '../../core/assert.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { prefixUpperBound } from '../../shared/sorted-keys.ts'
 import { DamagedRowError, StoreError } from '../errors.ts'
@@ -27,7 +28,7 @@ import type { LoadedManifest } from './loading.ts'
 import { type Manifest, rowOfBlock } from './manifest.ts'
 import { type Scratch, type SnapshotItem, UndoLog } from './undo-log.ts'
 
-/** A file of rows that may return wrong data. Only one call to `commit` or `mend` is in progress at a time. */
+/** A file of rows that may return wrong data. Only one call that writes is in progress at a time. */
 export interface RowFile {
   readonly place: string
   /**
@@ -46,6 +47,23 @@ export interface RowFile {
    * `manifest`, `unwritten` and the surviving rows. Calls `done` asynchronously, with null on success.
    */
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void
+  /**
+   * Like `mend`, but replaces even an intact file. If it cannot write the replacement, it rejects `compaction`, and still
+   * calls `done` with null, because the old file remains usable.
+   */
+  compact?(
+    manifest: Manifest,
+    unwritten: readonly FileChange[],
+    compaction: Compaction,
+    done: (failure: unknown) => void,
+  ): void
+}
+
+/** A pending call of `Tables.compact`. */
+export interface Compaction {
+  readonly signal: AbortSignal
+  readonly resolve: () => void
+  readonly reject: (reason: unknown) => undefined
 }
 
 /**
@@ -83,12 +101,15 @@ export class CheckedTables implements Tables, Integrity {
   readonly #rewrites: FileChange[] = []
   /** The callbacks of the commits that wait for the next write. */
   readonly #waiting: ((failure: unknown) => void)[] = []
-  /** Commits that arrived while the file was being mended, during which the manifest must not change. */
+  /** Commits that arrived while the file was being mended or compacted, during which the manifest must not change. */
   readonly #postponed: Parameters<Tables['commit']>[] = []
   /** Whether the file is being written or mended. */
   #isBusy = false
   /** Whether the file must be mended before the next write. */
   #mustMend = false
+  /** The compaction that waits for the current write to finish. */
+  #compaction: Compaction | null = null
+  #isCompacting = false
   #pass: ScrubPass
   /** The expected checksums of the rows that are known to be damaged. Each of them triggers only one `mend`. */
   readonly #damaged = new Set<number>()
@@ -116,7 +137,7 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   get isMending(): boolean {
-    return this.#mustMend || this.#pass === 'foundMore'
+    return this.#mustMend || this.#isCompacting || this.#pass === 'foundMore'
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
@@ -282,7 +303,7 @@ export class CheckedTables implements Tables, Integrity {
       const message = `a key of ${invalid.key.length} bytes for ${invalid.table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`
       return this.commit([], () => done(new Error(message)))
     }
-    if (this.#mustMend) this.#postponed.push([changes, done])
+    if (this.#mustMend || this.#isCompacting) this.#postponed.push([changes, done])
     else {
       this.#unwritten = this.#unwritten.concat(
         this.#rewrites.splice(0),
@@ -318,15 +339,13 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   #writeNext(isRetry = false): void {
-    if (
-      this.#isBusy ||
-      (!this.#mustMend && this.#waiting.length + this.#unwritten.length + this.#rewrites.length === 0)
-    )
-      return
+    const hasChanges = this.#waiting.length + this.#unwritten.length + this.#rewrites.length > 0
+    if (this.#isBusy || !(hasChanges || this.#mustMend || this.#compaction !== null)) return
     this.#isBusy = true
     const changes = this.#unwritten.concat(this.#rewrites.splice(0), this.#manifest.takeChanges())
     this.#unwritten = changes
     if (this.#mustMend) return this.#mend(false)
+    if (this.#compaction !== null) return this.#compact(this.#compaction)
     const count = this.#waiting.length
     this.#file.commit(changes, (failure) => {
       if (!isRetry && failure instanceof StoreError && failure.code === 'corrupt') {
@@ -350,6 +369,30 @@ export class CheckedTables implements Tables, Integrity {
       this.#isBusy = false
       // The retry excludes the postponed commits, because they may need the file to be mended again.
       this.#writeNext(hasCommitFailed)
+      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
+    })
+  }
+
+  compact(signal: AbortSignal): Promise<void> {
+    assert(this.#file.compact !== undefined, 'only a data file is compacted', { place: this.place })
+    return new Promise((resolve, reject) => {
+      this.#compaction = { signal, resolve, reject: (reason) => void reject(reason) }
+      this.#writeNext()
+    })
+  }
+
+  #compact(compaction: Compaction): void {
+    this.#compaction = null
+    this.#isCompacting = true
+    this.#file.compact?.(this.#manifest, this.#unwritten, compaction, (failure) => {
+      this.#isCompacting = false
+      if (failure !== null) {
+        compaction.reject(failure)
+        return this.#onMendFailed(failure)
+      }
+      compaction.resolve()
+      this.#isBusy = false
+      this.#writeNext()
       for (const commit of this.#postponed.splice(0)) this.commit(...commit)
     })
   }

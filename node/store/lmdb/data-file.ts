@@ -1,14 +1,16 @@
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
+import { nextTurn } from '../../../proto/util/timers.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
-import { CheckedTables, type RowFile } from '../checked/tables.ts'
+import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
-import { DATA_FILE } from './compaction.ts'
+import { checkReserve, DATA_FILE, installCopy } from './compaction.ts'
+import { checkSpaceForCopy } from './conversion.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
 import { LoadedTwiceError } from './library.ts'
 import { checkMetaPages, readHeader } from './meta.ts'
@@ -116,7 +118,9 @@ async function checkAtStartup(
       const { manifest, isNew } = await reading(`a record in ${directory}`, recoverManifest(directory, pages, checked))
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
+      checkSpaceForRewrite(directory, pages)
       const copy = await rewrite(directory, pages, manifest, [])
+      installCopy(directory)
       return { blocks: manifest, wasRewritten: true, entryBytes: copy.entryBytes }
     } catch (thrown) {
       if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
@@ -126,6 +130,10 @@ async function checkAtStartup(
   } finally {
     closeSync(descriptor)
   }
+}
+
+function checkSpaceForRewrite(place: string, { pageBytes, usedBytes }: PageFile): void {
+  checkSpaceForCopy({ place, pageBytes, bytes: () => ({ used: usedBytes, reusable: 0 }) }, 'rewriting the data')
 }
 
 /** Returns the error for a damaged file whose rewrite has failed with `thrown`. */
@@ -140,7 +148,7 @@ function unmendable(message: string, thrown: unknown): StoreError {
   )
 }
 
-/** The open data file. If its structure is damaged, it is replaced while reads continue. */
+/** The open data file. To repair or compact it, it is replaced while reads continue. */
 export class DataFile implements RowFile {
   readonly place: string
   lmdb: LmdbTables
@@ -227,19 +235,55 @@ export class DataFile implements RowFile {
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
-      const copy = await rewrite(this.place, pages, manifest, unwritten)
-      // lmdb identifies an open environment by its lock file, so the new file needs a new one.
-      rmSync(join(this.place, 'lock.mdb'), { force: true })
-      const old = this.lmdb
-      this.lmdb = await openTables(this.place)
-      this.lmdb.entryBytes = copy.entryBytes
-      closeSync(this.descriptor)
-      this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
-      this.#header = this.#readHeader()
-      this.isBeingReplaced = false
-      this.#rewritten = new WeakSet(unwritten)
-      await old.close()
+      checkSpaceForRewrite(this.place, pages)
+      await this.#install(await rewrite(this.place, pages, manifest, unwritten), unwritten)
     }, done)
+  }
+
+  compact(
+    manifest: Manifest,
+    unwritten: readonly FileChange[],
+    compaction: Compaction,
+    done: (failure: unknown) => void,
+  ): void {
+    const { place, lmdb } = this
+    const pause = async (): Promise<void> => {
+      await nextTurn()
+      compaction.signal.throwIfAborted()
+      checkReserve(place, 1 / 2)
+    }
+    const writeCopy = async (): Promise<Copy> => {
+      const { used, slack = 0 } = this.bytes()
+      checkSpaceForCopy(
+        { place, pageBytes: lmdb.pageBytes, bytes: () => ({ used: used - slack, reusable: 0 }) },
+        'compacting the data',
+      )
+      return rewrite(place, new PageFile(this.descriptor, lmdb.pageBytes), manifest, unwritten, {
+        pause,
+        needsAllRows: true,
+      })
+    }
+    this.#run(async () => {
+      const copy = await writeCopy().catch(compaction.reject)
+      if (copy !== undefined) await this.#install(copy, unwritten)
+    }, done)
+  }
+
+  /** Continues with a rewritten file, which includes the changes in `unwritten`. */
+  async #install({ entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
+    this.isBeingReplaced = true
+    installCopy(this.place)
+    // lmdb identifies an open environment by its lock file, so the new file needs a new one.
+    rmSync(join(this.place, 'lock.mdb'), { force: true })
+    const old = this.lmdb
+    this.lmdb = await openTables(this.place)
+    this.lmdb.entryBytes = entryBytes
+    closeSync(this.descriptor)
+    this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
+    this.#header = this.#readHeader()
+    this.isBeingReplaced = false
+    this.#rewritten = new WeakSet(unwritten)
+    await old.close()
   }
 
   #run(write: () => Promise<void>, done: (failure: unknown) => void): void {

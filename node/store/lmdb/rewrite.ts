@@ -1,10 +1,9 @@
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { NumberColumn } from '../../shared/number-column.ts'
-import { type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
+import { checksumOf, type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
-import { installCopy, removeCopy } from './compaction.ts'
-import { checkSpaceForCopy } from './conversion.ts'
+import { removeCopy } from './compaction.ts'
 import { type Copy, writeCopy } from './opening.ts'
 import type { PageFile } from './pages.ts'
 import { inSteps } from './steps.ts'
@@ -13,6 +12,13 @@ import { inSteps } from './steps.ts'
 const BYTES_PER_TURN = 128 * 1024
 
 const UNRELIABLE = 'The disk does not read the data file reliably, so a copy would lack good records.'
+
+interface RewriteOptions {
+  /** Awaited every few milliseconds. The rewrite stops if it rejects. */
+  readonly pause?: () => Promise<unknown>
+  /** Whether to fail instead of omitting a row that cannot be read. */
+  readonly needsAllRows?: boolean
+}
 
 /** Where the rows of one table can be found. */
 interface Sources {
@@ -23,39 +29,38 @@ interface Sources {
 }
 
 /**
- * Writes a new data file into `directory`, with every row in `pages` or `unwritten` that the manifest lists. The old
+ * Writes a copy of the data file in `directory`, with every row in `pages` or `unwritten` that the manifest lists. The old
  * trees are not needed, so a damaged branch page loses nothing, and even a copy in a free page can supply a row.
+ *
+ * Call `installCopy` afterwards.
  */
 export async function rewrite(
   directory: string,
   pages: PageFile,
   manifest: Manifest,
   unwritten: readonly FileChange[],
+  { pause = nextTurn, needsAllRows = false }: RewriteOptions = {},
 ): Promise<Copy> {
-  checkSpaceForCopy(
-    { place: directory, pageBytes: pages.pageBytes, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) },
-    'rewriting the data',
-  )
-  const sources = await inSteps(findSources(pages, manifest, unwritten))
+  const sources = await inSteps(findSources(pages, manifest, unwritten), pause)
   try {
     const written = await writeCopy(directory, async (copy) => {
       const rows: FileRow[] = []
       let bytes = 0
-      for (const row of sortedRows(pages, manifest, unwritten, sources)) {
+      for (const row of sortedRows(pages, manifest, unwritten, sources, needsAllRows)) {
         rows.push(row)
         bytes += row.key.length + row.value.length
         if (bytes < BYTES_PER_TURN) continue
         copy.append(rows.splice(0))
         bytes = 0
-        await nextTurn()
+        await pause()
       }
       copy.append(rows)
     })
     if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
-    installCopy(directory)
     return written
-  } finally {
+  } catch (thrown) {
     removeCopy(directory)
+    throw thrown
   }
 }
 
@@ -85,6 +90,7 @@ function* sortedRows(
   manifest: Manifest,
   unwritten: readonly FileChange[],
   sources: readonly Sources[],
+  needsAllRows: boolean,
 ): Generator<FileRow> {
   // The manifest's summary sorts before the other row of the table `state`.
   yield* manifest.rows()
@@ -92,6 +98,9 @@ function* sortedRows(
     let rank = 0
     for (const { key, checksum } of manifest.of(table).items()) {
       const place = places.get(rank++)
+      // An empty row is not lost, because its checksum reveals its value.
+      if (place === 0 && needsAllRows && checksum !== checksumOf(table, key, new Uint8Array()))
+        throw new Error(`a row in the table ${table} is damaged`)
       if (place === 0) continue
       const value = (place > 0 ? pages.rowAt(place) : unwritten[~place])?.value ?? null
       if (value === null || !hasChecksum(table, { key, value }, checksum)) throw new Error(UNRELIABLE)
