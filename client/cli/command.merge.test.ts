@@ -289,6 +289,7 @@ describe('client status', () => {
       usedBytes: 28 * 2 ** 20,
       fileBytes: 9.5 * 2 ** 30,
       reclaimableBytes: 0,
+      expiryLagMs: 0,
       memoryBytes: 95 * 2 ** 20,
       watches: 3,
       isFull: false,

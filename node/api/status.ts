@@ -22,6 +22,8 @@ export interface HeldStatus {
   readonly fileBytes: number
   /** An estimate of the space that compaction would release. */
   readonly reclaimableBytes: number
+  /** How long the oldest expired key has been waiting for its deletion, in ms. */
+  readonly expiryLagMs: number
   /** The process's memory usage, excluding memory-mapped files. */
   readonly memoryBytes: number
   /** Number of watches that clients have open on this node. */

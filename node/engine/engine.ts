@@ -258,7 +258,7 @@ export class Engine {
   /** The executor's status. */
   get executor(): Pick<
     Executor,
-    'revision' | 'programs' | 'monitor' | 'unsentResponses' | 'warm'
+    'revision' | 'programs' | 'monitor' | 'unsentResponses' | 'isAwaitingExpiry' | 'warm'
   > {
     return this.#executor
   }

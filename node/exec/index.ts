@@ -1,4 +1,5 @@
 export { decodeRestoreChunk } from './admin/restore.ts'
 export { Executor } from './cluster/executor.ts'
 export { ForwardedRequests } from './cluster/forwarded-requests.ts'
+export { expiryLagMs } from './expiry/key-expiry.ts'
 export * from './shared.ts'

@@ -104,6 +104,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   },
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
+  expiry_lag_seconds: gauge(
+    'How long the oldest expired key has been waiting for its deletion.',
+    ({ status }) => status.held.expiryLagMs / 1_000,
+  ),
   sessions: gauge('Client session records.', ({ status }) => status.held.sessions),
   streams: gauge('Open client session streams.', ({ streams }) => streams),
   watches: gauge('Open client watches.', ({ status }) => status.held.watches),

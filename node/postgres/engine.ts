@@ -300,6 +300,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
         usedBytes: bytes,
         fileBytes: bytes,
         reclaimableBytes: 0,
+        expiryLagMs: this.#sweeper.expiryLagMs(),
         memoryBytes: memoryOf(process.pid)?.ownBytes ?? 0,
         watches: this.watches.size,
         isFull: false,

@@ -65,6 +65,7 @@ export function sweeper(
   let [isBusy, isDeleting, isClosed] = [false, false, false]
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
   let usedMs = Number.NEGATIVE_INFINITY
+  let expiryLagMs = 0
 
   const sweep = async (): Promise<void> => {
     const connection = await lazy.get()
@@ -80,10 +81,12 @@ export function sweeper(
 
   const deleteDueRows = async (connection: Connection, timeMs: number): Promise<void> => {
     const { run, statements } = connection
+    const wasDeleting = isDeleting
     const [expired, tombstones] = await Promise.all([
-      isDeleting ? [] : findExpired(connection, statements.expired, timeMs),
+      wasDeleting ? [] : findExpired(connection, statements.expired, timeMs),
       findTombstones(connection, statements.oldTombstones, timeMs),
     ])
+    if (!wasDeleting) expiryLagMs = Math.round(timeMs - Number(expired[0]?.expires ?? timeMs))
     // An idle store is never written to.
     if (expired.length + tombstones.length === 0 && !isDeleting) return
     if ((await run(statements.claimSweep, [processId, timeMs, CLAIM_MS])).length === 0) {
@@ -149,6 +152,8 @@ export function sweeper(
       }
       return usage
     },
+    /** How long the oldest expired key had been waiting for its deletion at the latest search, in ms. */
+    expiryLagMs: (): number => expiryLagMs,
     tick: (): void => {
       if (isBusy || performance.now() < nextMs) return
       isBusy = true

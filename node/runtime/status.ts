@@ -5,6 +5,7 @@ import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Config } from '../core/index.ts'
 import type { Engine } from '../engine/engine.ts'
 import { FAULTS_MAX, recordAt } from '../engine/faults.ts'
+import { expiryLagMs } from '../exec/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import { VERSION } from '../shared/version.ts'
 import { damageIn, hashState, type ReadView, type Store, type Usage, unlessDamaged } from '../store/index.ts'
@@ -71,6 +72,10 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
     reclaimableBytes: reclaimableBytesOf(usage),
+    expiryLagMs: unlessDamaged(
+      () => expiryLagMs(view, Math.max(view.timeMs, Math.round(nowMs - engine.time.aheadMs))),
+      () => 0,
+    ),
     memoryBytes: ownMemoryBytes(),
     watches: engine.watches.size,
     isFull: ownShortage !== null,

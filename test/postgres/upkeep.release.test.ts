@@ -31,7 +31,7 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
 
   test('a process without the right to sweep leaves expired keys to the others', async () => {
     const options = optionsFor('denied')
-    const { db } = await openStore(options)
+    const { db, engine } = await openStore(options)
     server.query(`SET search_path = ${options.schema}; CREATE SEQUENCE claims;
       CREATE FUNCTION deny() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('${options.schema}.claims'); RETURN NULL; END$$;
       CREATE TRIGGER deny BEFORE INSERT ON sessions FOR EACH ROW WHEN (NEW.id = 'w') EXECUTE FUNCTION deny()`)
@@ -39,8 +39,10 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
     await waitFor('two claims', () => count(`${options.schema}.claims WHERE last_value > 1`) === 1)
     const live = `${options.schema}.entries WHERE value IS NOT NULL`
     expect(count(live)).toBe(1)
+    const lagMs = async () => (await engine.status()).held.expiryLagMs
+    expect(await lagMs()).toBeGreaterThan(0)
     server.query(`DROP TRIGGER deny ON ${options.schema}.sessions`)
-    await waitFor('the sweep', () => count(live) === 0)
+    await waitFor('the sweep', async () => count(live) === 0 && (await lagMs()) === 0)
   })
 
   test('a scan deletes a large backlog of expired keys in several transactions', async () => {

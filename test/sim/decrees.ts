@@ -24,6 +24,8 @@ export interface DecreeBounds {
   readonly sessionIdleMs: number
   readonly renewalMs: number
   readonly ownedMax?: number
+  /** By how many keys the lease keys may increase during an expiry backlog. Only runs with a stable leader set this. */
+  readonly backlogGrowthMax?: number
 }
 
 interface Written {
@@ -80,6 +82,8 @@ export class Decrees {
   readonly #indeterminate = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
   readonly #touched = new Map<string, number>()
+  /** The number of lease keys when the current expiry backlog began; null if there is no backlog. */
+  #keysAtBacklog: number | null = null
   #revision = 0
   #timeMs = 0
 
@@ -125,6 +129,7 @@ export class Decrees {
     this.modules.add(slot, patch)
     this.indexes.add(slot, patch, this.restore?.isInProgress === true)
     this.#checkExpired(slot, patch, previousMs)
+    this.#checkBacklogGrowth(slot)
     this.#checkOwned(slot, patch)
     this.#checkOwnerDeletion(slot, patch)
     this.#addSessions(slot, patch)
@@ -252,6 +257,16 @@ export class Decrees {
       this.#witness('overdue key deleted ahead of the backlog')
     if (!this.uptime.isInGracePeriod) return
     if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#witness('expired key kept after an outage')
+  }
+
+  /** Checks that the leader deletes keys as fast as it accepts new ones, once expiry has fallen behind. */
+  #checkBacklogGrowth(slot: number): void {
+    const { backlogGrowthMax } = this.#bounds
+    if (backlogGrowthMax === undefined) return
+    const { size } = this.#expiries
+    this.#keysAtBacklog = this.hasExpiryBacklog ? (this.#keysAtBacklog ?? size) : null
+    const growth = size - (this.#keysAtBacklog ?? size)
+    if (growth > backlogGrowthMax) fail(`by slot ${slot}, the expiry backlog has grown by ${growth} keys`)
   }
 
   /** Checks that no key outlives its owner. */

@@ -823,6 +823,8 @@ export class Machine {
         throw new Failure('liveness', `${this.name} is a follower but has not redirected ${this.#waiting} requests`)
       }
       busyLeader.check()
+      if (this.#waiting > 0 && this.#engine?.executor.isAwaitingExpiry === true)
+        this.#world.witness.record('requests waited for expiry to catch up')
       this.#checkComparison()
       this.damage.checkRepairs()
       schedule.after(TICK_MS / clockRate, tick)

@@ -781,6 +781,12 @@ export const MUTANTS: readonly Mutant[] = [
     'if (false && ',
   ),
   mutant(
+    'requests add expiring keys however far expiry is behind',
+    'node/exec/cluster/executor.ts',
+    'if (this.isAwaitingExpiry) return false',
+    '',
+  ),
+  mutant(
     'requests see keys that wait behind an expiry backlog',
     'node/exec/expiry/overdue-keys.ts',
     'this.#isOverdue(entry) : this.#isOwnerOverdue(owner)',

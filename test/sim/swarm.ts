@@ -2,7 +2,7 @@ import type { ExecutorOptions } from '../../node/exec/index.ts'
 import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
-import { expiryBacklogWorkload } from '../workload/expiry-backlog.ts'
+import { expiryBacklogWorkload, expiryFloodWorkload } from '../workload/expiry-backlog.ts'
 import type { Workload } from '../workload/index.ts'
 import { membersWorkload } from '../workload/members.ts'
 import { CHUNKS_LOST } from './catching-up.ts'
@@ -77,7 +77,8 @@ export function drawSwarm(random: Random, tinyBatchBytes: number): Swarm {
   if (drawn < 0.21) return withStagedFault(swarm, ELECTED_BELOW_FLOOR, { absentTicks: 5 })
   if (drawn < 0.24) return withStagedFault(swarm, WATCH_AT_FLOOR)
   if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
-  if (drawn >= 0.53 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
+  if (drawn >= 0.53 && drawn < 0.54) return withExpiryFlood(swarm, random.stream('expiry backlog'))
+  if (drawn >= 0.54 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
   if (drawn >= 0.49 && drawn < 0.52) return withDisturbedCopies(swarm, damage)
   if (drawn >= 0.85 && drawn < 0.88) return withSlowCopies(swarm)
@@ -106,6 +107,21 @@ function withExpiryBacklog(swarm: Swarm, random: Random): Swarm {
     machine: (drawn) => {
       const { executor, ...options } = swarm.machine(drawn)
       return { ...options, executor: { ...executor, ...limits } }
+    },
+  }
+}
+
+/** A scenario in which clients keep writing more expiring keys than the leader can delete, so it must slow them down. */
+function withExpiryFlood(swarm: Swarm, random: Random): Swarm {
+  const slow = withExpiryBacklog(withoutFaults(swarm), random)
+  return {
+    ...slow,
+    workload: expiryFloodWorkload,
+    bounds: { ...slow.bounds, backlogGrowthMax: 100 },
+    // A new leader knows of no debt, so frequent handoffs would let the backlog grow.
+    machine: (drawn) => {
+      const { core, ...options } = slow.machine(drawn)
+      return { ...options, core: { ...core, rotateTicks: 0 } }
     },
   }
 }

@@ -128,6 +128,7 @@ export const WITNESSES = [
   'delete of an owner finished by later decrees',
   'expired key kept after an outage',
   'overdue key deleted ahead of the backlog',
+  'requests waited for expiry to catch up',
   'history read prepared during an expiry backlog',
   'program rejected for lack of permission',
   'dry run listed a write',

@@ -47,6 +47,19 @@ export function expiryBacklogWorkload(): Workload {
   }
 }
 
+/** Writes expiring keys faster than a slow leader deletes them, for as long as the run lasts. */
+export function expiryFloodWorkload(): Workload {
+  const calls = new CallSequencer('expiry flood')
+  let count = 0
+  return {
+    name: 'expiry flood',
+    setup: [],
+    next: () => calls.call(FLOOD, { prefix: `lease flood ${++count}.` }),
+    final: [calls.call('return len(scan "lease ");', {})],
+  }
+}
+
+const FLOOD = 'for n in range(10) { put ($prefix + str(n)) 1 ttl 100; }'
 const FILL = `for n in range(${KEYS_PER_FILL}) { put ($prefix + str(n)) 1 ttl 100; }`
 const ISSUE = 'put $key 1 ttl $ms; put ("of " + $key) 1 ttl $key; return expires $key;'
 const INSPECTIONS = [

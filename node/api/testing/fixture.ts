@@ -33,6 +33,7 @@ export const STATUS: NodeStatus = {
     usedBytes: 5_000,
     fileBytes: 6_000,
     reclaimableBytes: 500,
+    expiryLagMs: 40,
     memoryBytes: 7_000,
     watches: 6,
     isFull: true,

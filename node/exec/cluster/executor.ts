@@ -252,6 +252,12 @@ export class Executor {
     )
   }
 
+  /** Whether requests must wait until more expired keys have been deleted. See `KeyExpiry`. */
+  get isAwaitingExpiry(): boolean {
+    const leaderState = this.#leaderState
+    return leaderState?.keyExpiry.isOwedTooMuch(leaderState.layers, this.#options) === true
+  }
+
   /** The number of responses that are safe to send, but did not fit into this turn's time budget. */
   get unsentResponses(): number {
     return this.#leaderState?.certain.length ?? 0
@@ -565,6 +571,7 @@ export class Executor {
   #hasCapacity({ reads, full, layers: { building } }: LeaderState): boolean {
     const { readsMax, readsBytesMax, batchRowsMax, nearBatchBytes } = this.#options
     if (building.bytes >= nearBatchBytes && this.#host.areMembersFar?.() !== true) return false
+    if (this.isAwaitingExpiry) return false
     if (full || building.count + building.entries.size >= batchRowsMax) return false
     return reads.size < readsMax && reads.bytes < readsBytesMax
   }

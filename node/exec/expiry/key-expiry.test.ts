@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { LoneCluster } from '../testing/lone-cluster.ts'
+import { expiryLagMs } from './key-expiry.ts'
 
 /** Advances the clocks by `ms` and runs the leader's check for expired keys. */
 function advance(cluster: LoneCluster, ms: number): void {
@@ -65,6 +66,63 @@ test('many keys that expire together are deleted in several decrees', () => {
   for (let isFirst = true; advanceAndCommit(cluster, isFirst ? 1_000 : 0); isFirst = false) decrees += 1
   expect(decrees).toBe(3)
   expect(cluster.view.rowCounts.entries).toBe(0)
+})
+
+const leases = (prefix: string, count: number): string =>
+  Array.from({ length: count }, (_, n) => `put ${prefix}${n} A 1000`).join('; ')
+
+/** Returns a leader that deletes three keys per decree, and has `count` keys that expired `lateMs` ago. */
+function withBacklog(count: number, lateMs: number): LoneCluster {
+  const cluster = new LoneCluster({ expiredMax: 3 }).lead()
+  cluster.run('l1', 1, leases('old', count))
+  cluster.decree()
+  advance(cluster, 1_000 + lateMs)
+  return cluster
+}
+
+/** Writes ten expiring keys, and counts the decrees until the next request has its response. */
+function decreesUntilNextResponse(cluster: LoneCluster): number {
+  cluster.run('l2', 1, leases('new', 10))
+  const next = cluster.run('l3', 1, 'put other A')
+  let decrees = 0
+  for (; next.responses.length === 0 && decrees < 100; decrees += 1) {
+    advance(cluster, 0)
+    cluster.turn()
+    cluster.decree()
+  }
+  expect(next.responses).toMatchObject([{ type: 'committed' }])
+  return decrees
+}
+
+test('while expiry is behind, a write of expiring keys delays later requests until more keys were deleted', () => {
+  const cluster = withBacklog(30, 500)
+  expect(decreesUntilNextResponse(cluster)).toBe(5)
+  expect([...cluster.view.scan('old', '')].length).toBeLessThanOrEqual(15)
+})
+
+test('requests do not wait for a recent backlog', () => {
+  expect(decreesUntilNextResponse(withBacklog(30, 499))).toBe(1)
+})
+
+test('requests stop waiting when the backlog is gone', () => {
+  expect(decreesUntilNextResponse(withBacklog(2, 500))).toBe(2)
+})
+
+test('requests stop waiting when expiry is suspended', () => {
+  const cluster = withBacklog(30, 500)
+  cluster.run('l2', 1, leases('new', 10))
+  cluster.decree()
+  expect(cluster.executor.isAwaitingExpiry).toBe(true)
+  cluster.servedMs = 0
+  advance(cluster, 10)
+  expect(cluster.executor.isAwaitingExpiry).toBe(false)
+})
+
+test('the lag of expiry is the age of the oldest expired key', () => {
+  const cluster = withBacklog(2, 700)
+  expect(expiryLagMs(cluster.view, cluster.wallClockMs)).toBe(700)
+  cluster.decree()
+  expect(expiryLagMs(cluster.view, cluster.wallClockMs)).toBe(0)
 })
 
 test('after an outage, nothing expires until clients have had time to renew, even across terms', () => {

@@ -1,4 +1,5 @@
 import { orLost, type Value, valueBytes } from '../../../lang/index.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import type { TimeBudget } from '../../../proto/util/time-budget.ts'
 import { assert } from '../../core/assert.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
@@ -15,9 +16,17 @@ import { markedForDeletion } from './owner-deletion.ts'
  */
 const SOON_MS = 200
 
+/** Expiry is behind if a key is still stored this many ms after its expiry time. */
+const BEHIND_MS = 500
+/** While expiry is behind, it must delete this many keys for each expiring key that is written, so that it catches up. */
+const DELETIONS_PER_WRITE = 1.5
+
 /**
  * Deletes expired keys. Every deletion goes through a decree, so all nodes and readers agree on whether a key exists,
  * and watchers see the deletion.
+ *
+ * A batch can write more expiring keys than it has the time or the space to delete. While expiry is behind, such writes
+ * therefore incur a debt of deletions, and further requests wait until most of the debt is paid.
  */
 export class KeyExpiry {
   /**
@@ -28,10 +37,17 @@ export class KeyExpiry {
   #quietRevision: number | null = null
   /** The keys that wait for a repair. Until a pass has reached the last due key, later turns skip them. */
   readonly #skipped = new Set<string>()
+  /** The number of deletions that are owed for the writes of earlier batches. Null unless expiry is behind. */
+  #debt: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
   get isDue(): boolean {
     return this.#dueMs !== null
+  }
+
+  /** Whether requests must wait for a later batch, because more deletions are owed than one batch performs. */
+  isOwedTooMuch(layers: Layers, { expiredMax }: ExecutorOptions): boolean {
+    return this.#debt !== null && this.#debt + DELETIONS_PER_WRITE * layers.building.expiring > expiredMax
   }
 
   /**
@@ -39,11 +55,14 @@ export class KeyExpiry {
    * that timestamps decrees. Pass null to suspend expiry, e.g. during a restore.
    */
   findExpired(view: ReadView, timeMs: number | null): void {
+    const debt = this.#debt
+    this.#debt = null
     this.#dueMs = null
     this.#quietRevision = null
     if (timeMs === null || !view.features.has('expiry')) return
     if (!hasExpiring(view, timeMs + SOON_MS)) this.#quietRevision = view.revision
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
+    if (this.isDue && hasExpiring(view, timeMs - BEHIND_MS)) this.#debt = debt ?? 0
   }
 
   /**
@@ -64,6 +83,7 @@ export class KeyExpiry {
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
+    if (this.#debt !== null) this.#debt += DELETIONS_PER_WRITE * layers.building.expiring
     // The store merges chosen decrees in the background. Listing the expired keys would force all pending merges to run
     // now, which could block the event loop. To avoid that, we first clear the backlog in small steps.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
@@ -73,15 +93,30 @@ export class KeyExpiry {
     const markedBefore = [...markedOwners]
     layers.metadata.resetBudget(options.metadataBytesMax)
     try {
-      deleteExpired(layers, dueMs, revision, options, budget.renew(), this.#skipped)
+      const isComplete = deleteExpired(layers, dueMs, revision, options, budget.renew(), this.#skipped, (count) => {
+        if (this.#debt !== null) this.#debt = Math.max(0, this.#debt - count)
+      })
+      if (isComplete) this.#debt = null
     } catch (error) {
       if (!(error instanceof Interrupted || error instanceof DamagedRowError)) throw error
     }
     if (building.revision === revision) building.count += 1
+    // Requests must not wait for deletions that fail even in an empty batch.
+    if (building.count === 0) this.#debt = null
     return markedBefore.some((owner) => !markedOwners.has(owner))
   }
 }
 
+/** How long the oldest expired key has been waiting for its deletion at `timeMs`, in ms. 0 if there is none. */
+export function expiryLagMs(view: ReadView, timeMs: number): number {
+  for (const key of view.expiring(timeMs)) {
+    const entry = view.get(key)
+    if (entry?.expiresMs !== undefined && lifecycleOf(entry) === 'expiring') return timeMs - entry.expiresMs
+  }
+  return 0
+}
+
+/** Returns whether it has reached the last due key. */
 function deleteExpired(
   layers: Layers,
   dueMs: number,
@@ -89,7 +124,8 @@ function deleteExpired(
   options: ExecutorOptions,
   budget: TimeBudget,
   skipped: Set<string>,
-): void {
+  onDeleted: (count: number) => void,
+): boolean {
   const { expiredMax } = options
   const { building, view } = layers
   // Scale the deletion limit with the size of the batch, so that expiry keeps up with writes.
@@ -112,11 +148,13 @@ function deleteExpired(
     }
     if (toDelete === null) skipped.add(key)
     const count = toDelete === null ? 0 : deleteWithOwned(key, toDelete, layers, revision, options)
-    if (count === null) return
+    if (count === null) return false
+    onDeleted(count)
     left -= count
-    if (left <= 0 || budget.charge()) return
+    if (left <= 0 || budget.charge()) return false
   }
   skipped.clear()
+  return true
 }
 
 /**

@@ -75,6 +75,8 @@ export class Layer implements Patch {
   isWhole = true
   /** A lower bound on the expiry times of the entries. */
   earliestExpiryMs = Number.POSITIVE_INFINITY
+  /** The number of writes with an expiry time or an owner, each of which expiry may have to delete later. */
+  expiring = 0
   /** The responses to send to clients once the batch is chosen. */
   responses: HeldResponse[] = []
   /** Approximate memory used by `responses`. */
@@ -110,6 +112,7 @@ export class Layer implements Patch {
     this.#entries.set(key, entry)
     if (isInternalKey(key) && !isIndexEntry(key)) this.changesRules = true
     if (entry.expiresMs !== undefined) this.earliestExpiryMs = Math.min(this.earliestExpiryMs, entry.expiresMs)
+    if (entry.expiresMs !== undefined || entry.owner !== undefined) this.expiring += 1
     if (entry.owner === undefined) return
     const owned = this.#owned.get(entry.owner)
     if (owned === undefined) this.#owned.set(entry.owner, new Set([key]))

@@ -78,6 +78,7 @@ export const DEFAULT_STORAGE_STATUS: HeldStatus = {
   usedBytes: 1e6,
   fileBytes: 2e6,
   reclaimableBytes: 0,
+  expiryLagMs: 0,
   memoryBytes: 1e8,
   watches: 0,
   isFull: false,
