@@ -12,6 +12,7 @@ import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 const REJECTIONS = /^(22|23|54|P0)/
 /** The rejected rows that can wait for a correction. */
 const REJECTED_MAX = 1_000
+const STATEMENT_ROWS_MAX = 5_000
 
 /** A key, with the JSON text of its row, or null for a deletion. */
 type Change = readonly [key: string, row: string | null]
@@ -63,7 +64,9 @@ export class Copy {
   async write({ byRelation, unstorable }: PendingRows): Promise<void> {
     for (const [name, rows] of byRelation) {
       if (this.#rejected.size > 0) for (const key of rows.keys()) this.#rejected.delete(`${name}\0${key}`)
-      await this.#writeOrHold(name, [...rows])
+      const changes = [...rows]
+      for (let at = 0; at < changes.length; at += STATEMENT_ROWS_MAX)
+        await this.#writeOrHold(name, changes.slice(at, at + STATEMENT_ROWS_MAX))
     }
     if (unstorable.size > 0)
       await this.#target.query('DELETE FROM _unstorable WHERE key = ANY($1)', [[...unstorable.keys()]])

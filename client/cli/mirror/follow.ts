@@ -1,24 +1,13 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { Rate } from '../../admin/rate.ts'
-import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
-import type { WatchBatch } from '../../watch/options.ts'
 import { isSameCluster, parsePosition } from '../../watch/position.ts'
-import type { Progress } from '../command-result.ts'
 import type { Archives } from './archives.ts'
 import type { Copy } from './copy.ts'
-import { ListingPace } from './listing-pace.ts'
-import { PendingRows } from './rows.ts'
+import { PartWriter, type Reporter } from './part-writer.ts'
 import type { Source } from './source.ts'
 
 /** Transactions that arrive within this time share a commit. */
 const COMMIT_INTERVAL_MS = 100
-
-export interface Reporter {
-  readonly progress: Progress
-  log(line: string): void
-  problem(key: string, problem: string): void
-}
 
 /**
  * Applies the source's changes to the copy, and yields the revision after each commit. Every commit is a state that the
@@ -119,66 +108,4 @@ function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<bool
     }
     promise.then(settled, settled)
   })
-}
-
-/** Writes the parts of one watch, and shows the progress of large batches. */
-class PartWriter {
-  readonly #source: Source
-  readonly #copy: Copy
-  readonly #keys: readonly DeclaredKey[]
-  readonly #reporter: Reporter
-  readonly #rate = new Rate()
-  #rows: PendingRows
-  #pace: ListingPace | undefined
-  #isMidBatch = false
-  /** Clearing a large table is slow, so it waits until there is something to write. */
-  #isClearDue = false
-  /** The number of records in the latest batch. */
-  records = 0
-  /** Set when a record that does not fit has been written. */
-  hasProblems = false
-
-  constructor(source: Source, copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
-    this.#source = source
-    this.#copy = copy
-    this.#keys = keys
-    this.#reporter = reporter
-    this.#rows = new PendingRows(copy.layout.keys, reporter.problem)
-  }
-
-  async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
-    const { progress } = this.#reporter
-    if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
-    if (first) {
-      this.records = 0
-      this.#pace = last ? undefined : new ListingPace(() => this.#source.sampleRevision())
-    }
-    if (reset) {
-      // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
-      this.#rows = new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
-      this.#isClearDue = true
-    }
-    this.#isMidBatch = !last
-    for (const change of changes) {
-      if (this.#rows.add(change)) this.records += 1
-      this.#pace?.count(change.revision)
-      if (!this.#rows.isFull) continue
-      await this.flush()
-      await this.#pace?.rest()
-    }
-    if (last && !first) progress.clear()
-    if (!last && this.#rate.sample(this.records))
-      progress.show(`${countText(this.records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
-  }
-
-  async flush(): Promise<void> {
-    if (this.#isClearDue) {
-      this.#reporter.log(`copying all records of ${this.#keys.map(({ name }) => name).join(', ')}`)
-      await this.#copy.clear(this.#keys)
-      this.#isClearDue = false
-    }
-    await this.#copy.write(this.#rows)
-    this.hasProblems ||= this.#rows.hasProblems
-    this.#rows = new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
-  }
 }

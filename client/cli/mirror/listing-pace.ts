@@ -21,9 +21,12 @@ export class ListingPace {
     this.#sampleRevision = sampleRevision
   }
 
-  count(revision: bigint): void {
+  /** Counts a change, and returns whether it was made after the batch began. */
+  count(revision: bigint): boolean {
+    const isNew = revision > (this.#firstRevision ?? revision)
     this.#changes += 1
-    if (revision > (this.#firstRevision ?? revision)) this.#newChanges += 1
+    if (isNew) this.#newChanges += 1
+    return isNew
   }
 
   async rest(): Promise<void> {

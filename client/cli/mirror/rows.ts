@@ -10,6 +10,8 @@ import { storable } from './relations.ts'
 const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
 /** Rows are written once their text has this length. */
 const LENGTH_MAX = 512 * 1024
+/** The same for rows that are held back, because their keys may change again. It covers about 200,000 small records. */
+const HELD_LENGTH_MAX = 32 * 1024 * 1024
 
 /** Collects changes as the rows to write. Only the last change of each key is kept. */
 export class PendingRows {
@@ -36,6 +38,14 @@ export class PendingRows {
     return this.#length >= LENGTH_MAX
   }
 
+  get isTooLargeToHold(): boolean {
+    return this.#length >= HELD_LENGTH_MAX
+  }
+
+  has(key: string): boolean {
+    return this.unstorable.has(key)
+  }
+
   /** Returns false if no declaration has the key. */
   add({ key, value }: Pick<WatchChange, 'key' | 'value'>): boolean {
     const parts = parseExactKey(key) ?? []
@@ -44,6 +54,7 @@ export class PendingRows {
       const rows = this.byRelation.get(declared.name) ?? new Map<string, string | null>()
       this.byRelation.set(declared.name, rows)
       this.#note(key, declared, undefined)
+      this.#length -= rows.get(key)?.length ?? 0
       rows.set(key, value === null ? null : this.#rowOf(declared, key, parts, value))
     }
     const stray = matching.length === 0 ? matchRecord(this.#keys, key, () => null) : undefined
@@ -71,7 +82,7 @@ export class PendingRows {
   }
 
   #note(key: string, { name }: DeclaredKey, problem: string | undefined): void {
-    this.#length += key.length
+    if (!this.has(key)) this.#length += key.length
     this.unstorable.set(key, problem === undefined ? null : [name, storable(problem)])
     if (problem !== undefined) this.#report(key, problem)
   }

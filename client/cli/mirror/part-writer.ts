@@ -1,0 +1,98 @@
+import type { DeclaredKey } from '../../../lang/ast.ts'
+import { Rate } from '../../admin/rate.ts'
+import { countText } from '../../admin/words.ts'
+import { DecreeError } from '../../errors.ts'
+import type { WatchBatch } from '../../watch/options.ts'
+import type { Progress } from '../command-result.ts'
+import type { Copy } from './copy.ts'
+import { ListingPace } from './listing-pace.ts'
+import { PendingRows } from './rows.ts'
+import type { Source } from './source.ts'
+
+export interface Reporter {
+  readonly progress: Progress
+  log(line: string): void
+  problem(key: string, problem: string): void
+}
+
+/** Writes the parts of one watch, and shows the progress of large batches. */
+export class PartWriter {
+  /** The number of records in the latest batch. */
+  records = 0
+  /** Set when a record that does not fit has been written. */
+  hasProblems = false
+  readonly #source: Source
+  readonly #copy: Copy
+  readonly #keys: readonly DeclaredKey[]
+  readonly #reporter: Reporter
+  readonly #rate = new Rate()
+  #rows: PendingRows
+  /**
+   * The changes made during a large batch, which are newer than `#rows`. PostgreSQL keeps every version of a row until
+   * the commit, so writing a busy key again and again would take ever longer.
+   */
+  #held: PendingRows
+  #pace: ListingPace | undefined
+  #isMidBatch = false
+  /** Clearing a large table is slow, so it waits until there is something to write. */
+  #isClearDue = false
+
+  constructor(source: Source, copy: Copy, keys: readonly DeclaredKey[], reporter: Reporter) {
+    this.#source = source
+    this.#copy = copy
+    this.#keys = keys
+    this.#reporter = reporter
+    this.#rows = this.#noRows()
+    this.#held = this.#noRows()
+  }
+
+  #noRows(): PendingRows {
+    return new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
+  }
+
+  async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
+    const { progress } = this.#reporter
+    if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
+    if (first) {
+      this.records = 0
+      this.#pace = last ? undefined : new ListingPace(() => this.#source.sampleRevision())
+    }
+    if (reset) {
+      // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
+      this.#rows = this.#noRows()
+      this.#held = this.#noRows()
+      this.#isClearDue = true
+    }
+    this.#isMidBatch = !last
+    for (const change of changes) {
+      const isHeld = this.#pace?.count(change.revision) || this.#held.has(change.key)
+      if ((isHeld ? this.#held : this.#rows).add(change)) this.records += 1
+      if (this.#held.isTooLargeToHold) await this.flush()
+      if (!this.#rows.isFull) continue
+      await this.#writeRows()
+      await this.#pace?.rest()
+    }
+    if (last && !first) progress.clear()
+    if (!last && this.#rate.sample(this.records))
+      progress.show(`${countText(this.records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
+  }
+
+  /** Writes all changes that have been added. */
+  async flush(): Promise<void> {
+    await this.#writeRows()
+    this.#rows = this.#held
+    this.#held = this.#noRows()
+    await this.#writeRows()
+  }
+
+  async #writeRows(): Promise<void> {
+    if (this.#isClearDue) {
+      this.#reporter.log(`copying all records of ${this.#keys.map(({ name }) => name).join(', ')}`)
+      await this.#copy.clear(this.#keys)
+      this.#isClearDue = false
+    }
+    await this.#copy.write(this.#rows)
+    this.hasProblems ||= this.#rows.hasProblems
+    this.#rows = this.#noRows()
+  }
+}
