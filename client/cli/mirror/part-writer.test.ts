@@ -31,7 +31,7 @@ test('a long listing ends with the latest state of each key, and does not write 
     const changes = Array.from({ length: 60 }, (_, at) => ({
       key: at === 0 ? 'k/busy' : `k/${random.below(5_000)}`,
       value: random.chance(0.1) ? null : `${part} ${at} ${PADDING}`,
-      version: 0n,
+      version: at === 0 ? 1n : BigInt(random.below(2)),
       revision: at === 0 || random.chance(0.2) ? LISTED_AT + 1n : 1n,
     }))
     for (const { key, value } of changes) value === null ? model.delete(key) : model.set(key, value)

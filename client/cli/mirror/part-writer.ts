@@ -28,7 +28,7 @@ export class PartWriter {
   readonly #rate = new Rate()
   #rows: PendingRows
   /**
-   * The changes made during a large batch, which are newer than `#rows`. PostgreSQL keeps every version of a row until
+   * The updates made during a large batch, which are newer than `#rows`. PostgreSQL keeps every version of a row until
    * the commit, so writing a busy key again and again would take ever longer.
    */
   #held: PendingRows
@@ -65,7 +65,8 @@ export class PartWriter {
     }
     this.#isMidBatch = !last
     for (const change of changes) {
-      const isHeld = this.#pace?.count(change.revision) || this.#held.has(change.key)
+      const isBusy = this.#pace?.count(change.revision) && (change.version > 0n || change.value === null)
+      const isHeld = isBusy || this.#held.has(change.key)
       if ((isHeld ? this.#held : this.#rows).add(change)) this.records += 1
       if (this.#held.isTooLargeToHold) await this.flush()
       if (!this.#rows.isFull) continue

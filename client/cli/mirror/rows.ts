@@ -11,7 +11,7 @@ const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD
 /** Rows are written once their text has this length. */
 const LENGTH_MAX = 512 * 1024
 /** The same for rows that are held back, because their keys may change again. It covers about 200,000 small records. */
-const HELD_LENGTH_MAX = 32 * 1024 * 1024
+const HELD_LENGTH_MAX = 16 * 1024 * 1024
 
 /** Collects changes as the rows to write. Only the last change of each key is kept. */
 export class PendingRows {
