@@ -341,7 +341,8 @@ export class DurableStore {
       const usedBytes = used - slack + this.checkpointer.bytesBehind
       return { usedBytes, slackBytes: slack, reusableBytes: reusable, ...this.#storage.measure() }
     }
-    return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
+    // A checkpoint would wait for the compaction.
+    return isSettled && !this.isCompacting && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }
 
   get isCompacting(): boolean {

@@ -60,7 +60,8 @@ export const sparseFiles: Rule = (view) => {
     nodes,
     observed: `More than half of the data file is empty. Compaction would release about ${listText(amounts)}.`,
     effect: 'The file takes more disk space and page cache than its data needs, and may still contain deleted values.',
-    remedy: 'Unless the data will grow again soon, compact the nodes. The cluster stays available meanwhile:',
+    remedy:
+      'Unless the data will grow again soon, compact the nodes. With three or more members, the cluster stays available meanwhile:',
     commands: [clientLine(addressesOf(view), `compact ${nodes.map(quoteForShell).join(' ')}`)],
   }
 }

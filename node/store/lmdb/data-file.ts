@@ -6,10 +6,11 @@ import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
+import { diskSpaceAt } from '../directory/directory.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
-import { checkReserve, DATA_FILE, installCopy } from './compaction.ts'
+import { checkReserve, DATA_FILE, FREE_BYTES_MIN, installCopy } from './compaction.ts'
 import { checkSpaceForCopy } from './conversion.ts'
 import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
 import { LoadedTwiceError } from './library.ts'
@@ -247,10 +248,12 @@ export class DataFile implements RowFile {
     done: (failure: unknown) => void,
   ): void {
     const { place, lmdb } = this
+    // The copy must not make the cluster reject writes. A node that is already full may use half of its reserve.
+    const reserveShare = diskSpaceAt(place).freeBytes < FREE_BYTES_MIN ? 1 / 2 : 1
     const pause = async (): Promise<void> => {
       await nextTurn()
       compaction.signal.throwIfAborted()
-      checkReserve(place, 1 / 2)
+      checkReserve(place, reserveShare)
     }
     const writeCopy = async (): Promise<Copy> => {
       const { used, slack = 0 } = this.bytes()

@@ -94,7 +94,7 @@ export class PageFile {
   }
 
   /** Yields the rows that can be reached from the table's root. They are not verified. */
-  *rows(table: FileTable): Generator<Row> {
+  *rows(table: FileTable): Generator<PlacedRow> {
     const tree = this.tables().get(table)
     if (tree !== undefined) for (const { page } of this.leaves(tree, this.newWalk(), 'read')) yield* this.rowsIn(page)
   }

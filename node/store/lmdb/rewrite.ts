@@ -16,7 +16,7 @@ const UNRELIABLE = 'The disk does not read the data file reliably, so a copy wou
 interface RewriteOptions {
   /** Awaited every few milliseconds. The rewrite stops if it rejects. */
   readonly pause?: () => Promise<unknown>
-  /** Whether to fail instead of omitting a row that cannot be read. */
+  /** Whether to read only the current trees, and to fail instead of omitting a row that cannot be read. */
   readonly needsAllRows?: boolean
 }
 
@@ -41,7 +41,7 @@ export async function rewrite(
   unwritten: readonly FileChange[],
   { pause = nextTurn, needsAllRows = false }: RewriteOptions = {},
 ): Promise<Copy> {
-  const sources = await inSteps(findSources(pages, manifest, unwritten), pause)
+  const sources = await inSteps(findSources(pages, manifest, unwritten, needsAllRows), pause)
   try {
     const written = await writeCopy(directory, async (copy) => {
       const rows: FileRow[] = []
@@ -68,6 +68,7 @@ function* findSources(
   pages: PageFile,
   manifest: Manifest,
   unwritten: readonly FileChange[],
+  isIntact: boolean,
 ): Pausable<readonly Sources[]> {
   const all: Sources[] = []
   for (const table of TABLES)
@@ -77,8 +78,16 @@ function* findSources(
     const sources = largestFirst.find(({ table }) => hasChecksum(table, row, manifest.get(table, row.key)))
     sources?.places.set(sources.rankOf(row.key), place)
   }
-  for (const page of pages.allRows()) {
-    for (const row of page) add(row, row.position)
+  // A free page can contain an old version of a row that happens to have the current checksum.
+  for (const rows of isIntact ? TABLES.map((table) => pages.rows(table)) : pages.allRows()) {
+    let bytes = 0
+    for (const row of rows) {
+      add(row, row.position)
+      bytes += row.key.length + row.value.length
+      if (bytes < pages.pageBytes) continue
+      bytes = 0
+      yield
+    }
     yield
   }
   for (const [index, { key, value }] of unwritten.entries()) if (value !== null) add({ key, value }, ~index)

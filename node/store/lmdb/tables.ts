@@ -52,6 +52,8 @@ export class LmdbTables {
   readonly #mark = new FormatMark()
   /** The file's last page before the previous commit. */
   #lastPage = Number.POSITIVE_INFINITY
+  /** The number of consecutive commits that have extended the file. */
+  #growingCommits = 0
 
   constructor(directory: string, root: Root, tables: Readonly<Record<FileTable, StoredRows>>) {
     this.place = directory
@@ -164,8 +166,9 @@ export class LmdbTables {
   #reloadFreeListIfStale(): void {
     const before = this.#lastPage
     this.#lastPage = this.#attempt(() => this.#stats('state').lastPageNumber) ?? before
-    // While a snapshot is open, the file grows anyway.
-    if (this.#lastPage <= before || this.#readers.size > 0) return
+    this.#growingCommits = this.#lastPage > before ? this.#growingCommits + 1 : 0
+    // While a snapshot is open, the file grows anyway. If reloading does not stop the growth, it becomes ever rarer.
+    if (!Number.isInteger(Math.log2(this.#growingCommits)) || this.#readers.size > 0) return
     if (this.bytes().reusable > (FREE_RUNS_MAX / 2) * this.pageBytes) this.#root.transactionSync(() => ABORT)
   }
 
