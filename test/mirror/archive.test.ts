@@ -60,22 +60,20 @@ test('old records move with all their fields, and those that the archive cannot 
 test('a record that changes while its batch is committed is not deleted, and a kill loses no batch', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('races', entryOf('races'))
-  expect(await mirrors.once('races', ...RULE)).toMatchObject({ status: 0 })
   await using blocker = await connectSql(postgres)
-  const stopAtLock = async (table: string) => {
+  mirrors.start('mirror', 'races', ...RULE)
+  await mirrors.shows('SELECT archived_before IS NOT NULL FROM races._archives', 't')
+  const stopAtLock = async (table: string, from: number, to: number) => {
     await blocker.query(`BEGIN; LOCK races.${table} IN SHARE MODE`)
-    mirrors.start('mirror', 'races', ...RULE)
+    await book('races', from, to)
     await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE NOT granted`, '1')
   }
-  await book('races', 0, 3)
-  await stopAtLock('_moving')
+  await stopAtLock('_moving', 0, 3)
   await db.run('put key("races", 0) {cents: 10, at: 0}; delete key("races", 1);')
   await blocker.query('COMMIT')
   await mirrors.shows('SELECT records, sum FROM races._archives, (SELECT sum(cents) FROM races.entry) s', '2|11')
-  await mirrors.kill('mirror')
 
-  await book('races', 3, 5)
-  await stopAtLock('_archive_entry')
+  await stopAtLock('_archive_entry', 3, 5)
   expect(await countLive('races')).toBe(0)
   await mirrors.kill('mirror')
   await blocker.query('COMMIT')
