@@ -1,6 +1,6 @@
 import type { Epoch } from '../../proto/gen/decree/v1/store.ts'
 import { type CompleteRestore, readEpochs, readRestore } from '../codec/lineage.ts'
-import { type ReadView, unlessDamaged } from '../store/index.ts'
+import { type ReadView, StoreError } from '../store/index.ts'
 
 /** Caches a store's epochs and its latest restore, because requests need them, and reading them scans the sessions. */
 export class Lineage {
@@ -27,14 +27,13 @@ export class Lineage {
   #refresh(): void {
     const view = this.#view
     if (this.#readAt === view.lineageChanges) return
-    // After damage, the next call tries again.
-    unlessDamaged(
-      () => {
-        this.#epochs = readEpochs(view)
-        this.#restore = readRestore(view)
-        this.#readAt = view.lineageChanges
-      },
-      () => undefined,
-    )
+    try {
+      this.#epochs = readEpochs(view)
+      this.#restore = readRestore(view)
+      this.#readAt = view.lineageChanges
+    } catch (thrown) {
+      // Callers run outside the engine, where an error would end the process. Requests report it, and we try again.
+      if (!(thrown instanceof StoreError)) throw thrown
+    }
   }
 }
