@@ -19,8 +19,9 @@ export interface ArchiveOptions {
 export interface Rule {
   readonly key: string
   readonly declared: DeclaredKey
-  /** The `Column.origin` of the record's time. */
-  readonly origin: string
+  /** The part or field that contains the record's time. */
+  readonly kind: 'part' | 'field'
+  readonly by: string
   readonly ageMs: number
 }
 
@@ -45,14 +46,14 @@ export function selectRules(module: Source['module'], options: ArchiveOptions) {
         key,
         `the ${kind} ${partial.name} would ignore archived records; to accept that, add --accept-partial-indexes`,
       )
-    } else rules.push({ key, declared, origin: `${field ? 'field' : 'part'} ${by}`, ageMs })
+    } else rules.push({ key, declared, kind: field ? 'field' : 'part', by, ageMs })
   }
   return { rules, problems }
 }
 
 /** Returns the SQL expression for the time of a row in the raw table. */
-export function timeOf({ declared, origin }: Rule, relation: Relation): string {
-  const column = columnsOf(declared, relation.key, []).find((each) => each.origin === origin)
+export function timeOf({ declared, kind, by }: Rule, relation: Relation): string {
+  const column = columnsOf(declared, relation.key, []).find(({ origin }) => origin === `${kind} ${by}`)
   if (column === undefined) throw invalid(`${declared.name} has too many fields to be archived`)
   return `_bigint(${column.json})`
 }
@@ -71,7 +72,7 @@ export function dueRow(
   rows.add(record)
   const row = rows.byRelation.get(stored.name)?.get(record.key)
   if (typeof row !== 'string') return undefined
-  const [kind, by = ''] = rule.origin.split(/ (.*)/s)
+  const { kind, by } = rule
   const at = rule.declared.parts.findIndex((part) => typeof part !== 'string' && part.name === by)
   const time = kind === 'part' ? parseKey(record.key)[at] : (record.value as Record<string, Value> | null)?.[by]
   if (!(typeof time === 'number' || typeof time === 'bigint') || time >= before) return undefined
