@@ -41,13 +41,16 @@ export function runVerification(options: MirrorOptions): Promise<Outcome> {
     const target = await openTarget(source, options)
     const { schema } = target
     const { status, findings } = await verify(source, target, options.progress).finally(() => target.close())
-    const { compared, changed, differences, examples } = findings
+    const { compared, changed, differences, examples, isArchiveDamaged } = findings
     const skipped = changed === 0 ? '' : `, and ${countText(changed, 'record')} changed meanwhile`
     const counts = `at revision ${status.revision} (${countText(compared, 'record')} compared${skipped})`
     const fields = { compared, changed, differences, examples }
     const outcome = withProblems(`${schema} matches the store ${counts}`, schema, status, fields)
     if (differences === 0) return outcome
-    const summary = `${schema} has ${countText(differences, 'difference')} ${counts}; to repair the views, run mirror --rebuild`
+    const advice = isArchiveDamaged
+      ? 'do not rebuild, and see docs/archive.md'
+      : 'to repair the views, run mirror --rebuild'
+    const summary = `${schema} has ${countText(differences, 'difference')} ${counts}; ${advice}`
     return { ...outcome, text: [...examples, summary].join('\n'), isComplete: false }
   })
 }

@@ -21,6 +21,8 @@ export class Findings {
   /** The records that were written or deleted after the snapshot. */
   changed = 0
   differences = 0
+  /** If set, the view may have the only copy of some records, which a rebuild would delete. */
+  isArchiveDamaged = false
   readonly examples: string[] = []
 
   add(text: string, count = 1): void {
@@ -69,10 +71,9 @@ export async function verify(source: Source, target: Target, progress: Progress)
     const moving = (await target.query('SELECT FROM _moving WHERE relation = $1', [name])).length
     const expected = archives?.get(progressKey(source.module.name, relation.key.name)) ?? NO_TOTALS
     const isIntact = hasSameTotals({ ...own, records, checksum }, expected.batch === own.batch ? expected : own)
-    if (!isIntact || expected.batch > own.batch + moving)
-      findings.add(
-        `the archive of ${name} lacks records that Decree has moved; do not rebuild, and see docs/archive.md`,
-      )
+    if (isIntact && expected.batch <= own.batch + moving) continue
+    findings.isArchiveDamaged = true
+    findings.add(`the archive of ${name} lacks records that Decree has moved`)
   }
   return { status, findings }
 }
