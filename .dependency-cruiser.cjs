@@ -46,7 +46,7 @@ const MAY_IMPORT = {
   ],
   'node/engine': [...NODE_BASICS, 'node/{access,core,distance,exec,history,peer,store,watch}/index.ts'],
   'node/tls': ['proto'],
-  'node/connections': ['proto', 'node/{shared,tls}'],
+  'node/connections': ['proto', 'node/{access,shared,tls}'],
   'node/peer': [...NODE_BASICS, 'node/{connections,tls}'],
   'node/api': [
     ...NODE_BASICS,
@@ -61,7 +61,7 @@ const MAY_IMPORT = {
     'node/{access,api,released,tls}',
     'node/exec/{requests,sessions/result-encoding}.ts',
   ],
-  'node/metrics': ['proto', 'node/shared', 'type node/{api,exec,peer}', ...RECORDS],
+  'node/metrics': ['proto', 'node/{access,shared}', 'type node/{api,exec,peer}', ...RECORDS],
   'node/conformance': ['node/{peer,store}/index.ts'],
   'node/settings': ['proto', 'node/shared', ...VALUES, ...RECORDS],
   'node/runtime': [...NODE_BASICS, 'node', 'node/{access,api,engine,exec,metrics,parser,peer,store}'],

@@ -8,6 +8,8 @@ export interface Caller {
   readonly secret: string
   /** The hash of the token's secret, in base64url (see `hashOfSecret`). Empty if the request had no token. */
   readonly hash: string
+  /** Identifies a caller without a token in statistics: its IP address, or the frontend that it has used. */
+  readonly address?: string
   /** Set if the request comes from the etcd port of a node. See `etcd.ts`. */
   readonly isEtcd?: true
   /** Set if the request comes from the Lease service of the etcd port. */
@@ -57,6 +59,15 @@ interface CallMetadata {
 export function callerOf(metadata: CallMetadata): Caller {
   const [header = ''] = metadata.get('authorization')
   return callerWith(BEARER.exec(String(header))?.[1] ?? '', metadata.isEtcd)
+}
+
+/** Like `callerOf`, and adds the address. `getPeer` returns `ip:port`, or the name of a frontend. */
+export function callerAt(call: { readonly metadata?: CallMetadata; getPeer?(): string }): Caller | undefined {
+  return call.metadata && withAddress(callerOf(call.metadata), call.getPeer?.().replace(/:\d+$/, ''))
+}
+
+export function withAddress(caller: Caller, address: string | undefined): Caller {
+  return caller.hash !== '' || address === undefined ? caller : { ...caller, address }
 }
 
 /** The identity and rights of a caller with a valid token. */

@@ -1,13 +1,16 @@
 export {
   ANONYMOUS,
   type Caller,
+  callerAt,
   callerOf,
   callerWith,
   type Gatekeeper,
   type Holder,
   managingLeases,
   UNRESTRICTED_HOLDER,
+  withAddress,
 } from './caller.ts'
+export type { ClientCertificate, ClientObserver, ConnectedClient } from './client-observer.ts'
 export { isGrant, isName } from './grants.ts'
-export { isValid, type Rights, type Token, type TokenGuard } from './token.ts'
+export { idOfToken, isValid, type Rights, type Token, type TokenGuard } from './token.ts'
 export { ACCESS_KEY, Tokens } from './tokens.ts'

@@ -25,14 +25,23 @@ export interface Token extends Rights {
   readonly expiresMs: number | null
   /** Creation time in ms since 1970. */
   readonly createdMs: number
+  readonly isSuspended?: boolean
+}
+
+/** Returns a name for the token that anyone may see, because it reveals nothing about the token's holder. */
+export function idOfToken({ hash }: Pick<Token, 'hash'>): string {
+  return Buffer.from(hash, 'base64url').toString('hex', 0, 4)
 }
 
 /**
- * Whether the token is still valid, that is, not expired. `nowMs` returns the current time in ms since 1970, and is
+ * Whether the token is still valid, that is, neither suspended nor expired. `nowMs` returns the current time in ms since 1970, and is
  * called only if the token has an expiry time.
  */
-export function isValid({ expiresMs }: Pick<Token, 'expiresMs'>, nowMs: () => number): boolean {
-  return expiresMs === null || nowMs() < expiresMs
+export function isValid(
+  { expiresMs, isSuspended }: Pick<Token, 'expiresMs' | 'isSuspended'>,
+  nowMs: () => number,
+): boolean {
+  return !isSuspended && (expiresMs === null || nowMs() < expiresMs)
 }
 
 /** Enforces an access token's rights on the programs that are run with that token. */

@@ -35,7 +35,7 @@ export class Tokens {
    * Returns the caller's token, or undefined if there is no such token. Does not check for expiry. For a caller on the
    * etcd port, the token's guard also enforces etcd's access rules.
    */
-  of({ hash, isEtcd, managesLeases }: Caller): KnownToken | undefined {
+  of({ hash, isEtcd, managesLeases }: Omit<Caller, 'secret'>): KnownToken | undefined {
     return (managesLeases ? this.#forLeases : isEtcd ? this.#forEtcd : this.#byHash).get(hash)
   }
 
@@ -51,27 +51,40 @@ export class Tokens {
   /** Returns the value to store under `ACCESS_KEY`. */
   encode(): Value {
     return this.all.map(
-      ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }, index) =>
+      ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs, isSuspended }, index) =>
         // Fields are in name order, because maps are stored sorted.
         new Map<string, Value>([
           ['admin', isAdmin],
           ...(call.length > 0 ? [['call', call] as const] : []),
           ['created', BigInt(createdMs)],
-          ['expires', expiresMs === null ? null : BigInt(expiresMs)],
+          ['expires', isSuspended ? SUSPENDED_EXPIRY : timeOrNull(expiresMs)],
           ['hash', hash],
           ['name', name],
           ['read', read],
           // The ids are a field of the first token, where versions up to 0.3.0 ignore them.
           ...(index === 0 && this.requestIds.length > 0 ? [['requests', this.requestIds.map(BigInt)] as const] : []),
+          ...(isSuspended ? [['suspended', timeOrNull(expiresMs) ?? 0n] as const] : []),
           ['write', write],
         ]),
     )
   }
 }
 
+/**
+ * A suspended token is stored as expired, so that versions up to 0.8.0 reject it too. Its field `suspended` contains the
+ * real expiry time, or 0.
+ */
+const SUSPENDED_EXPIRY = 1n
+
+function timeOrNull(ms: number | null): bigint | null {
+  return ms === null ? null : BigInt(ms)
+}
+
 function decodeToken(value: Opened): Token {
   const field = (name: string): Opened => (value instanceof Map ? opened(value.get(name) ?? null) : null)
-  const [name, hash, expires] = [field('name'), field('hash'), field('expires')]
+  const [name, hash] = [field('name'), field('hash')]
+  const suspended = field('suspended')
+  const expires = suspended === null ? field('expires') : suspended || null
   if (typeof name !== 'string' || typeof hash !== 'string') throw new Error('an access token has no name or no hash')
   return {
     name,
@@ -82,6 +95,7 @@ function decodeToken(value: Opened): Token {
     isAdmin: field('admin') === true,
     expiresMs: expires === null ? null : Number(expires),
     createdMs: Number(field('created')),
+    ...(suspended !== null && { isSuspended: true }),
   }
 }
 

@@ -9,6 +9,7 @@ import type {
   RemoveModuleRequest,
   RestoreRequest,
   RestoreResponse,
+  TokenValidityRequest,
 } from '../../proto/gen/decree/v1/store.ts'
 import { moduleIn } from '../../proto/wire/modules.ts'
 
@@ -25,7 +26,8 @@ export interface AdminCall {
       HandOffRequest &
       IndexRequest &
       RemoveModuleRequest &
-      RestoreRequest
+      RestoreRequest &
+      TokenValidityRequest
   >
   response?: Partial<RestoreResponse & ModulesResponse>
 }
@@ -67,6 +69,8 @@ export function describeAdminCall(
       Object.entries(texts).flatMap(([name, text]) => (text ? [[name, text.slice(0, TEXT_LENGTH_MAX)]] : [])),
     ),
     rights: request.token && { read, write, call, admin },
+    suspended: request.suspended,
+    expiresMs: request.expiresMs,
     undo: request.undo || undefined,
     restored: response.restored,
     outcome: why === undefined ? 'done' : response.temporary || failure === DISCONNECTED ? 'unknown' : 'failed',

@@ -19,7 +19,7 @@ import {
 import { reasonOf } from '../../proto/util/reason.ts'
 import { SUBJECT_TRAILER } from '../../proto/wire/error-codes.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
-import { type Caller, callerOf, isGrant, type Rights, Tokens } from '../access/index.ts'
+import { type Caller, callerOf, idOfToken, isGrant, type Rights, Tokens } from '../access/index.ts'
 import { decodeModule } from '../codec/modules.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import type { Failure } from '../codec/result.ts'
@@ -76,6 +76,8 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
       const wanted = decodeOrReject(() => decodeTokenUpdate(request), send)
       if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
     },
+    setTokenValidity: ({ request, metadata }, send) =>
+      reply(handler.changeTokens({ type: 'validity', ...request }, callerOf(metadata)), send),
     revokeToken: ({ request, metadata }, send) =>
       reply(handler.changeTokens({ type: 'revoke', ...request }, callerOf(metadata)), send),
     listTokens: ({ metadata }, send) => reply(handler.changeTokens({ type: 'list' }, callerOf(metadata)), send),
@@ -193,7 +195,7 @@ export class NotAllowed extends Error {
 export async function tokensResponse(leader: string, response: Response): Promise<TokensResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const all = response.type === 'committed' ? Tokens.decode(response.value).all : []
-  const tokens = all.map(({ name, read, write, call = [], isAdmin, expiresMs, createdMs }) => ({
+  const tokens = all.map(({ name, read, write, hash, call = [], isAdmin, expiresMs, createdMs, isSuspended }) => ({
     name,
     read: [...read],
     write: [...write],
@@ -201,6 +203,8 @@ export async function tokensResponse(leader: string, response: Response): Promis
     admin: isAdmin,
     expiresMs: expiresMs ?? 0,
     createdMs,
+    suspended: isSuspended,
+    id: idOfToken({ hash }),
   }))
   return { leader, ...errorFields(response), tokens }
 }

@@ -61,6 +61,7 @@ export class Gate {
   readonly #log: AdminLog
   readonly #calls = new Set<TrackedCall>()
   #gatekeeper: Gatekeeper | null = null
+  #onRejected: (caller: Caller) => void = () => {}
   #timer: NodeJS.Timeout | undefined
   /** If true, the gate logs a warning when it finds that the cluster has no access tokens. */
   #needsTokens = false
@@ -69,8 +70,9 @@ export class Gate {
     this.#log = log
   }
 
-  /** Starts checking calls against `gatekeeper`. */
-  open(gatekeeper: Gatekeeper): void {
+  /** Starts checking calls against `gatekeeper`. `onRejected` receives the callers whose token is missing or invalid. */
+  open(gatekeeper: Gatekeeper, onRejected = this.#onRejected): void {
+    this.#onRejected = onRejected
     this.#gatekeeper = gatekeeper
     this.#timer = setInterval(() => this.#recheckOpenCalls(gatekeeper), CHECK_INTERVAL_MS).unref()
   }
@@ -155,10 +157,16 @@ export class Gate {
     if (gatekeeper === null) return call.reject(NO_NODE)
     const holder = gatekeeper.authenticate(caller)
     if (holder !== null) return enter(holder)
-    if (caller.hash === '') return call.reject(NO_TOKEN)
+    if (caller.hash === '') return this.#rejectCaller(call, gatekeeper)
     if (performance.now() >= untilMs)
-      return call.reject(gatekeeper.leader === null ? UNVERIFIABLE_TOKEN : unknownToken(gatekeeper))
+      return gatekeeper.leader === null ? call.reject(UNVERIFIABLE_TOKEN) : this.#rejectCaller(call, gatekeeper)
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
+  }
+
+  #rejectCaller(call: TrackedCall, gatekeeper: Gatekeeper): void {
+    const { caller } = call
+    if (gatekeeper.isDamaged !== true) this.#onRejected(caller)
+    call.reject(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
   }
 
   logAdminCall(call: AdminCall, failure: string): void {
@@ -167,7 +175,7 @@ export class Gate {
   }
 
   /**
-   * Closes open calls whose tokens have expired or been revoked.
+   * Closes open calls whose tokens are no longer valid.
    *
    * Also closes a stream if the caller's rights have changed, so that the client reopens it with the new rights. This
    * can happen when a token is replaced or the cluster enables tokens.
@@ -192,7 +200,7 @@ export class Gate {
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.authenticate(caller) : known
       holders.set(caller.hash, holder)
-      if (holder === null) call.reject(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
+      if (holder === null) this.#rejectCaller(call, gatekeeper)
       else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.reject(RIGHTS_CHANGED)
     }
   }
@@ -294,7 +302,7 @@ const NO_TOKEN: Rejection = {
 }
 const INVALID_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
-  details: 'the access token is not valid: it was revoked, has expired, or never existed.',
+  details: 'the access token is not valid: it was revoked or suspended, has expired, or never existed.',
 }
 /** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
 const RIGHTS_CHANGED: Rejection = {

@@ -16,6 +16,8 @@ const BUCKETS_PER_POWER = 8
 const POWERS = 32
 const US_MAX = 2 ** POWERS - 1
 
+type Responded = (response: Response, ms: number, request: Request) => void
+
 /**
  * Tracks the count and latency of the program requests that a node serves. The overhead is about 0.25 µs per request.
  */
@@ -27,13 +29,10 @@ export class CallTimes {
   #aborted = 0
   #failed = 0
   #waiting = 0
-  readonly #responded: (response: Response, ms: number) => void
+  readonly #responded: Responded
 
   /** `responded` is called with the response and latency of each program request. `nowMs` is a monotonic clock. */
-  constructor(
-    responded: (response: Response, ms: number) => void = () => undefined,
-    nowMs: () => number = () => performance.now(),
-  ) {
+  constructor(responded: Responded = () => undefined, nowMs: () => number = () => performance.now()) {
     this.#responded = responded
     this.#nowMs = nowMs
     this.#startedAtMs = nowMs()
@@ -50,7 +49,7 @@ export class CallTimes {
       this.#waiting -= 1
       const ms = this.#nowMs() - sinceMs
       const counted = isProtocolStep(response, isTrial) ? RETRY_RESPONSE : response
-      this.#responded(counted, ms)
+      this.#responded(counted, ms, request)
       if (counted.type !== 'redirect') {
         if (response.type === 'committed') this.#committed += 1
         else if (response.type === 'aborted') this.#aborted += 1
@@ -62,7 +61,7 @@ export class CallTimes {
     }
   }
 
-  get summary(): Omit<LoadStatus, 'programs' | 'heavy' | 'indexGaps' | 'failures'> {
+  get summary(): Omit<LoadStatus, 'programs' | 'heavy' | 'indexGaps' | 'failures' | 'callers' | 'overload'> {
     const durations: LoadStatus['durations'] = []
     for (const [range, count] of this.#counts.entries()) {
       if (count > 0) durations.push({ ms: upperBoundOf(range) / 1_000, count })

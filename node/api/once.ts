@@ -1,5 +1,5 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js'
-import { callerOf } from '../access/index.ts'
+import { callerAt } from '../access/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
@@ -35,5 +35,5 @@ export function submitOnce(
   }, waitMs)
   call.on('cancelled', () => settle(null))
   const deadlineMs = handler.nowMs() + waitMs
-  submitTo(handler, { session, number: 1, acked: 0, deadlineMs, caller: callerOf(call.metadata), kind }, settle)
+  submitTo(handler, { session, number: 1, acked: 0, deadlineMs, caller: callerAt(call), kind }, settle)
 }

@@ -19,6 +19,7 @@ export interface Rejection {
 export interface StreamCall {
   /** The request headers. Absent for in-process calls without an access token. */
   readonly metadata?: Metadata
+  getPeer?(): string
   on(event: 'data', listener: (frame: Buffer) => void): unknown
   /** `end` means that the client will send no more requests. `cancelled` and `error` mean that it has disconnected. */
   on(event: 'end' | 'cancelled' | 'error', listener: () => void): unknown

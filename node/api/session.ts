@@ -5,7 +5,7 @@ import { reasonOf } from '../../proto/util/reason.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { encodeMembers, HEADERS } from '../../proto/wire/headers.ts'
 import { type ClusterIdentity, isReplaced } from '../../proto/wire/replaced.ts'
-import { type Caller, callerOf } from '../access/index.ts'
+import { type Caller, callerAt } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { sessionName } from '../codec/session-name.ts'
 import { failed, type Request, type Response } from '../exec/requests.ts'
@@ -68,7 +68,7 @@ export class SessionStream implements ResponseStreamOwner {
 
   constructor(call: StreamCall, handler: ApiHandler, intake: Intake, onEnded: () => void) {
     this.#call = call
-    this.#caller = call.metadata === undefined ? undefined : callerOf(call.metadata)
+    this.#caller = callerAt(call)
     this.#handler = handler
     this.#intake = intake
     this.#onEnded = onEnded

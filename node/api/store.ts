@@ -1,7 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import { type handleBidiStreamingCall, type handleUnaryCall, type Server, status } from '@grpc/grpc-js'
 import { ExecuteRequestTag, StatusRequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { type StatusRequest, type StatusResponse, StoreService } from '../../proto/gen/decree/v1/store.ts'
+import {
+  type LoadStatus,
+  type StatusRequest,
+  type StatusResponse,
+  StoreService,
+} from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { callerOf } from '../access/index.ts'
@@ -44,9 +49,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       const holder = handler.gatekeeper?.authenticate(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
-      // Only admins see program texts, because the texts reveal key names.
-      const loaded =
-        all === undefined || isUnlimited ? all : { ...all, programs: [], heavy: [], indexGaps: [], failures: [] }
+      const loaded = all === undefined || isUnlimited ? all : withoutNames(all)
       const recent = load ? handler.recentEvents?.() : undefined
       // Only admins get the state hash, because it could be used to confirm guesses about the data.
       handler.status(hash && isUnlimited).then(
@@ -58,6 +61,12 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   }
   server.addService(RAW_STORE_SERVICE, { session, execute, watch, status: reportStatus })
   return streams
+}
+
+/** Only admins see callers and program texts. The texts reveal key names, and a cost reveals how much was read. */
+function withoutNames({ overload, ...load }: LoadStatus): LoadStatus {
+  const lists = { programs: [], heavy: [], indexGaps: [], failures: [], callers: [] }
+  return { ...load, ...lists, overload: overload && { ...overload, heaviest: undefined, share: 0 } }
 }
 
 /**

@@ -21,6 +21,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata
   readonly path: string
   readonly #port: ThreadCall['port']
+  readonly #frontend: string
   /** For each outstanding acknowledgement, the callbacks from `write` that are held back until it arrives. */
   readonly #awaitingAck: (() => void)[][] = []
   #bytesSinceAckRequest = 0
@@ -31,6 +32,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
+    this.#frontend = isEtcd ? 'etcd port' : 'HTTP port'
     this.on('error', (rejection: Rejection) => this.#finish(rejection))
     port.on('message', (message: Uint8Array | null) => {
       if (message === null) for (const written of this.#awaitingAck.shift() ?? []) written()
@@ -40,6 +42,10 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
       this.endOnce()
       this.emit('cancelled')
     })
+  }
+
+  getPeer(): string {
+    return this.#frontend
   }
 
   reject(rejection: Rejection): void {

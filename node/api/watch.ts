@@ -8,7 +8,7 @@ import { encoded } from '../../proto/wire/encode.ts'
 import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import type { ClusterIdentity } from '../../proto/wire/replaced.ts'
-import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
+import { callerAt, callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { type LiveProgram, RevisionProbe, type ServedCall, type WatchService } from '../watch/index.ts'
@@ -111,7 +111,7 @@ export class WatchCalls {
       endIfDone()
       return spent
     }
-    const caller = call.metadata && callerOf(call.metadata)
+    const caller = callerAt(call)
     const programOf = (program: Uint8Array) => new SubscribedProgram(program, caller, this.#runner)
     call.on('data', (message) => {
       if (!this.#streams.has(stream)) return

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import type { Caller } from '../access/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
@@ -13,6 +14,9 @@ const REJECTION_GRACE_MS = 1_000
  */
 const REARM_FREE_FRACTION = 0.1
 
+/** A proxy can carry any number of tokens on one connection. Only the first ones are recorded. */
+const CALLERS_MAX = 16
+
 /**
  * Limits the number of client connections. Peers are exempt, but we only recognize a peer when it makes its first call.
  * So we briefly keep a few connections over the limit, in case they come from peers.
@@ -21,6 +25,8 @@ export class Admission {
   readonly #clientsMax: number
   readonly #onFull: () => void
   readonly #clients = new Set<Socket>()
+  /** The distinct callers that have used each connection. */
+  readonly #callers = new WeakMap<Socket, Caller[]>()
   readonly #rejected = new Set<Socket>()
   #isFull = false
 
@@ -34,10 +40,26 @@ export class Admission {
   }
 
   /**
-   * The number of client connections. A peer's connection also counts as a client until the peer makes its first call.
+   * The client connections. A peer's connection also counts as a client until the peer makes its first call.
    */
-  get clients(): number {
-    return this.#clients.size
+  get clients(): ReadonlySet<Socket> {
+    return this.#clients
+  }
+
+  addCaller(socket: Socket, caller: Caller): void {
+    const callers = this.callersOf(socket)
+    if (callers.length < CALLERS_MAX && !callers.some(({ hash }) => hash === caller.hash))
+      this.#callers.set(socket, [...callers, caller])
+  }
+
+  callersOf(socket: Socket): readonly Caller[] {
+    return this.#callers.get(socket) ?? []
+  }
+
+  /** Whether a client's connection has callers, and `test` holds for all of them. */
+  isUsedOnlyBy(socket: Socket, test: (caller: Caller) => boolean): boolean {
+    const callers = this.callersOf(socket)
+    return this.#clients.has(socket) && callers.length > 0 && callers.length < CALLERS_MAX && callers.every(test)
   }
 
   /**

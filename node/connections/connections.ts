@@ -1,11 +1,19 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { type Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { KVService } from '../../proto/gen/client.ts'
 import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { Http2Connection } from '../../proto/transport/http2/connection.ts'
 import type { Status } from '../../proto/transport/http2/stream.ts'
+import {
+  ANONYMOUS,
+  type Caller,
+  type ClientObserver,
+  type ConnectedClient,
+  callerOf,
+  withAddress,
+} from '../access/index.ts'
 import { Admission } from './admission.ts'
 import { Connection, connectionKey, signalsOf } from './connection.ts'
 import { DirectCall } from './direct-call.ts'
@@ -17,7 +25,7 @@ import { TaskQueue } from './task-queue.ts'
 
 /**
  * How often the server checks its connections. Each check sends any keepalives that are due, and closes connections
- * whose certificates are no longer trusted.
+ * whose certificates or tokens are no longer valid.
  */
 const ACTIVITY_CHECK_MS = 500
 
@@ -44,13 +52,14 @@ const CLIENT_METHODS: ReadonlySet<string> = new Set([
  * - the amount of data in flight
  *
  * `onFull` is called when `clientsMax` is reached and new clients are rejected. `protection` is null if TLS is
- * disabled. Returns a function that reports the current number of clients.
+ * disabled. `callers` is notified of the clients. Returns a function that reports the current number of clients.
  */
 export function manageConnections(
   server: NodeServer,
   clientsMax: number,
   onFull: () => void,
   protection: ListenerTlsOptions | null = null,
+  callers?: ClientObserver,
 ): () => number {
   const inject = injectorFor(server)
   const open = new Set<Connection>()
@@ -65,7 +74,10 @@ export function manageConnections(
     tcpSocket.once('close', () => tcpSockets.get(ends) === tcpSocket && tcpSockets.delete(ends))
     inject(socket, (session) => watchSession(session, tcpSocket, open))
   }
-  const secured = protection === null ? null : new SecureListener(protection, serve)
+  const secured =
+    protection === null
+      ? null
+      : new SecureListener(protection, serve, (expired) => callers?.rejectedCertificate(expired))
   const limits: Limits = { admission: new Admission(clientsMax, onFull), tasks: new TaskQueue(), clientsMax, secured }
   server.intake = {
     accept: (socket) => {
@@ -80,14 +92,29 @@ export function manageConnections(
     },
     interceptor: routingInterceptor(tcpSockets, limits),
   }
+  const isShutOut = (caller: Caller): boolean => callers?.isShutOut(caller) === true
   const timer = setInterval(() => {
     if (server.isClosed) clearInterval(timer)
     for (const connection of open) {
       connection.sendKeepaliveIfNeeded()
-      if (secured?.isTrusted(connection.socket) === false) connection.closeGracefully()
+      const { socket } = connection
+      if (secured?.isTrusted(socket) === false || limits.admission.isUsedOnlyBy(socket, isShutOut))
+        connection.closeGracefully()
     }
   }, ACTIVITY_CHECK_MS).unref()
-  return () => limits.admission.clients
+  if (callers !== undefined) callers.listClients = () => listClients(limits)
+  return () => limits.admission.clients.size
+}
+
+/** A connection that has made no call is attributed to its address. */
+function* listClients({ admission, secured }: Limits): Generator<ConnectedClient> {
+  for (const socket of admission.clients) {
+    const callers = admission.callersOf(socket)
+    yield {
+      callers: callers.length > 0 ? callers : [withAddress(ANONYMOUS, socket.remoteAddress)],
+      certificate: secured?.certificateOf(socket),
+    }
+  }
 }
 
 interface Limits {
@@ -101,6 +128,7 @@ interface Limits {
 /** An incoming call. Its connection is served either by grpc-js or by our own HTTP/2 code (see `serveDirect`). */
 interface IncomingCall {
   readonly path: string
+  readonly metadata: Metadata
   serve(): void
   reject(why: Status): void
   /** Registers a callback that runs when the response starts. It does not run if the call is rejected outright. */
@@ -122,6 +150,7 @@ function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, client
     const details = `it serves ${clientsMax} connections, the maximum that its limit on open files allows.`
     return call.reject({ code: status.UNAVAILABLE, details })
   }
+  admission.addCaller(tcpSocket, withAddress(callerOf(call.metadata), tcpSocket.remoteAddress))
   tasks.run(call.serve)
 }
 
@@ -141,6 +170,7 @@ function serveDirect(
       const call = new DirectCall(socket, headers, accept)
       const arrival: IncomingCall = {
         path: call.path,
+        metadata: call.metadata,
         serve: () => call.hasEnded || server.serve(call),
         reject: (why) => call.reject(why),
         onAccepted: (accepted) => {
@@ -178,12 +208,13 @@ function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Lim
   return ({ path }, call) => {
     let isCancelled = false
     let onAccepted = () => {}
-    const arrived = (serve: () => void): void => {
+    const arrived = (metadata: Metadata, serve: () => void): void => {
       const tcpSocket = tcpSockets.get(connectionKey(call.getConnectionInfo()))
       if (tcpSocket === undefined)
         return call.sendStatus({ code: status.UNAVAILABLE, details: 'the connection is closed.' })
       const arrival: IncomingCall = {
         path,
+        metadata,
         serve: () => isCancelled || serve(),
         reject: (why) => call.sendStatus(why),
         onAccepted: (accepted) => {
@@ -195,7 +226,7 @@ function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Lim
     return new ServerInterceptingCall(call, {
       start: (next) =>
         next({
-          onReceiveMetadata: (metadata, passOn) => arrived(() => passOn(metadata)),
+          onReceiveMetadata: (metadata, passOn) => arrived(metadata, () => passOn(metadata)),
           onCancel: () => {
             isCancelled = true
           },

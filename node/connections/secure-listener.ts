@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
 import { status } from '@grpc/grpc-js'
 import { describeAuthFailure, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
+import type { ClientCertificate } from '../access/index.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
 import { connectionKey } from './connection.ts'
 import { onOpenStream } from './open-streams.ts'
@@ -26,6 +27,7 @@ export type Serve = (socket: Socket, tcpSocket: Socket, protocol: Protocol) => v
  * How long a rejected connection stays open, in ms, so that the client can make a call and learn why it was rejected.
  */
 const REJECTION_GRACE_MS = 1_000
+const NAME_LENGTH_MAX = 64
 /** Matches a host name or IP address among a certificate's subject alternative names. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
@@ -36,6 +38,7 @@ const HOST = /(?:^|, )(?:DNS|IP Address):/
 export class SecureListener {
   readonly #protection: ListenerTlsOptions
   readonly #serve: Serve
+  readonly #onExpired: (certificate: ClientCertificate) => void
   /** A TLS server that is used only to perform handshakes. It does not listen on a port. */
   readonly #tls: Server
   /** The certificates that `#tls` uses. */
@@ -46,9 +49,14 @@ export class SecureListener {
    * What is known about each connection's remote certificate, keyed by the underlying TCP socket. `trust` is null for a
    * client without a certificate.
    */
-  readonly #remoteCertificates = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
+  readonly #remoteCertificates = new WeakMap<
+    Socket,
+    { readonly trust: (Trust & ClientCertificate) | null; readonly mayBeNode: boolean }
+  >()
 
-  constructor(protection: ListenerTlsOptions, serve: Serve) {
+  /** `onExpired` is called when a connection is rejected because its certificate has expired. */
+  constructor(protection: ListenerTlsOptions, serve: Serve, onExpired: (certificate: ClientCertificate) => void) {
+    this.#onExpired = onExpired
     this.#protection = protection
     this.#serve = serve
     this.#contextOptions = protection.identity.serverOptions
@@ -69,6 +77,10 @@ export class SecureListener {
   isTrusted(tcpSocket: Socket): boolean {
     const trust = this.#remoteCertificates.get(tcpSocket)?.trust
     return !trust || this.#protection.identity.trusts(trust)
+  }
+
+  certificateOf(tcpSocket: Socket): ClientCertificate | undefined {
+    return this.#remoteCertificates.get(tcpSocket)?.trust ?? undefined
   }
 
   /** Whether the remote end presented a certificate. Also true for a plaintext connection, which needs none. */
@@ -97,12 +109,14 @@ export class SecureListener {
   #admit(secured: TLSSocket): void {
     // Errors can be ignored, because an error also closes the socket and the `close` event is handled.
     secured.on('error', () => undefined)
-    const { raw, subjectaltname = '' } = secured.getPeerCertificate()
+    const { raw, subjectaltname = '', subject, valid_from } = secured.getPeerCertificate()
     const hasCertificate = raw !== undefined
     const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
+    const name = String(subject?.CN ?? '').slice(0, NAME_LENGTH_MAX)
+    const trust = hasCertificate ? { ...trustOf(secured), name, createdMs: Date.parse(valid_from) } : null
+    if (!isAdmitted && trust !== null && trust.expiresMs > 0 && trust.expiresMs <= Date.now()) this.#onExpired(trust)
     if (!isAdmitted) return this.#reject(secured, describeAuthFailure(secured))
     const tcpSocket = this.#sockets.get(connectionKey(secured)) ?? secured
-    const trust = hasCertificate ? trustOf(secured) : null
     this.#remoteCertificates.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })
     detectProtocol(secured, (protocol) => this.#serve(secured, tcpSocket, protocol))
   }

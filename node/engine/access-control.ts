@@ -47,18 +47,21 @@ export class AccessControl {
 
   /** Authenticates a caller (see `Gatekeeper.authenticate`). `nowMs` is the current time in ms since 1970. */
   authenticate(caller: Caller, config: Config | null, nowMs: number): Holder | null {
-    // While the tokens' entry is damaged, only an admin secret is valid. A cached token may have been revoked.
-    const latest = () =>
-      unlessDamaged(
-        () => this.#latestTokens(),
-        () => new Tokens([]),
-      )
-    const tokens = this.#wasSecured === null ? latest() : this.#tokens
+    const { tokens } = this
     if (tokens === null) return this.#wasSecured === true ? null : UNRESTRICTED_HOLDER
     const token = tokens.of(caller)
     if (token !== undefined) return isValid(token, () => nowMs) ? token : null
     const address = this.localAdmin(caller.hash, config)
     return address === null ? null : { name: `data directory of ${address}`, isAdmin: true, guard: undefined }
+  }
+
+  get tokens(): Tokens | null {
+    if (this.#wasSecured !== null) return this.#tokens
+    // While the tokens' entry is damaged, only an admin secret is valid. A cached token may have been revoked.
+    return unlessDamaged(
+      () => this.#latestTokens(),
+      () => new Tokens([]),
+    )
   }
 
   #latestTokens(): Tokens | null {

@@ -165,6 +165,7 @@ export class Engine {
         // is accepted but not yet applied rules out the fallback, because the leader will re-propose that decree.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.core?.state.accepted === null),
         memberBelow,
+        observer: host.loadObserver,
         // An older member would neither keep the epochs nor check them.
         newEpochId: () => (memberBelow(FEATURES.epochs.level)?.isOutdated ? undefined : epochIdFrom(host.uuid())),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.config) !== null,
@@ -385,6 +386,11 @@ export class Engine {
    */
   authenticate(caller: Caller): Holder | null {
     return this.#access.authenticate(caller, this.config, this.#host.wallClockMs())
+  }
+
+  /** The access tokens as far as this node has merged them. Null if there are none. */
+  get tokens(): AccessControl['tokens'] {
+    return this.#access.tokens
   }
 
   #onParsed(outcome: ParseOutcome | null): void {

@@ -1,7 +1,7 @@
 import type { ParseJob, ParseOutcome } from '../../lang/index.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { CoreOptions, NodeId, Notice, Write } from '../core/index.ts'
-import type { ExecutorOptions, Programs } from '../exec/index.ts'
+import type { ExecutorOptions, LoadObserver, Programs } from '../exec/index.ts'
 import type { HistoryBounds } from '../history/index.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import type { ChunkRead, IdentityWrite, MergedRows, ReadView, Restored, Store, Usage } from '../store/index.ts'
@@ -28,6 +28,7 @@ export interface FileHost {
 
 /** What an engine needs from its environment. */
 export interface EngineHost {
+  readonly loadObserver?: LoadObserver
   /**
    * Persists the writes atomically and in call order, then calls `durable` asynchronously. Reads see the writes as soon
    * as this method returns. If the disk fails, the host stops the node.

@@ -22,6 +22,7 @@ export class Proposing {
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
+  #isResting = false
   /** When the delayed batch is due, according to the host's clock (see `#waitsForCallers`). */
   #beginAtMs = 0
 
@@ -63,6 +64,17 @@ export class Proposing {
     }
     if (this.#executor.wantsRound && !core.awaitsRound) this.#host.step({ type: 'confirm' })
     if (this.#executor.wantsTurn) this.proposeSoon()
+    else this.#resumeAfterRest()
+  }
+
+  #resumeAfterRest(): void {
+    const { restsUntilMs } = this.#executor
+    if (restsUntilMs === null || this.#isResting) return
+    this.#isResting = true
+    this.#host.later(Math.max(0, restsUntilMs - this.#host.nowMs()), () => {
+      this.#isResting = false
+      this.proposeSoon()
+    })
   }
 
   /**

@@ -7,10 +7,11 @@ import { OwnerBeingDeleted } from './expiry/owner-deletion.ts'
 import type { ExecutionContext } from './host.ts'
 import { DEFAULT_EXECUTOR_OPTIONS } from './options.ts'
 import type { Layers } from './pending/layers.ts'
+import type { Request } from './requests.ts'
 
 const ENTRY = { revision: 1, version: 0, value: 'value' }
 const QUERY = { revision: 0, reverse: false, keysOnly: false, count: false, local: false }
-const CONTEXT = { options: DEFAULT_EXECUTOR_OPTIONS, timeMs: () => 0 } as unknown as ExecutionContext
+const CONTEXT = { options: DEFAULT_EXECUTOR_OPTIONS, timeMs: () => 0, charge: () => {} } as unknown as ExecutionContext
 
 /** Reads from a state in which the first row is sound and the second has the fault. */
 function read(fault: string, limit: number) {
@@ -26,7 +27,13 @@ function read(fault: string, limit: number) {
       else throw new DamagedRowError('memory', 'entries', Buffer.from('b'), fault === 'lost')
     },
   } as unknown as Layers
-  const result = readRows(layers, { ...QUERY, ranges: [{ prefix: '', from: '', to: '' }], limit }, undefined, CONTEXT)
+  const result = readRows(
+    layers,
+    {} as Request,
+    { ...QUERY, ranges: [{ prefix: '', from: '', to: '' }], limit },
+    undefined,
+    CONTEXT,
+  )
   return Response.decode(encodeFullResult(result)).kind?.value
 }
 

@@ -1,5 +1,6 @@
 import type { Guard, ScanRange } from '../../lang/index.ts'
 import { maxKey } from '../../lang/keys.ts'
+import { costs } from '../../lang/limits.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { EXECUTOR_RANGES_MAX, type Page, PageReader, pageResult, validateQuery } from '../history/index.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
@@ -10,7 +11,7 @@ import type { ExecutionContext } from './host.ts'
 import type { Layers } from './pending/layers.ts'
 import { Interrupted } from './pending/metadata-cache.ts'
 import { lostRowFailure } from './programs/run-program.ts'
-import type { Result } from './requests.ts'
+import type { Request, Result } from './requests.ts'
 
 /** Without a history, the state cannot be kept between turns, so a page is read in one step. */
 const ENTRIES_MAX = 2_000
@@ -33,6 +34,7 @@ const progress = new WeakMap<RowsQuery, Progress>()
  */
 export function readRows(
   layers: Layers,
+  request: Request,
   query: RowsQuery,
   guard: Guard | undefined,
   context: ExecutionContext,
@@ -41,7 +43,11 @@ export function readRows(
   if (rejection !== null) return rejection
   const timeMs = context.timeMs(layers.building.timeMs)
   try {
-    if (!query.needsHistory) return pageResult(readPage(layers, query, timeMs, context), layers.revision, guard)
+    if (!query.needsHistory) {
+      const page = readPage(layers, query, timeMs, context)
+      context.charge(request, costOf(page))
+      return pageResult(page, layers.revision, guard)
+    }
     deleteOverdue(layers, query, timeMs, context)
     return { type: 'committed', revision: layers.revision, reads: new Map(), value: null, complete: true }
   } catch (error) {
@@ -92,4 +98,9 @@ function deleteOverdue(layers: Layers, query: RowsQuery, nowMs: number, context:
   const next = last === undefined ? from : successorKey(last)
   progress.set(query, { layers, timeMs, index: more ? index : end, from: next })
   throw layers.revision === revision ? new Interrupted() : new MoreOverdue()
+}
+
+/** About the cost of a program that scans and returns the same entries. */
+function costOf({ entries, bytes }: Page): number {
+  return costs.scan + costs.entry * entries.length + Math.floor(bytes / costs.bytesPerUnit)
 }

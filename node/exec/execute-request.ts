@@ -242,7 +242,7 @@ function read(
   layers.beginRead()
   const ran =
     call.type === 'rows'
-      ? runWithoutWrites(readRows(layers, call.query, guard, context))
+      ? runWithoutWrites(readRows(layers, work.request, call.query, guard, context))
       : runReadOnly(leaderState, work, call, guard, context)
   const { result } = ran
   const counted = withFailureCount(respond, work, ran, context.monitor)

@@ -1,4 +1,4 @@
-import type { ParseJob } from '../../lang/index.ts'
+import type { ParseJob, Program } from '../../lang/index.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
@@ -9,7 +9,15 @@ import type { ProgramMonitor } from './monitoring/program-monitor.ts'
 import type { ExecutorOptions } from './options.ts'
 import type { RedactedFailure, RedactionContext } from './programs/redaction.ts'
 import type { StoredPrograms } from './programs/stored-programs.ts'
-import type { Respond, Response } from './requests.ts'
+import type { Request, Respond, Response } from './requests.ts'
+
+/** Receives what only the executor knows about the load that callers cause. */
+export interface LoadObserver {
+  /** Reports the cost of a run, or of a range read if there is no `program`. The cost is in the language's units. */
+  charge(request: Request, cost: number, program?: Program): void
+  /** Reports requests that were rejected or timed out because too many were waiting. */
+  overloaded(count: number): void
+}
 
 /** A member that might not support a feature. Either its version is too old, or it has not reported its version yet. */
 export interface LaggingMember {
@@ -31,6 +39,7 @@ export type MemberBelow = (level: number) => LaggingMember | string | null
 
 /** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
+  readonly observer?: LoadObserver | undefined
   /**
    * The cluster's wall-clock time in ms since 1970, or null if too few members have reported their clocks. This value
    * can go backwards, unlike the time that programs see.
@@ -104,6 +113,7 @@ interface WriteContext {
 export interface ExecutionContext extends WriteContext, Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
   /** See `RunOptions.onDiscarded`. */
   readonly onDiscarded?: (key: string) => void
+  readonly charge: LoadObserver['charge']
   readonly stored: StoredPrograms
   readonly monitor: ProgramMonitor
   readonly options: ExecutorOptions

@@ -156,5 +156,12 @@ export type TokenRequest = {
   | { readonly type: 'add'; readonly token: Omit<Token, 'createdMs'> }
   /** `expected` keeps the update from overwriting a concurrent change. */
   | { readonly type: 'update'; readonly name: string; readonly rights: Rights; readonly expected: Rights }
+  /** An undefined field stays the same. `expiresMs` is 0 for no expiry. */
+  | {
+      readonly type: 'validity'
+      readonly name: string
+      readonly suspended?: boolean | undefined
+      readonly expiresMs?: number | undefined
+    }
   | { readonly type: 'revoke'; readonly name: string }
 )

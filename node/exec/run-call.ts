@@ -136,17 +136,18 @@ function runOptions(
 /** Reports a run to the monitor and to the request's observer. Returns the usage, if the client should receive it. */
 function observe(
   { report }: Execution,
-  { onAbort }: Request,
+  request: Request,
   call: Call,
   program: Program,
-  { monitor }: ExecutionContext,
+  { monitor, charge }: ExecutionContext,
 ): Usage | undefined {
   if (report === undefined) return undefined
   const { warnsOfLimits = call.type === 'call', isDryRun } = call
   const { usage, findAbort } = report
   const near = warnsOfLimits ? nearLimit(usage) : undefined
   monitor.ran(program, usage.cost, isDryRun ? undefined : near)
-  if (findAbort !== undefined) onAbort?.(findAbort())
+  charge(request, usage.cost, program)
+  if (findAbort !== undefined) request.onAbort?.(findAbort())
   if (!isDryRun && near === undefined) return undefined
   return {
     cost: isDryRun && usage.cost,

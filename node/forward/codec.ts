@@ -16,7 +16,7 @@ import {
 } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { callerWith, managingLeases } from '../access/index.ts'
+import { callerWith, managingLeases, withAddress } from '../access/index.ts'
 import { timeoutMs } from '../api/requests.ts'
 import { encodeResponse } from '../api/responses.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
@@ -31,6 +31,7 @@ import { kindOfText, textOfKind } from '../released/program-text.ts'
 
 /** The version of the protocol for forwarding requests. */
 export const FORWARD_PROTOCOL_VERSION = 1
+const ADDRESS_LENGTH_MAX = 64
 
 /**
  * Encodes a `ForwardFrame` with one request. The deadline is sent as a timeout, so `nowMs` must come from the same
@@ -52,7 +53,19 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
     const { node = '', promised } = backing ?? {}
     const fromEtcd = request.caller?.isEtcd
     ForwardedRequest.encode(
-      { id, session, acked, request: undefined, lane, token, node, promised, fromEtcd, recordsReads },
+      {
+        id,
+        session,
+        acked,
+        request: undefined,
+        lane,
+        token,
+        node,
+        promised,
+        fromEtcd,
+        recordsReads,
+        client: request.caller?.address,
+      },
       passed,
     )
     WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(ForwardedRequestTag.request).fork())
@@ -63,14 +76,14 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
 
 /** Decodes a forwarded request. If the request is invalid, throws a ProtocolError with a one-sentence explanation. */
 export function decodeForwarded(
-  { session, lane, acked, request, token, node, promised, fromEtcd, recordsReads }: ForwardedRequest,
+  { session, lane, acked, request, token, node, promised, fromEtcd, recordsReads, client }: ForwardedRequest,
   nowMs: number,
 ): Request {
   if (request === undefined) throw new ProtocolError('the forwarded message is not a request.')
   const { kind } = request
   const claim = kind?.$case === 'idempotent' ? kind.value : undefined
   const program = kind?.$case === 'program' ? kind.value : claim?.program
-  const caller = callerWith(token, fromEtcd)
+  const caller = withAddress(callerWith(token, fromEtcd), client?.slice(0, ADDRESS_LENGTH_MAX))
   return {
     session: lane === 0 ? session : sessionName('reads', lane),
     number: request.number,

@@ -102,6 +102,25 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     label: 'program',
     read: ({ failureTotals }) => failureTotals,
   },
+  program_calls_total: byProgram('Calls of each deployed program.', 'calls'),
+  program_cost_total: byProgram('Cost units that each deployed program has used.', 'cost'),
+  token_calls_total: byToken('counter', 'Calls with each access token.', 'calls'),
+  token_cost_total: byToken('counter', 'Cost units that the calls with each access token have used.', 'cost'),
+  token_failures_total: byToken('counter', 'Calls with each access token that returned an error.', 'failed'),
+  token_rejections_total: byToken('counter', 'Attempts to use a token that is not valid, or no token.', 'rejected'),
+  token_connections: byToken('gauge', 'Connections that have used each access token.', 'connections'),
+  token_expiry_timestamp_seconds: {
+    type: 'gauge',
+    help: 'When an access token expires, if it is in use and expires soon.',
+    label: 'token',
+    read: ({ callers }) =>
+      new Map(callers.filter(isExpiring).map(({ label, expiresMs = 0 }) => [label, expiresMs / 1_000])),
+  },
+  client_certificate_expiry_timestamp_seconds: gauge(
+    "When the first of the connected clients' certificates expires, if that is soon.",
+    ({ certificates }) =>
+      finite(Math.min(...certificates.filter(isExpiring).map(({ expiresMs = 0 }) => expiresMs / 1_000))),
+  ),
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
   expiry_lag_seconds: gauge(
@@ -149,6 +168,28 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
 
 function gauge(help: string, read: (reading: Reading) => number | null): ReadMetric {
   return { type: 'gauge', help, read }
+}
+
+function byProgram(help: string, field: 'calls' | 'cost'): ReadMetric {
+  const read = ({ programTotals }: Reading) => new Map(programTotals.map(([name, totals]) => [name, totals[field]]))
+  return { type: 'counter', help, label: 'program', read }
+}
+
+function byToken(
+  type: ReadMetric['type'],
+  help: string,
+  field: 'calls' | 'cost' | 'failed' | 'rejected' | 'connections',
+): ReadMetric {
+  const read = ({ callers }: Reading) => {
+    const sums = new Map<string, number>()
+    for (const caller of callers) sums.set(caller.label, (sums.get(caller.label) ?? 0) + caller[field])
+    return sums
+  }
+  return { type, help, label: 'token', read }
+}
+
+function isExpiring({ problem }: { readonly problem: string }): boolean {
+  return problem === 'expiring'
 }
 
 function flag(condition: boolean): 0 | 1 {

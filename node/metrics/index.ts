@@ -1,3 +1,5 @@
+import type { IncomingMessage } from 'node:http'
+import { callerOf } from '../access/index.ts'
 import { createExporter } from './exporter.ts'
 import { Observer } from './observer.ts'
 import { type Page, servePages } from './pages.ts'
@@ -35,8 +37,9 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     return why === null && phase === 'starting' ? 'The node is not serving HTTP yet.' : why
   }
   const pages = {
-    '/metrics': async (): Promise<Page> => {
-      const reading = running === null ? null : await readNode(running, dataDirectory, maxBytes)
+    '/metrics': async ({ headers }: IncomingMessage): Promise<Page> => {
+      const caller = callerOf({ get: () => [headers.authorization ?? ''] })
+      const reading = running === null ? null : await readNode(running, dataDirectory, maxBytes, caller)
       return { status: 200, type: contentType, text: await text(reading) }
     },
     '/healthz': (): Page => ({ status: 200, text: 'The process is up.\n' }),

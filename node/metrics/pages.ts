@@ -29,7 +29,7 @@ export interface Page {
 }
 
 /** The pages, by path. */
-export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
+export type Pages = Readonly<Record<string, (request: IncomingMessage) => Page | Promise<Page>>>
 
 /**
  * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives errors from rendering a page
@@ -67,14 +67,15 @@ export async function servePages(address: string, pages: Pages, onError: (error:
   return server
 }
 
-async function pageFor({ method = '', url = '' }: IncomingMessage, pages: Pages): Promise<Page> {
+async function pageFor(request: IncomingMessage, pages: Pages): Promise<Page> {
+  const { method = '', url = '' } = request
   const path = url.replace(/\?.*$/, '')
   const page = Object.hasOwn(pages, path) ? pages[path] : undefined
   if (page === undefined) {
     return { status: 404, text: `There is no such page. The pages are ${Object.keys(pages).join(', ')}.\n` }
   }
   if (method !== 'GET' && method !== 'HEAD') return { status: 405, text: 'Only GET and HEAD are allowed.\n' }
-  return page()
+  return page(request)
 }
 
 function send(response: ServerResponse, { status, type = TEXT_CONTENT_TYPE, text }: Page): void {

@@ -1,9 +1,10 @@
 import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { ANONYMOUS } from '../access/index.ts'
 import type { ApiHandler, LoadStatus, NodeStatus } from '../api/index.ts'
 
 /** What the exporter reads from a node on each scrape. */
-export interface ReadableNode extends Pick<ApiHandler, 'watches'> {
+export interface ReadableNode extends Pick<ApiHandler, 'watches' | 'callers' | 'gatekeeper'> {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
   /** See `ProgramFailures.totals`. */
@@ -31,10 +32,18 @@ export type Reading = Awaited<ReturnType<typeof readNode>>
 
 /**
  * Reads the state from which a node's metrics are computed. `dataDirectory` is null if the data is in memory.
- * `maxBytes` is the data limit set by `--max-bytes`, or `Infinity` if there is no limit.
+ * `maxBytes` is the data limit set by `--max-bytes`, or `Infinity` if there is no limit. Tokens are labelled with their
+ * names if `scraper` is an administrator, and otherwise with their ids.
  */
-export async function readNode({ node, countStreams }: RunningNode, dataDirectory: string | null, maxBytes: number) {
+export async function readNode(
+  { node, countStreams }: RunningNode,
+  dataDirectory: string | null,
+  maxBytes: number,
+  scraper = ANONYMOUS,
+) {
   const load = node.load?.()
+  const showsNames = node.gatekeeper?.authenticate(scraper)?.isAdmin === true
+  const callers = (load?.callers ?? []).map((caller) => ({ ...caller, label: tokenLabel(caller, showsNames) }))
   const status = await node.status(false)
   // The directory may have been deleted with the files. The other metrics must remain available to report that.
   const ignoreIfDeleted = (error: unknown) => (status.process?.deletedFiles ? null : Promise.reject(error))
@@ -45,11 +54,20 @@ export async function readNode({ node, countStreams }: RunningNode, dataDirector
     underWay: load?.waiting ?? 0,
     heavyPrograms: load?.heavy ?? [],
     failureTotals: node.failureTotals ?? null,
+    programTotals: [...(node.callers?.programs ?? [])],
+    callers: callers.filter(({ kind }) => kind !== 'certificate'),
+    certificates: callers.filter(({ kind }) => kind === 'certificate'),
     streams: countStreams(),
     live: node.watches?.liveStats ?? { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
     maxBytes,
     disk: dataDirectory === null ? null : await readDisk(dataDirectory).catch(ignoreIfDeleted),
   }
+}
+
+/** The parentheses cannot occur in a token's name. Addresses are never labels, because their number has no limit. */
+function tokenLabel({ kind, name, label }: LoadStatus['callers'][number], showsNames: boolean): string {
+  if (kind !== 'token') return '(none)'
+  return (showsNames ? name : label) || '(unknown)'
 }
 
 /** The file name prefix of the write-ahead log. */

@@ -39,6 +39,7 @@ async function runBatch(works: Parameters<typeof transact>[1], tasks: readonly T
     stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0),
     monitor: new ProgramMonitor(undefined, () => 0),
     logRedacted: succeed,
+    charge: succeed,
   }
   const { responses } = await transact({ ...connection, ordering }, works, tasks, {
     ...calls,

@@ -42,6 +42,8 @@ export interface BatchResult {
   readonly hasWritten: boolean
   /** Whether the batch read a write that it had waited for, so that taking turns was necessary. */
   readonly wasOvertaken: boolean
+  /** The cost of each request's last run. */
+  readonly costs: ReadonlyMap<Work['request'], number>
 }
 
 /** An administrative or maintenance operation that runs in a batch alongside client requests. */
@@ -73,7 +75,7 @@ export interface Task {
 
 export interface BatchOptions
   extends Plan,
-    Pick<ExecutionContext, 'stored' | 'monitor' | 'logRedacted'>,
+    Pick<ExecutionContext, 'stored' | 'monitor' | 'logRedacted' | 'charge'>,
     Pick<ExecutionContext['options'], 'audit'> {
   readonly nowMs: number
   /** The indexes that the previous batch found. They serve only to predict reads. */
@@ -159,6 +161,7 @@ class Batch {
    */
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
+  readonly #costs = new Map<Work['request'], number>()
   readonly #orderKeys = new Set<string>()
   readonly #ids = new RepeatableIds()
   /** The number of expired keys and their entries that were deleted. Reading this far ahead at least doubles each fetch. */
@@ -192,6 +195,7 @@ class Batch {
       responses,
       left,
       unparsed: this.#unparsed,
+      costs: this.#costs,
       tokens: leaderState.tokens,
       indexes: leaderState.layers.indexes,
       hasWritten: leaderState.layers.building.entries.size > 0,
@@ -338,6 +342,10 @@ class Batch {
       stored: this.#options.stored,
       monitor: this.#options.monitor,
       logRedacted: this.#options.logRedacted,
+      charge: (request, cost, program) => {
+        this.#costs.set(request, cost)
+        this.#options.charge(request, cost, program)
+      },
       respond: deliver,
       respondToRead: deliver,
       timeMs: (lastMs) => lastMs,

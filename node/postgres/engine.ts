@@ -22,6 +22,7 @@ import {
 import {
   type AdminHandler,
   type ApiHandler,
+  CallerLoads,
   CallTimes,
   modulesResponse,
   type NodeStatus,
@@ -45,6 +46,7 @@ import {
   type RedactedFailure,
   type Request,
   type Respond,
+  Rest,
   requestBytes,
   StoredPrograms,
   type TokenRequest,
@@ -74,6 +76,8 @@ export interface EngineOptions extends ConnectorOptions {
   readonly logRedacted?: (failure: RedactedFailure) => void
   /** Logs how often a program has failed. */
   readonly logFailures?: LogFailure
+  /** Logs overload, and problems with the callers' credentials. */
+  readonly logLoad?: (fields: object, message: string) => void
   readonly audit?: ((write: AuditedWrite) => void) | undefined
   /** Returns `auditLostMs` for the status. */
   readonly auditLostMs?: () => number | undefined
@@ -92,6 +96,10 @@ const TICK_MS = 20
  */
 export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
+  readonly callers = new CallerLoads({
+    tokens: () => this.#tokens,
+    warn: (fields, message) => this.#options.logLoad?.(fields, message),
+  })
   /** A random id that identifies this engine in its status. */
   readonly id = decodeNodeId(randomBytes(8).toString('hex'))
   /** The store's latest restore as last read from the database. */
@@ -105,7 +113,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #writes: Lane
   readonly #reads: Lane
   readonly #sweeper: Sweeper
-  readonly #calls = new CallTimes()
+  readonly #calls = new CallTimes((response, _ms, request) => this.callers.responded(request, response))
   readonly #monitor: ProgramMonitor
   readonly #zoneRules = new ZoneRules(process.versions.tz, (warning) => this.#options.warn?.(warning))
   readonly #timer: NodeJS.Timeout
@@ -160,6 +168,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       audit: options.audit,
       logRedacted: (failure) => options.logRedacted?.(failure),
       capacity: this.#capacity,
+      rest: new Rest(),
+      observer: this.callers,
       respond: (response) => this.#respond(response),
       committed: (done) => this.#onCommitted(done),
       onNeedsWrite: (works) => {
@@ -210,7 +220,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   /** Omits the costs per program, because one call can run several times while its keys are fetched. */
   load(): LoadStatus {
-    return { ...this.#calls.summary, ...this.#monitor.status(this.nowMs()), programs: [] }
+    return { ...this.#calls.summary, ...this.#monitor.status(this.nowMs()), ...this.callers.status, programs: [] }
   }
 
   get failureTotals(): ReadonlyMap<string, number> {
@@ -358,7 +368,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #accept(work: Work): void {
     const { request, respond } = work
     const lane = isRead(work) ? this.#reads : this.#writes
-    if (!this.#capacity.tryReserve(request.session, requestBytes(request), lane.isExempt(request)))
+    if (!this.#capacity.tryReserve(request.session, requestBytes(request), lane.headroom(request)))
       return this.#rejectOverloaded(respond)
     lane.push(work)
   }
@@ -381,6 +391,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#sweeper.tick()
     this.#preparation.warmUp()
     this.#monitor.failures.flush()
+    this.callers.tick()
     this.watches.tick(this.nowMs(), TICK_MS)
   }
 
@@ -395,6 +406,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   #rejectOverloaded(respond: Respond): void {
+    this.callers.overloaded(1)
     this.#respond({ respond, response: overloadedFailure('too many requests are waiting', 0) })
   }
 

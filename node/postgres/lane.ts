@@ -3,9 +3,12 @@ import { nextTurn } from '../../proto/util/timers.ts'
 import {
   failed,
   type HeldResponse,
+  isCostly,
+  type LoadObserver,
   type QueueCapacity,
   RETRY_RESPONSE,
   type Response,
+  type Rest,
   requestBytes,
   type Work,
   WorkQueue,
@@ -20,6 +23,8 @@ import { type Caution, type OrderedConnection, type Plan, type Remedy, RevisionC
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'monitor' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
   readonly capacity: QueueCapacity
+  readonly rest: Rest
+  readonly observer: LoadObserver
   respond(response: HeldResponse): void
   committed(done: BatchResult): void
   /** Called when a read-only lane finds that a batch needs to write. The host moves the requests to the write lane. */
@@ -43,6 +48,9 @@ const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
 /** A retried request expires this long before its deadline, so that the error reaches the caller in time. */
 const RESPONSE_MARGIN_MS = 50
+/** The costly requests of a batch may take about 50 ms, because all other requests wait for the batch. */
+const COSTLY_TURNS_MAX = 1_000
+const REST_POLL_MS = 1
 
 /**
  * Runs requests on one connection, one batch at a time. Each batch contains the requests that arrived while the
@@ -61,7 +69,7 @@ export function openLane(
   batchMax = host.connector.horizons.blockRevisions / 2,
 ) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
-  const queue = new WorkQueue(host.capacity)
+  const queue = new WorkQueue(host.capacity, host.rest)
   const contention = new Contention()
   /** Requests that returned to the queue after an attempt that may have committed them. */
   const uncertain = new WeakSet<Work['request']>()
@@ -70,6 +78,7 @@ export function openLane(
   let working: Promise<void> | null = null
   let isClosed = false
   let begun = 0
+  let isRetrying = false
   /** Why the last attempt failed. */
   let reason = 'the request waited too long in the queue'
 
@@ -85,12 +94,19 @@ export function openLane(
     // Batch the requests that arrive in the same turn of the event loop.
     await nextTurn()
     while (queue.length + waiting.length > 0) {
+      const nowMs = performance.now()
+      if (waiting.length === 0 && !queue.hasNext(nowMs)) {
+        await pause(REST_POLL_MS)
+        continue
+      }
       begun += 1
       const works: Work[] = []
-      while (works.length < batchMax) {
-        const next = queue.removeFirst()
+      for (let costlyTurns = 0; works.length < batchMax && costlyTurns < COSTLY_TURNS_MAX; ) {
+        const next = queue.removeFirst(nowMs)
         if (next === undefined) break
         works.push(next)
+        const { turns = 1 } = next
+        if (isCostly(turns)) costlyTurns += turns
       }
       const tasks = waiting
       waiting = []
@@ -105,6 +121,7 @@ export function openLane(
     let caution: Caution = 'none'
     for (let tries = 0; ; tries += 1) {
       const beganMs = performance.now()
+      isRetrying = tries > 0
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
       const plan: Plan = { mayWrite, caution: caution === 'none' && mayWrite && contention.isHigh ? 'turn' : caution }
@@ -115,6 +132,7 @@ export function openLane(
           stored: host.stored,
           monitor: host.monitor,
           logRedacted: host.logRedacted,
+          charge: (...run) => host.observer.charge(...run),
           audit: host.audit,
           indexes,
           ...plan,
@@ -125,6 +143,8 @@ export function openLane(
           },
         })
         indexes = done.indexes
+        const tookMs = performance.now() - beganMs
+        for (const [request, cost] of done.costs) queue.executed(request, cost, beganMs, tookMs)
         if (tasks.some(({ restores }) => restores)) {
           await connection.ordering.raiseCounter().catch((error: unknown) => {
             mayBeCommitted = true
@@ -233,7 +253,7 @@ export function openLane(
 
   return {
     begun: (): number => begun,
-    isExempt: (request: Work['request']): boolean => queue.isExempt(request),
+    headroom: (request: Work['request']): number => queue.headroom(request),
     /** Queues a request. The caller must already have reserved space for it in `host.capacity`. */
     push: (added: Work): void => {
       queue.push(queued(added))
@@ -249,7 +269,10 @@ export function openLane(
      */
     tick: (): void => {
       lazy.keepAlive()
-      for (const { request, respond } of queue.takeExpired(performance.now()))
+      const expired = queue.takeExpired(performance.now())
+      // While the database is unreachable, the callers are not the cause.
+      if (!isRetrying) host.observer.overloaded(expired.length)
+      for (const { request, respond } of expired)
         host.respond({ respond, response: uncertain.has(request) ? RETRY_RESPONSE : timeout() })
     },
     /** Waits until all requests have been answered, then closes the connection. */

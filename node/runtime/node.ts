@@ -4,6 +4,7 @@ import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,
   type ApiHandler,
+  CallerLoads,
   CallTimes,
   type LoadStatus,
   type Membership,
@@ -73,6 +74,7 @@ export class Node implements ApiHandler {
   readonly id: NodeId
   readonly engine: Engine
   readonly administration: AdminHandler
+  readonly callers: CallerLoads
   /** Forwards requests to the leader. It must be set before clients are served. */
   forwarder: RequestForwarder | undefined
   readonly #options: NodeOptions
@@ -119,7 +121,15 @@ export class Node implements ApiHandler {
     this.#store = store
     this.#wallClockMs = options.wallClockMs ?? (() => Date.now())
     this.#recent = new RecentEvents(address, this.#wallClockMs())
-    this.#calls = new CallTimes((response, ms) => options.observer?.recordResponse(response, ms))
+    this.callers = new CallerLoads({
+      tokens: () => this.engine.tokens,
+      warn: (fields, message) => log.warn(fields, message),
+      wallClockMs: this.#wallClockMs,
+    })
+    this.#calls = new CallTimes((response, ms, request) => {
+      this.callers.responded(request, response)
+      options.observer?.recordResponse(response, ms)
+    })
     this.#parser = new Parser((error) => log.error({ err: error }, 'the parser thread died'))
     const storage = storageOf(store, {
       isStopping: () => this.stopping,
@@ -149,6 +159,7 @@ export class Node implements ApiHandler {
         soon: (run) => setImmediate(this.#observed(run)),
         later: (ms, run) => later(this.#observed(run), Math.ceil(ms)),
         wake: () => this.#ticker.wake(),
+        loadObserver: this.callers,
         nowMs: () => this.nowMs(),
         wallClockMs: this.#wallClockMs,
         uuid: () => randomUUID(),
@@ -244,7 +255,7 @@ export class Node implements ApiHandler {
   }
 
   load(): LoadStatus {
-    return { ...this.#calls.summary, ...this.engine.executor.monitor.status(this.nowMs()) }
+    return { ...this.#calls.summary, ...this.engine.executor.monitor.status(this.nowMs()), ...this.callers.status }
   }
 
   get failureTotals(): ReadonlyMap<string, number> {
@@ -334,6 +345,7 @@ export class Node implements ApiHandler {
     const { engine } = this
     if (engine.core === null || this.nowMs() - this.#sampledAtMs < SAMPLE_MS) return
     this.#sampledAtMs = this.nowMs()
+    this.callers.tick()
     const { phase, leader, durableComplete, knownChosen } = engine.core.state
     const isInformed =
       phase.type === 'leading'

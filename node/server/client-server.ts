@@ -37,6 +37,7 @@ export class ClientServer {
   readonly #log: ServerLog
   readonly #gate: Gate
   readonly #health: ReturnType<typeof serveHealth>
+  #callers: ApiHandler['callers']
   #clients: ReturnType<typeof serveClients> | null = null
 
   /** Creates the gRPC server. Register any additional services before calling `startListening`. */
@@ -49,7 +50,8 @@ export class ClientServer {
   }
 
   serve(handler: ApiHandler & { readonly gatekeeper: Gatekeeper }, admin: AdminHandler): void {
-    this.#gate.open(handler.gatekeeper)
+    this.#callers = handler.callers
+    this.#gate.open(handler.gatekeeper, (caller) => handler.callers?.rejected(caller))
     this.#clients = serveClients(this.server, handler)
     serveAdmin(this.server, admin)
   }
@@ -79,7 +81,7 @@ export class ClientServer {
   async startListening({ address, connectionsMax, protection, id }: ListenOptions): Promise<() => number> {
     const log = this.#log
     const onFull = () => log.warn({ connections: connectionsMax }, 'connection limit reached; rejecting new clients')
-    const countClients = manageConnections(this.server, connectionsMax, onFull, protection)
+    const countClients = manageConnections(this.server, connectionsMax, onFull, protection, this.#callers)
     await listen(this.server, address)
     this.#health.setServing(true)
     log.info(id === undefined ? { address } : { address, id }, 'listening')

@@ -1,27 +1,28 @@
 import type { ProcessStatus } from '../api/index.ts'
-import { clientsMax, type ListenerTlsOptions, reservedDescriptors } from '../connections/index.ts'
+import { reservedDescriptors } from '../connections/index.ts'
 import { freeMemoryBytes, memoryMaxBytes } from '../runtime/process-memory.ts'
 import type { Settings } from '../settings/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
+import type { ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
 import type { SyncTimes } from './sync-times.ts'
 
 /**
  * Builds the part of a node's status that describes the server process. `filesMax` is the limit on open files, and
- * `clients` is the number of client connections. `protection` holds the TLS options, or is null if TLS is disabled.
+ * `clients` is the number of client connections.
  */
 export function processStatus(
   { addresses, joins, dataDirectory, store, storage, core, isPlacing }: Settings & Extensions,
   syncs: SyncTimes,
   filesMax: number,
   clients: number,
-  protection: ListenerTlsOptions | null,
+  { connectionsMax, protection }: ListenOptions,
 ): Omit<ProcessStatus, 'deletedFiles'> {
   const isInMemory = dataDirectory === null && store === null && storage === undefined
   return {
     syncs: isInMemory ? null : syncs.summary,
     clients,
-    clientsMax: clientsMax(addresses.length, filesMax),
+    clientsMax: connectionsMax,
     filesMax,
     filesReserved: reservedDescriptors(addresses.length),
     freeMemoryBytes: freeMemoryBytes(),

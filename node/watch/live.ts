@@ -88,7 +88,7 @@ export class LiveQueries implements Publisher {
   readonly #outdated = new Map<Query, number>()
   /** The due queries whose previous run is too recent. */
   readonly #resting = new Set<Query>()
-  /** The other due queries, by token. The first token is served next. */
+  /** The other due queries, by token. Of the tokens with the fewest runs, the first is served next. */
   readonly #ready = new Map<string, Set<Query>>()
   readonly #runs = new Set<Run>()
   /** The queries without subscribers whose read sets are still indexed. One stream can abandon a million keys. */
@@ -311,13 +311,28 @@ export class LiveQueries implements Publisher {
   /** Blocked runs can take all the places. Each other token then gets one run, up to twice the limit. */
   #nextLane(): Set<Query> | undefined {
     const { liveRunsMax } = this.#options
-    if (this.#runs.size < liveRunsMax) return this.#ready.values().next().value
+    if (this.#runs.size < liveRunsMax) return this.#leastServedLane()
     const [oldest] = this.#runs
     if (this.#runs.size >= 2 * liveRunsMax || this.#nowMs - (oldest?.query.startedMs ?? 0) < BLOCKED_MS)
       return undefined
     for (const [token, lane] of this.#ready)
       if (![...this.#runs].some(({ query }) => query.program.token === token)) return lane
     return undefined
+  }
+
+  /** Costly runs keep their places for longer, so merely taking turns would give their token nearly all places. */
+  #leastServedLane(): Set<Query> | undefined {
+    const running = [...this.#runs].map(({ query }) => query.program.token)
+    let least: Set<Query> | undefined
+    let leastRuns = Number.POSITIVE_INFINITY
+    for (const [token, lane] of this.#ready) {
+      const runs = running.filter((other) => other === token).length
+      if (runs === 0) return lane
+      if (runs >= leastRuns) continue
+      least = lane
+      leastRuns = runs
+    }
+    return least
   }
 
   #takeNext(): Query | undefined {

@@ -79,6 +79,8 @@ export const STATUS: NodeStatus = {
 export const LOAD: LoadStatus = {
   heavy: [],
   indexGaps: [],
+  callers: [],
+  overload: undefined,
   failures: [],
   upMs: 1_500.5,
   committed: 5,

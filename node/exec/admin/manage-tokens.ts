@@ -23,7 +23,7 @@ const REQUEST_IDS_MAX = 256
 const RETRY_DELAY_MS = 50
 
 /**
- * Lists, adds, updates or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
+ * Lists, adds, changes or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
  * all requests executed afterwards.
  *
  * Repeating a `requestId`, or adding an existing token (same name and hash), is a no-op.
@@ -108,25 +108,48 @@ function addToken(
 
 function replaceToken(
   all: readonly Token[],
-  request: Extract<TokenRequest, { type: 'update' | 'revoke' }>,
+  request: Extract<TokenRequest, { name: string }>,
   { timeMs }: Context,
 ): readonly Token[] | Failure {
   const { name } = request
   const token = all.find((each) => each.name === name)
   if (token === undefined) return failed('invalid_argument', `there is no token ${JSON.stringify(name)}.`)
-  if (request.type === 'update' && haveSameRights(token, request.rights)) return all
-  if (request.type === 'update' && !haveSameRights(token, request.expected))
-    return failed(
-      'invalid_argument',
-      `another client has changed the rights of ${JSON.stringify(name)} in the meantime.`,
-    )
-  const replacement = request.type === 'update' ? [{ ...token, call: [], ...request.rights }] : []
-  const left = all.flatMap((each) => (each === token ? replacement : [each]))
+  const changed =
+    request.type === 'revoke'
+      ? null
+      : request.type === 'update'
+        ? withRights(token, request)
+        : withValidity(token, request, timeMs())
+  if (changed === token) return all
+  if (changed !== null && 'code' in changed) return changed
+  const left = all.flatMap((each) => (each === token ? (changed ?? []) : each))
   if (left.some((each) => each.isAdmin && isValid(each, timeMs))) return left
   return failed(
     'invalid_argument',
     `${JSON.stringify(name)} is the last token that allows administration; add another one first.`,
   )
+}
+
+function withRights(token: Token, { rights, expected }: Extract<TokenRequest, { type: 'update' }>): Token | Failure {
+  if (haveSameRights(token, rights)) return token
+  if (haveSameRights(token, expected)) return { ...token, call: [], ...rights }
+  const name = JSON.stringify(token.name)
+  return failed('invalid_argument', `another client has changed the rights of ${name} in the meantime.`)
+}
+
+function withValidity(
+  token: Token,
+  request: Extract<TokenRequest, { type: 'validity' }>,
+  nowMs: number,
+): Token | Failure {
+  const name = JSON.stringify(token.name)
+  const isSuspended = request.suspended ?? token.isSuspended === true
+  const expiresMs = request.expiresMs === undefined ? token.expiresMs : request.expiresMs || null
+  if (expiresMs !== null && expiresMs < (token.expiresMs ?? Number.POSITIVE_INFINITY))
+    return failed('invalid_argument', `${name} is already valid for longer than that.`)
+  if (!isSuspended && !isValid({ expiresMs }, () => nowMs))
+    return failed('invalid_argument', `${name} would still be expired; extend it to a time in the future.`)
+  return { ...token, isSuspended, expiresMs }
 }
 
 function haveSameRights(a: Rights, b: Rights): boolean {

@@ -58,7 +58,7 @@ export function checkAdminAccess(
 
 const NO_TOKEN = withSubject(failed('not_allowed', 'this cluster can only be used with an access token'), TOKEN_SUBJECT)
 const INVALID_TOKEN = withSubject(
-  failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'),
+  failed('not_allowed', 'the access token is not valid: it was revoked or suspended, has expired, or never existed'),
   TOKEN_SUBJECT,
 )
 const NOT_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')

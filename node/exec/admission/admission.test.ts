@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { KEEP_ALIVE } from '../../../proto/wire/upkeep.ts'
+import { callerWith } from '../../access/index.ts'
 import { LoneCluster, type Sent } from '../testing/lone-cluster.ts'
 
 const typesOf = (sent: readonly Sent[]) =>
@@ -135,6 +136,14 @@ test('a session that floods the queue leaves space for other sessions', () => {
   cluster.lead().decree()
   expect(typesOf([one])).toEqual([['committed']])
   expect(cluster.view.get('k')?.value).toBe('xyxxxx')
+})
+
+test('a token that fills the queue with many sessions leaves space for other tokens', () => {
+  const cluster = new LoneCluster({ queueMax: 10 })
+  cluster.executor.candidate()
+  const send = (secret: string, n: number) => cluster.run(`l${n}`, 1, 'append k x', { caller: callerWith(secret) })
+  expect(typesOf(Array.from({ length: 11 }, (_, n) => send('job', n))).flat()).toEqual(['overloaded'])
+  expect(typesOf([send('app', 1), send('job', 12)])).toEqual([[], ['overloaded']])
 })
 
 describe('a renewal is admitted', () => {

@@ -29,7 +29,7 @@ export class Backlog {
   /** Adds a new request. Returns false if too many are waiting. */
   add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
     const [queue, bytes] = [this.#queueFor(why, nowMs), requestBytes(request)]
-    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) return false
+    if (!this.capacity.tryReserve(request.session, bytes, queue.headroom(request))) return false
     queue.push({ request, respond, program, bytes, parsed: null })
     return true
   }
@@ -61,8 +61,8 @@ export class Backlog {
     this.#awaitsBatch = false
   }
 
-  takeExpired(nowMs: number): readonly WaitingWork[] {
-    return [...this.#blocked.takeExpired(nowMs), ...this.ready.takeExpired(nowMs)]
+  takeExpired(nowMs: number): Record<'blocked' | 'ready', readonly WaitingWork[]> {
+    return { blocked: this.#blocked.takeExpired(nowMs), ready: this.ready.takeExpired(nowMs) }
   }
 
   takeAll(): readonly WaitingWork[] {

@@ -66,7 +66,7 @@ type Mode =
  * response does not depend on any state.
  *
  * The executor has a time budget for each turn of the event loop. When the budget is spent, requests wait in a queue
- * that serves tokens and sessions in turn. A request that would wait too long is rejected on arrival.
+ * that shares the time between tokens and sessions. A request that would wait too long is rejected on arrival.
  *
  * Before its execution, a request waits in the `Backlog`, or in `Preparation` for the parser. Afterwards, its response
  * waits in the `LeaderState`.
@@ -87,6 +87,8 @@ export class Executor {
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
   #busyMs = 0
+  /** The cost of the request that is being executed. */
+  #cost = 0
   #modulesDueMs = Number.NEGATIVE_INFINITY
   #isDraining = false
   #isWatched = false
@@ -127,7 +129,11 @@ export class Executor {
       respondToRead: (respond, response) => {
         this.#respond({ respond, response })
         const leaderState = this.#leaderState
-        leaderState?.pace.responded(1, leaderState.pending + this.#backlog.ready.length, this.#nowMs)
+        leaderState?.pace.responded(1, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
+      },
+      charge: (request, cost, program) => {
+        this.#cost += cost
+        host.observer?.charge(request, cost, program)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
       mayExpire: () => !this.#isRenewing,
@@ -185,7 +191,10 @@ export class Executor {
         this.#options.waitMsMax,
         this.#nowMs,
       )
-      if (rejection !== null) return this.#respond({ respond, response: rejection })
+      if (rejection !== null) {
+        this.#host.observer?.overloaded(1)
+        return this.#respond({ respond, response: rejection })
+      }
     }
     const budget = this.#budget
     if (budget.isSpent) {
@@ -200,11 +209,14 @@ export class Executor {
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
     if (work === null) return this.#charge(null)
-    const isNext = mode.type === 'leading' && this.#backlog.ready.length === 0 && this.#canExecute(mode.leaderState)
+    const isNext =
+      mode.type === 'leading' &&
+      this.#backlog.ready.mayStart(request, this.#nowMs) &&
+      this.#canExecute(mode.leaderState)
     const mayRun = isNext && !this.#streak.mustYield(work, this.#nowMs)
     const why = mayRun ? this.#execute(mode.leaderState, work) : ({ type: 'later' } as const)
     if (why !== null) this.#enqueue(work, why)
-    this.#charge(mayRun ? work : null)
+    this.#charge(mayRun ? work : null, why === null)
   }
 
   /** Runs an administrative request, or redirects it. */
@@ -248,8 +260,14 @@ export class Executor {
     const leaderState = this.#leaderState
     return (
       leaderState !== null &&
-      (leaderState.hasResponses || (this.#backlog.ready.length > 0 && this.#hasCapacity(leaderState)))
+      (leaderState.hasResponses || (this.#backlog.ready.hasNext(this.#nowMs) && this.#hasCapacity(leaderState)))
     )
+  }
+
+  /** If queued requests are resting (see `Rest`), the time at which the host must call `turn`. Otherwise null. */
+  get restsUntilMs(): number | null {
+    const { length, restsUntilMs } = this.#backlog.ready
+    return length > 0 && restsUntilMs > this.#nowMs ? restsUntilMs : null
   }
 
   /** Whether requests must wait until more expired keys have been deleted. See `KeyExpiry`. */
@@ -522,9 +540,10 @@ export class Executor {
 
   #expireWaiting(): void {
     const response = failed('timeout', 'the deadline passed before the request was executed')
-    for (const place of [this.#backlog, this.#preparation]) {
-      for (const { respond } of place.takeExpired(this.#nowMs)) this.#respond({ respond, response })
-    }
+    const { blocked, ready } = this.#backlog.takeExpired(this.#nowMs)
+    if (this.#leaderState?.established) this.#host.observer?.overloaded(ready.length)
+    for (const { respond } of [...blocked, ...ready]) this.#respond({ respond, response })
+    for (const { respond } of this.#preparation.takeExpired(this.#nowMs)) this.#respond({ respond, response })
   }
 
   #timeMs(lastMs: number): number {
@@ -558,7 +577,8 @@ export class Executor {
 
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
-    const waitMs = this.#leaderState?.pace.expectedMs(this.#backlog.ready.length) ?? 0
+    if (this.#leaderState?.established) this.#host.observer?.overloaded(1)
+    const waitMs = this.#leaderState?.pace.expectedMs(this.#backlog.ready.turns) ?? 0
     this.#respond({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
@@ -603,7 +623,7 @@ export class Executor {
     try {
       this.#sendResponses(leaderState)
       while (this.#leaderState === leaderState && this.#backlog.ready.length > 0 && this.#canExecute(leaderState)) {
-        const waiting = this.#backlog.ready.removeFirst()
+        const waiting = this.#backlog.ready.removeFirst(this.#nowMs)
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
         if (work && this.#streak.mustYield(work, this.#nowMs)) {
@@ -612,7 +632,7 @@ export class Executor {
         }
         const why = work && this.#execute(leaderState, work)
         if (work && why) this.#backlog.putBack({ ...work, bytes: waiting.bytes, parsed: null }, why, this.#nowMs)
-        this.#charge(work)
+        this.#charge(work, why === null)
       }
     } finally {
       this.#isDraining = false
@@ -620,10 +640,17 @@ export class Executor {
   }
 
   /** Charges the step that just finished. `executed` is null if the step only prepared or rejected a request. */
-  #charge(executed: Work | null): void {
+  #charge(executed: Work | null, isDone = false): void {
     this.#budget.charge()
+    const cost = this.#cost
+    this.#cost = 0
     if (executed === null) return
     const { stepMs } = this.#budget
+    if (isDone) {
+      const turns = this.#backlog.ready.executed(executed.request, cost, this.#nowMs, stepMs)
+      this.#backlog.ready.charge(turns)
+      this.#leaderState?.pace.executed(turns)
+    }
     this.#streak.charge(executed, stepMs, this.#nowMs)
     this.#filling.charge(executed, stepMs)
     this.#busyMs += Math.max(1, stepMs)
@@ -638,7 +665,7 @@ export class Executor {
       count += 1
       this.#budget.charge()
     }
-    leaderState.pace.responded(count, leaderState.pending + this.#backlog.ready.length, this.#nowMs)
+    leaderState.pace.responded(count, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
   }
 
   #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {

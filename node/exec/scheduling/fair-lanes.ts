@@ -5,32 +5,82 @@ import type { Request } from '../requests.ts'
 
 interface Item {
   readonly request: Request
+  /** The request's expected cost, in turns (see `RequestCosts`). Default: 1. */
+  readonly turns?: number | undefined
 }
 
-/** A queue of requests with a scheduling policy. The methods are those of `Fifo`. */
+const turnsOf = (item: Item): number => item.turns ?? 1
+const totalTurns = (items: readonly Item[]): number => items.reduce((sum, item) => sum + turnsOf(item), 0)
+
+/** A queue of requests with a scheduling policy. The other methods are those of `Fifo`. */
 export interface Lane<T extends Item> extends Pick<Fifo<T>, 'length' | 'push' | 'removeFirst' | 'putBack' | 'takeIf'> {
-  /** Returns an upper bound on the number of queued requests that would run before `request`. */
-  ahead(request: Request): number
+  /** The expected cost of all queued requests. */
+  readonly turns: number
+  /** Estimates the cost of the queued requests that would run before `request`, whose own cost is `turns`. */
+  ahead(request: Request, turns: number): number
+  /** Reports the actual cost of the request that `removeFirst` has just returned. */
+  charge?(turns: number): void
 }
 
 export class FifoLane<T extends Item> extends Fifo<T> implements Lane<T> {
+  turns = 0
+
   ahead(): number {
-    return this.length
+    return this.turns
+  }
+
+  override push(item: T): void {
+    super.push(item)
+    this.turns += turnsOf(item)
+  }
+
+  override removeFirst(): T | undefined {
+    const item = super.removeFirst()
+    if (item !== undefined) this.turns -= turnsOf(item)
+    return item
+  }
+
+  override putBack(item: T): void {
+    super.putBack(item)
+    this.turns += turnsOf(item)
+  }
+
+  override takeIf(isTaken: (item: T) => boolean): readonly T[] {
+    const taken = super.takeIf(isTaken)
+    this.turns -= totalTurns(taken)
+    return taken
   }
 }
 
-/** Gives each key a lane, and serves the lanes in turn, one request at a time. */
+/** A key that stays out of the ring for a number of rounds, to pay for a request that costs as many turns. */
+interface Deferred {
+  readonly key: string
+  readonly turns: number
+  readonly dueRound: number
+}
+
+/**
+ * Gives each key a lane, and serves the lanes in turn, one request at a time. As in deficit round robin, a request that
+ * costs n turns makes its lane wait for n rounds. A new lane pays in advance for the expected cost of its first request,
+ * because a caller could otherwise avoid paying by sending one request at a time.
+ */
 export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> implements Lane<T> {
   readonly #keyOf: (request: Request) => string
   readonly #createLane: () => Inner
   readonly #lanes = new Map<string, Inner>()
   /**
-   * The keys in round-robin order. The key that was just served stays at the front until the next `removeFirst`, even
-   * if it has no requests left.
+   * The keys that are not deferred, in round-robin order. The key that was just served stays at the front until the next
+   * `removeFirst`, even if it has no requests left.
    */
   readonly #ring = new Fifo<string>()
-  #isFirstServed = false
+  /** Earliest first. A deferred lane is served early if the ring is empty. */
+  #deferred: Deferred[] = []
+  /** Advances by 1 when as many turns have been served as there are lanes. */
+  #round = 0
+  /** The cost of the request that was just served, or 0 if the first key of the ring still has its turn. */
+  #servedTurns = 0
   length = 0
+  turns = 0
 
   constructor(keyOf: (request: Request) => string, createLane: () => Inner) {
     this.#keyOf = keyOf
@@ -41,71 +91,120 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     return this.#lanes.get(this.#keyOf(request))
   }
 
-  ahead(request: Request): number {
+  ahead(request: Request, turns: number): number {
     const lane = this.laneOf(request)
-    const others = this.#ring.length - (lane === undefined ? 0 : 1)
-    const own = lane?.ahead(request) ?? 0
-    return own + Math.min(this.length - (lane?.length ?? 0), (own + 1) * others)
+    const others = this.#lanes.size - (lane === undefined ? 0 : 1)
+    const own = lane?.ahead(request, turns) ?? 0
+    return own + Math.min(this.turns - (lane?.turns ?? 0), (own + turns) * others)
   }
 
   push(item: T): void {
-    this.#laneFor(item, 'push').push(item)
+    const key = this.#keyOf(item.request)
+    if (!this.#lanes.has(key)) this.#enter(key, turnsOf(item))
+    this.#laneFor(key).push(item)
     this.length += 1
+    this.turns += turnsOf(item)
   }
 
-  removeFirst(): T | undefined {
+  /** Whether `removeFirst` would return a request. */
+  hasNext(turnsMax: number): boolean {
+    const isFirstReady = this.#servedTurns <= turnsMax && Boolean(this.#firstLane?.length)
+    return isFirstReady || this.#ring.length > 1 || this.#deferred.some(({ turns }) => turns <= turnsMax)
+  }
+
+  /** Skips the lanes that are paying for more than `turnsMax` turns. */
+  removeFirst(turnsMax = Number.POSITIVE_INFINITY): T | undefined {
+    // A request that was put back must be next.
+    const mayOvertake = this.#servedTurns > 0
     this.#rotate()
-    const key = this.#ring.first
-    const item = key === undefined ? undefined : this.#lanes.get(key)?.removeFirst()
+    if (this.#deferred.length > 0) this.#admitDeferred(turnsMax, mayOvertake)
+    const item = this.#firstLane?.removeFirst()
     if (item === undefined) return undefined
-    this.#isFirstServed = true
+    this.#servedTurns = turnsOf(item)
     this.length -= 1
+    this.turns -= turnsOf(item)
     if (this.length === 0) this.#rotate()
     return item
   }
 
+  charge(turns: number): void {
+    if (this.#servedTurns === 0) return
+    this.#servedTurns = turns
+    this.#firstLane?.charge?.(turns)
+  }
+
   putBack(item: T): void {
+    const key = this.#keyOf(item.request)
     // The SQL engines put back any subset of a batch, so the lane at the front may be another one, and may be empty.
-    if (this.#ring.first !== this.#keyOf(item.request)) this.#rotate()
-    this.#laneFor(item, 'putBack').putBack(item)
-    this.#isFirstServed = false
+    if (this.#ring.first !== key) this.#rotate()
+    if (!this.#lanes.has(key)) this.#ring.putBack(key)
+    this.#laneFor(key).putBack(item)
+    this.#servedTurns = 0
     this.length += 1
+    this.turns += turnsOf(item)
   }
 
   takeIf(isTaken: (item: T) => boolean): readonly T[] {
     this.#rotate()
-    const taken = this.#ring.takeAll().flatMap((key) => {
+    const keys = [...this.#ring.takeAll(), ...this.#deferred.map(({ key }) => key)]
+    const inRing = keys.length - this.#deferred.length
+    const taken = keys.flatMap((key, at) => {
       const own = this.#lanes.get(key)?.takeIf(isTaken) ?? []
-      this.#requeue(key)
+      if (!this.#dropIfEmpty(key) && at < inRing) this.#ring.push(key)
       return own
     })
+    this.#deferred = this.#deferred.filter(({ key }) => this.#lanes.has(key))
     this.length -= taken.length
+    this.turns -= totalTurns(taken)
     return taken
   }
 
-  /** Returns the item's lane. A new lane joins the ring at the back with `push`, or at the front with `putBack`. */
-  #laneFor({ request }: T, join: 'push' | 'putBack'): Inner {
-    const key = this.#keyOf(request)
+  get #firstLane(): Inner | undefined {
+    const key = this.#ring.first
+    return key === undefined ? undefined : this.#lanes.get(key)
+  }
+
+  #laneFor(key: string): Inner {
     let lane = this.#lanes.get(key)
     if (lane === undefined) {
       lane = this.#createLane()
       this.#lanes.set(key, lane)
-      this.#ring[join](key)
     }
     return lane
   }
 
-  /** Ends the turn of the key that was just served. */
-  #rotate(): void {
-    const key = this.#isFirstServed ? this.#ring.removeFirst() : undefined
-    this.#isFirstServed = false
-    if (key !== undefined) this.#requeue(key)
+  /** Adds a key to the back of the ring, or defers it. */
+  #enter(key: string, turns: number): void {
+    if (turns === 1) return this.#ring.push(key)
+    const dueRound = this.#round + turns
+    const at = this.#deferred.findLastIndex((other) => other.dueRound <= dueRound)
+    this.#deferred.splice(at + 1, 0, { key, turns, dueRound })
   }
 
-  /** Adds a key to the back of the ring, or drops its lane if it has no more requests. */
-  #requeue(key: string): void {
-    if (this.#lanes.get(key)?.length) this.#ring.push(key)
-    else this.#lanes.delete(key)
+  /** Moves the next deferred key to the front of the ring, if the key is due or the ring is empty. */
+  #admitDeferred(turnsMax: number, mayOvertake: boolean): void {
+    const isIdle = this.#ring.length === 0
+    const isDue = ({ dueRound }: Deferred) => isIdle || (mayOvertake && dueRound <= this.#round)
+    const at = this.#deferred.findIndex((each) => each.turns <= turnsMax || !isDue(each))
+    const next = this.#deferred[at]
+    if (next === undefined || !isDue(next)) return
+    this.#deferred.splice(at, 1)
+    this.#ring.putBack(next.key)
+  }
+
+  /** Ends the turn of the key that was just served. */
+  #rotate(): void {
+    const turns = this.#servedTurns
+    const key = turns > 0 ? this.#ring.removeFirst() : undefined
+    this.#servedTurns = 0
+    if (key === undefined) return
+    const rounds = turns / this.#lanes.size
+    if (!this.#dropIfEmpty(key)) this.#enter(key, turns)
+    this.#round += rounds
+  }
+
+  #dropIfEmpty(key: string): boolean {
+    return !this.#lanes.get(key)?.length && this.#lanes.delete(key)
   }
 }
 
@@ -119,6 +218,7 @@ export class PriorityLane<T extends Item> implements Lane<T> {
   readonly #isUrgent: (request: Request) => boolean
   /** The number of urgent requests that have overtaken the next ordinary one. */
   #overtakes = 0
+  #served: Lane<T> | undefined
 
   constructor(isUrgent: (request: Request) => boolean, createLane: () => Lane<T>) {
     this.#isUrgent = isUrgent
@@ -130,11 +230,15 @@ export class PriorityLane<T extends Item> implements Lane<T> {
     return this.urgent.length + this.#ordinary.length
   }
 
-  ahead(request: Request): number {
+  get turns(): number {
+    return this.urgent.turns + this.#ordinary.turns
+  }
+
+  ahead(request: Request, turns: number): number {
     const lane = this.#laneOf(request)
-    const own = lane.ahead(request)
+    const own = lane.ahead(request, turns)
     const others = lane === this.urgent ? Math.ceil((own + 1) / OVERTAKES_MAX) : (own + 1) * OVERTAKES_MAX
-    return own + Math.min(this.length - lane.length, others)
+    return own + Math.min(this.turns - lane.turns, others)
   }
 
   push(item: T): void {
@@ -142,10 +246,16 @@ export class PriorityLane<T extends Item> implements Lane<T> {
   }
 
   removeFirst(): T | undefined {
+    this.#served = this.urgent
     if (this.#ordinary.length === 0) return this.urgent.removeFirst()
     const mayOvertake = this.urgent.length > 0 && this.#overtakes < OVERTAKES_MAX
     this.#overtakes = mayOvertake ? this.#overtakes + 1 : 0
-    return (mayOvertake ? this.urgent : this.#ordinary).removeFirst()
+    if (!mayOvertake) this.#served = this.#ordinary
+    return this.#served.removeFirst()
+  }
+
+  charge(turns: number): void {
+    this.#served?.charge?.(turns)
   }
 
   putBack(item: T): void {

@@ -26,11 +26,10 @@ export class QueueCapacity {
 
   /**
    * Reserves space for a request, or returns false if there is not enough. A single request may exceed the byte limit
-   * if no other request is waiting. With `isExempt`, the limits are doubled, so other requests cannot use up the space.
+   * if no other request is waiting. The limits are multiplied by `factor`; see `WorkQueue.headroom`.
    */
-  tryReserve(session: string, bytes: number, isExempt = false): boolean {
+  tryReserve(session: string, bytes: number, factor = 1): boolean {
     const own = this.#shares.get(session)
-    const factor = isExempt ? 2 : 1
     if (this.#count + (own?.count ?? 0) >= this.#countMax * factor) return false
     if (this.#count > 0 && this.#bytes + (own?.bytes ?? 0) + bytes > this.#bytesMax * factor) return false
     this.reserve(session, bytes)

@@ -1,6 +1,6 @@
 /**
  * Estimates how long a request will wait for its response: the queue length times the average interval between
- * responses.
+ * responses. A costly request counts as several requests, one for each of its turns.
  *
  * A sudden burst of requests adds little waiting time, because the requests are batched. To avoid overestimating, we
  * cap the queue length at its peak in the measured period.
@@ -25,6 +25,11 @@ export class WaitEstimator {
   /** Call when a request arrives and no other request is in progress. */
   begin(nowMs: number): void {
     this.#sinceMs = nowMs
+  }
+
+  /** Records the cost of an executed request. Its response counts as the first turn. */
+  executed(turns: number): void {
+    this.#responded += turns - 1
   }
 
   /** Records that `count` requests were answered at `nowMs`, and that `underWay` requests are still in progress. */

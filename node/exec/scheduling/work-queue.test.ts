@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { KEEP_ALIVE, LEAD, RENEW, UNLOCK } from '../../../proto/wire/upkeep.ts'
+import { Random } from '../../../test/support/random.ts'
 import { callerWith } from '../../access/index.ts'
 import type { Request } from '../requests.ts'
 import { QueueCapacity } from './queue-capacity.ts'
@@ -33,7 +34,7 @@ const nameOf = (item: WaitingWork | undefined) =>
   item === undefined ? 'nothing' : `${item.request.session}${item.request.number}`
 
 function drain(from: WorkQueue): readonly string[] {
-  return Array.from({ length: from.length }, () => nameOf(from.removeFirst()))
+  return Array.from({ length: from.length }, () => nameOf(from.removeFirst(0)))
 }
 
 describe('WorkQueue', () => {
@@ -43,16 +44,16 @@ describe('WorkQueue', () => {
     for (const number of [1, 2]) push('b', number)
     push('c', 1)
     expect(drain(waiting)).toEqual(['a1', 'b1', 'c1', 'a2', 'b2', 'a3', 'a4'])
-    expect(nameOf(waiting.removeFirst())).toBe('nothing')
+    expect(nameOf(waiting.removeFirst(0))).toBe('nothing')
   })
 
   test('makes a new session wait for at most one request from each other session', () => {
     const { queue: waiting, push } = queue()
     for (let number = 1; number <= 5_000; number += 1) push('a', number)
-    expect(nameOf(waiting.removeFirst())).toBe('a1')
+    expect(nameOf(waiting.removeFirst(0))).toBe('a1')
     push('b', 1)
     expect(['a', 'b', 'c'].map((session) => waiting.ahead(requestOf(session, 0)))).toEqual([5_000, 3, 2])
-    expect([1, 2].map(() => nameOf(waiting.removeFirst()))).toEqual(['b1', 'a2'])
+    expect([1, 2].map(() => nameOf(waiting.removeFirst(0)))).toEqual(['b1', 'a2'])
   })
 
   test('returns a request first after it is put back, even if the queue had become empty', () => {
@@ -60,11 +61,11 @@ describe('WorkQueue', () => {
     push('a', 1)
     push('a', 2)
     push('b', 1)
-    const first = waiting.removeFirst()
+    const first = waiting.removeFirst(0)
     if (first !== undefined) waiting.putBack(first)
     expect(drain(waiting)).toEqual(['a1', 'b1', 'a2'])
     push('c', 1)
-    const last = waiting.removeFirst()
+    const last = waiting.removeFirst(0)
     push('d', 1)
     if (last !== undefined) waiting.putBack(last)
     expect(drain(waiting)).toEqual(['c1', 'd1'])
@@ -128,9 +129,97 @@ describe('tokens', () => {
     push('a', 1, 1_000, token('busy'))
     push('q', 1, 1_000, token('quiet'))
     push('a', 2, 1_000, token('busy'))
-    const [first] = [waiting.removeFirst(), waiting.removeFirst()]
+    const [first] = [waiting.removeFirst(0), waiting.removeFirst(0)]
     if (first !== undefined) waiting.putBack(first)
     expect(drain(waiting)).toEqual(['a1', 'a2'])
+  })
+})
+
+describe('costly requests', () => {
+  const REPORT = call('return scan "order/";')
+  const JOB = { ...REPORT, ...token('job') }
+  const APP = token('app')
+  /** The cost of 100 cheap requests. */
+  const COST = 25_000
+
+  /** Executes `count` requests, each in no time, and returns their sessions. */
+  function serve(waiting: WorkQueue, count: number): string {
+    return Array.from({ length: count }, () => {
+      const { request } = waiting.removeFirst(0) ?? expect.unreachable()
+      waiting.charge(waiting.executed(request, request.kind === REPORT.kind ? COST : 30, 0, 0))
+      return request.session
+    }).join('')
+  }
+
+  test.each([
+    ['tokens', JOB],
+    ['the sessions of one token', { ...REPORT, ...APP }],
+  ])('use up the share of %s', (_, job) => {
+    const { queue: waiting, push } = queue()
+    for (let number = 1; number <= 20; number += 1) push('j', number, 1_000, job)
+    for (let number = 1; number <= 2_000; number += 1) push('a', number, 1_000, APP)
+    const gaps = serve(waiting, 1_000).split('j').slice(1, -1)
+    expect(gaps.length).toBeGreaterThan(7)
+    for (const { length } of gaps) expect(Math.abs(length - 100)).toBeLessThanOrEqual(2)
+  })
+
+  test('in many sessions of their own delay a cheap request by at most one of them, and are rejected first', () => {
+    const { queue: waiting, push } = queue()
+    waiting.executed(requestOf('j', 1, REPORT), COST, 0, 0)
+    for (let session = 0; session < 500; session += 1) push(`j${session}`, 1, 1_000, REPORT)
+    for (let number = 1; number <= 3; number += 1) {
+      serve(waiting, 50)
+      push('a', number)
+      expect(serve(waiting, 1)).toBe('a')
+    }
+    expect(waiting.ahead(requestOf('a', 4))).toBeLessThanOrEqual(351)
+    expect(waiting.ahead(requestOf('j', 1, REPORT))).toBe(35_000)
+  })
+
+  test('rest for as long as they ran, but only while another token sends cheap requests', () => {
+    const { queue: waiting, push } = queue()
+    const ran = (more: Partial<Request>, startMs: number, tookMs: number) =>
+      waiting.executed(requestOf('s', 1, more), more.kind ? COST : 30, startMs, tookMs)
+    ran(token('job'), 0, 0)
+    ran(JOB, 0, 10)
+    ran(token('job'), 10, 0)
+    push('j', 1, 1_000, JOB)
+    expect(waiting.hasNext(10)).toBe(true)
+    ran(APP, 12, 0)
+    expect([waiting.hasNext(19), waiting.removeFirst(19), waiting.restsUntilMs]).toEqual([false, undefined, 20])
+    push('a', 1, 1_000, APP)
+    expect([19, 19, 20].map((nowMs) => nameOf(waiting.removeFirst(nowMs)))).toEqual(['a1', 'nothing', 'j1'])
+    ran(JOB, 20, 10)
+    expect(waiting.mayStart(requestOf('j', 2, JOB), 30)).toBe(true)
+  })
+
+  test('are never lost or reordered within a session', () => {
+    const random = new Random(1)
+    const { queue: waiting, push } = queue()
+    const model = new Map<string, number[]>()
+    const take = ({ request }: WaitingWork) => expect(model.get(request.session)?.shift()).toBe(request.number)
+    for (let step = 0; step < 20_000; step += 1) {
+      const nowMs = step / 10
+      if (random.chance(step % 2_000 < 1_000 ? 0.6 : 0.3)) {
+        const session = random.pick(['a1', 'a2', 'b1', 'b2', 'c1'])
+        push(session, step, nowMs + 30, { ...token(session.charAt(0)), ...(random.chance(0.2) && REPORT) })
+        model.set(session, [...(model.get(session) ?? []), step])
+      } else if (random.chance(0.05)) waiting.takeExpired(nowMs).forEach(take)
+      else {
+        const hasNext = waiting.hasNext(nowMs)
+        const item = waiting.removeFirst(nowMs)
+        expect(item !== undefined).toBe(hasNext)
+        if (item === undefined) expect(waiting.length === 0 || waiting.restsUntilMs > nowMs).toBe(true)
+        else if (random.chance(0.1)) waiting.putBack(item)
+        else {
+          take(item)
+          const isCostly = item.request.kind === REPORT.kind && item.request.session !== 'c1'
+          waiting.charge(waiting.executed(item.request, isCostly ? COST : 30, nowMs, isCostly ? 2 : 0))
+        }
+      }
+    }
+    waiting.takeAll().forEach(take)
+    expect([[...model.values()].flat(), waiting.length, waiting.turns]).toEqual([[], 0, 0])
   })
 })
 
@@ -175,7 +264,7 @@ describe('a renewal', () => {
     // Checking the deadlines in between must not restart the count of renewals.
     const order = Array.from({ length: 34 }, (_, step) => {
       waiting.takeExpired(100 + 3 * step)
-      return waiting.removeFirst()?.request.session
+      return waiting.removeFirst(0)?.request.session
     })
     expect(order.join('')).toBe(`${'rq'.repeat(16)}aq`)
   })
@@ -184,7 +273,7 @@ describe('a renewal', () => {
     const { queue: waiting, push } = queue()
     push('a', 1)
     push('a', 2)
-    const large = waiting.removeFirst()
+    const large = waiting.removeFirst(0)
     if (large !== undefined) waiting.putBack(large)
     push('a', 3, 1_000, RENEWAL)
     expect(drain(waiting)).toEqual(['a1', 'a3', 'a2'])

@@ -3,6 +3,8 @@ import { requestBytes } from '../programs/run-program.ts'
 import { isRenewal, type Request, type Respond } from '../requests.ts'
 import { FifoLane, type Lane, PriorityLane, RoundRobin } from './fair-lanes.ts'
 import type { QueueCapacity } from './queue-capacity.ts'
+import { CHEAP_TURNS_MAX, isCostly, RequestCosts, tokenOf, turnsFor } from './request-costs.ts'
+import { Rest } from './rest.ts'
 
 /** A request that is ready to execute. Its program, if any, is compiled. */
 export interface Work {
@@ -32,12 +34,14 @@ export interface WaitingWork extends Work {
    * still needs compilation and validation.
    */
   readonly parsed: Parsed | null
+  /** The expected cost. The queue sets it. */
+  turns?: number | undefined
 }
 
 /**
- * The queue of requests waiting to be executed. Access tokens are served round-robin, one request at a time, and so are
- * the sessions of each token. A client with thousands of queued requests or connections therefore delays a client with
- * another token by only one request.
+ * The queue of requests waiting to be executed. Access tokens get equal shares of the total cost, and so do the sessions
+ * of each token. A client with costly programs, or with thousands of queued requests or connections, therefore delays a
+ * client with another token by only one request.
  *
  * Renewals overtake the other requests of their token, but never take another token's turn. Otherwise, each session's
  * requests run in arrival order.
@@ -48,21 +52,67 @@ export class WorkQueue {
     tokenOf,
     () => new PriorityLane(hasPriority, bySession),
   )
+  readonly #costs = new RequestCosts()
+  readonly #rest: Rest
   /** The next time at which deadlines are checked. */
   #nextDeadlineCheckMs = Number.POSITIVE_INFINITY
 
-  /** Queued requests count towards the limits of `capacity`. */
-  constructor(capacity: QueueCapacity) {
+  /** Queued requests count towards the limits of `capacity`. Queues on the same thread can share a `rest`. */
+  constructor(capacity: QueueCapacity, rest = new Rest()) {
     this.#capacity = capacity
+    this.#rest = rest
   }
 
   get length(): number {
     return this.#tokens.length
   }
 
-  /** Returns an upper bound on the number of queued requests that would run before `request`. */
+  /** The expected cost of the queued requests, in turns. */
+  get turns(): number {
+    return this.#tokens.turns
+  }
+
+  /** Estimates the cost of the queued requests that would run before `request`, in turns. */
   ahead(request: Request): number {
-    return this.#tokens.ahead(request)
+    return this.#tokens.ahead(request, this.#costs.expectedTurns(request))
+  }
+
+  /** Costly requests must not start before this time. See `Rest`. */
+  get restsUntilMs(): number {
+    return this.#rest.untilMs
+  }
+
+  /** Whether a request that has not been queued may start now. */
+  mayStart(request: Request, nowMs: number): boolean {
+    return this.length === 0 && (nowMs >= this.#rest.untilMs || !isCostly(this.#costs.expectedTurns(request)))
+  }
+
+  /** Whether `removeFirst` would return a request. */
+  hasNext(nowMs: number): boolean {
+    return this.length > 0 && this.#tokens.hasNext(this.#turnsMax(nowMs))
+  }
+
+  /** Corrects the expected cost of the request that `removeFirst` has just returned. */
+  charge(turns: number): void {
+    this.#tokens.charge(turns)
+  }
+
+  /** Records the cost of an executed request, in the language's units, and returns it in turns. */
+  executed(request: Request, cost: number, startMs: number, tookMs: number): number {
+    const turns = turnsFor(cost)
+    this.#costs.record(request, turns)
+    if (isCostly(turns)) this.#rest.ranCostly(tokenOf(request), startMs, tookMs)
+    else this.#rest.ranCheap(tokenOf(request), startMs + tookMs)
+    return turns
+  }
+
+  /**
+   * Returns the factor by which a new request may exceed the limits of the `QueueCapacity`. A token with few of the
+   * queued requests gets extra room, so that another token cannot fill the queue by opening many sessions.
+   */
+  headroom(request: Request): number {
+    if (this.isExempt(request)) return 2
+    return (this.#tokens.laneOf(request)?.length ?? 0) < SMALL_SHARE * this.length ? 1.5 : 1
   }
 
   /** Whether a new request should be admitted even if the node is overloaded. */
@@ -75,12 +125,14 @@ export class WorkQueue {
    * request leaves the queue.
    */
   push(item: WaitingWork): void {
+    item.turns = this.#costs.expectedTurns(item.request)
     this.#tokens.push(item)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
   }
 
-  removeFirst(): WaitingWork | undefined {
-    const item = this.#tokens.removeFirst()
+  /** Returns undefined if the queue is empty, or if its requests must rest. */
+  removeFirst(nowMs: number): WaitingWork | undefined {
+    const item = this.#tokens.removeFirst(this.#turnsMax(nowMs))
     if (item !== undefined) this.#capacity.release(item.request.session, item.bytes)
     if (this.length === 0) this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
     return item
@@ -88,6 +140,7 @@ export class WorkQueue {
 
   /** Undoes `removeFirst` by putting the request back at the front of the queue. */
   putBack(item: WaitingWork): void {
+    item.turns = this.#costs.expectedTurns(item.request)
     this.#tokens.putBack(item)
     this.#capacity.reserve(item.request.session, item.bytes)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
@@ -115,15 +168,15 @@ export class WorkQueue {
     return this.#takeIf(() => true)
   }
 
+  #turnsMax(nowMs: number): number {
+    return nowMs < this.#rest.untilMs ? CHEAP_TURNS_MAX : Number.POSITIVE_INFINITY
+  }
+
   #takeIf(isTaken: (item: WaitingWork) => boolean): readonly WaitingWork[] {
     const taken = this.#tokens.takeIf(isTaken)
     for (const { request, bytes } of taken) this.#capacity.release(request.session, bytes)
     return taken
   }
-}
-
-function tokenOf({ caller }: Request): string {
-  return caller?.hash ?? ''
 }
 
 function bySession(): Lane<WaitingWork> {
@@ -137,6 +190,8 @@ function bySession(): Lane<WaitingWork> {
 function hasPriority(request: Request): boolean {
   return request.kind.type === 'open' || (isRenewal(request) && requestBytes(request) <= RENEWAL_BYTES_MAX)
 }
+
+const SMALL_SHARE = 1 / 8
 
 /** A larger renewal, which publishes a large value for an election, is ordinary work. */
 const RENEWAL_BYTES_MAX = 16 * 1024

@@ -1,0 +1,248 @@
+import { Lru, type Program } from '../../lang/index.ts'
+import type { CallerLoad, LoadStatus } from '../../proto/gen/decree/v1/store.ts'
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
+import {
+  type Caller,
+  type ClientCertificate,
+  type ClientObserver,
+  idOfToken,
+  isValid,
+  type Tokens,
+} from '../access/index.ts'
+import type { LoadObserver } from '../exec/host.ts'
+import { reportedText } from '../exec/monitoring/program-loads.ts'
+import type { Request, Response } from '../exec/requests.ts'
+import { OverloadPeriod } from './overload-period.ts'
+
+/** Bounds the size of the status, and the number of metric labels. The least recently seen callers are dropped. */
+const CALLERS_MAX = 500
+/** About twice the number of programs in the largest module. */
+const PROGRAMS_MAX = 2_000
+const TICK_MS = 1_000
+/** Each tick multiplies the recent costs by this factor, so they cover about the last ten seconds. */
+const DECAY = 0.9
+/** A token or certificate is about to expire in the last quarter of its lifetime, but for no longer than this. */
+const EXPIRING_MS_MAX = 14 * 86_400_000
+/** The expiry of a token that has been unused for this long needs no warning. A daily job still counts as a user. */
+const UNUSED_MS = 2 * 86_400_000
+const CHECK_CREDENTIALS_MS = 10_000
+/** The time between two log lines about a credential that expires soon, and about one that is being rejected. */
+const EXPIRING_LOG_MS = 3_600_000
+const REJECTED_LOG_MS = 60_000
+const LINES_PER_CHECK = 10
+
+interface Host {
+  tokens(): Tokens | null
+  warn(fields: object, message: string): void
+  readonly nowMs?: () => number
+  readonly wallClockMs?: () => number
+}
+
+interface Tally extends Pick<CallerLoad, 'id' | 'kind' | 'name' | 'calls' | 'cost' | 'failed' | 'rejected'> {
+  /** Empty unless the kind is `token`. */
+  readonly hash: string
+  certificate?: ClientCertificate
+  recentCost: number
+  /** A weighted majority vote: if one program causes most of the recent cost, it is this one. Null for range reads. */
+  program: Program | null | undefined
+  programLead: number
+  usedAtMs: number
+  rejectedAtMs: number | undefined
+  loggedAtMs: number
+  loggedRejected: number
+}
+
+/** Counts each caller's calls, costs and failures on one server, for `top`, `doctor`, the metrics and the log. */
+export class CallerLoads implements LoadObserver, ClientObserver {
+  /** The totals of each deployed program. */
+  readonly programs = new Map<string, { calls: number; cost: number }>()
+  listClients: ClientObserver['listClients'] = () => []
+  readonly #host: Host
+  readonly #nowMs: () => number
+  readonly #wallClockMs: () => number
+  readonly #tallies = new Lru<Tally>(CALLERS_MAX)
+  readonly #overload: OverloadPeriod
+  #lastId = 0
+  #tickedAtMs: number
+  #checkedAtMs: number
+
+  constructor(host: Host) {
+    this.#host = host
+    this.#nowMs = host.nowMs ?? (() => performance.now())
+    this.#wallClockMs = host.wallClockMs ?? (() => Date.now())
+    this.#tickedAtMs = this.#nowMs()
+    this.#checkedAtMs = this.#tickedAtMs
+    this.#overload = new OverloadPeriod(() => this.#findHeaviest(), host.warn)
+  }
+
+  charge({ caller, kind }: Request, cost: number, program?: Program): void {
+    const tally = this.#tallyOf(caller)
+    const ran = program ?? null
+    tally.cost += cost
+    tally.recentCost += cost
+    tally.programLead += tally.program !== undefined && tally.program?.shapeKey === ran?.shapeKey ? cost : -cost
+    if (tally.programLead < 0) {
+      tally.program = ran
+      tally.programLead = -tally.programLead
+    }
+    if (kind.type !== 'call') return
+    const totals = this.programs.get(kind.name)
+    if (totals !== undefined) totals.cost += cost
+    else if (this.programs.size < PROGRAMS_MAX) this.programs.set(kind.name, { calls: 0, cost })
+  }
+
+  overloaded(count: number): void {
+    if (count > 0) this.#overload.add(count, this.#nowMs())
+  }
+
+  responded({ caller, kind }: Request, response: Response): void {
+    if (response.type === 'redirect') return
+    const tally = this.#tallyOf(caller)
+    tally.calls += 1
+    const totals = kind.type === 'call' ? this.programs.get(kind.name) : undefined
+    if (totals !== undefined) totals.calls += 1
+    if (response.type !== 'failed') return
+    if (response.code === 'not_allowed' && response.subject === TOKEN_SUBJECT) this.#reject(tally)
+    else tally.failed += 1
+  }
+
+  /** Records an attempt whose token is missing or invalid. */
+  rejected(caller: Caller): void {
+    this.#reject(this.#tallyOf(caller))
+  }
+
+  rejectedCertificate(certificate: ClientCertificate): void {
+    this.#reject(this.#tallyOfCertificate(certificate))
+  }
+
+  isShutOut(caller: Caller): boolean {
+    if (caller.hash === '') return false
+    const token = this.#host.tokens()?.of(caller)
+    const { name } = this.#tallyOf(caller)
+    return token === undefined ? name !== '' : !isValid(token, this.#wallClockMs)
+  }
+
+  /** Call this at least once per second. */
+  tick(): void {
+    const nowMs = this.#nowMs()
+    if (nowMs - this.#tickedAtMs < TICK_MS) return
+    this.#tickedAtMs = nowMs
+    this.#overload.tick(nowMs)
+    for (const tally of this.#tallies.values()) {
+      tally.recentCost *= DECAY
+      tally.programLead *= DECAY
+    }
+    if (nowMs - this.#checkedAtMs < CHECK_CREDENTIALS_MS) return
+    this.#checkedAtMs = nowMs
+    this.#logCredentials(nowMs)
+  }
+
+  get status(): Pick<LoadStatus, 'callers' | 'overload'> {
+    return { callers: this.#list().map(([, load]) => load), overload: this.#overload.status(this.#nowMs()) }
+  }
+
+  #reject(tally: Tally): void {
+    tally.rejected += 1
+    tally.rejectedAtMs = this.#nowMs()
+  }
+
+  /** All unknown tokens share one tally, so that they cannot displace the other callers. */
+  #tallyOf(caller: Caller | undefined): Tally {
+    if (caller === undefined || caller.hash === '') {
+      const address = caller?.address ?? ''
+      return this.#use(address) ?? this.#add(address, 'address', address)
+    }
+    const { hash } = caller
+    const known = this.#use(hash)
+    if (known !== undefined) return known
+    const token = this.#host.tokens()?.of(caller)
+    if (token !== undefined) return this.#add(hash, 'token', token.name, hash)
+    return this.#use('unknown token') ?? this.#add('unknown token', 'token', '')
+  }
+
+  #tallyOfCertificate(certificate: ClientCertificate): Tally {
+    const key = `certificate ${certificate.expiresMs} ${certificate.name}`
+    return this.#use(key) ?? Object.assign(this.#add(key, 'certificate', certificate.name), { certificate })
+  }
+
+  #use(key: string): Tally | undefined {
+    const tally = this.#tallies.get(key)
+    if (tally !== undefined) tally.usedAtMs = this.#tickedAtMs
+    return tally
+  }
+
+  #add(key: string, kind: string, name: string, hash = ''): Tally {
+    const counts = { calls: 0, cost: 0, failed: 0, rejected: 0, recentCost: 0, programLead: 0, loggedRejected: 0 }
+    const times = { usedAtMs: this.#tickedAtMs, rejectedAtMs: undefined, loggedAtMs: Number.NEGATIVE_INFINITY }
+    const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, ...counts, ...times }
+    this.#tallies.add(key, tally, 1)
+    return tally
+  }
+
+  #list(): (readonly [Tally, CallerLoad])[] {
+    const connections = new Map<Tally, number>()
+    for (const { callers, certificate } of this.listClients()) {
+      const tallies = new Set(callers.map((caller) => this.#tallyOf(caller)))
+      if (certificate && this.#isExpiring(certificate)) tallies.add(this.#tallyOfCertificate(certificate))
+      for (const tally of tallies) connections.set(tally, (connections.get(tally) ?? 0) + 1)
+    }
+    return Array.from(this.#tallies.values(), (tally) => [tally, this.#describe(tally, connections.get(tally))])
+  }
+
+  #describe(tally: Tally, connections = 0): CallerLoad {
+    const { id, kind, name, hash, calls, cost, failed, rejected, program, rejectedAtMs } = tally
+    const token = this.#host.tokens()?.of({ hash })
+    const credential = tally.certificate ?? token
+    const isUsed = token ? this.#nowMs() - tally.usedAtMs < UNUSED_MS : connections > 0
+    let problem = ''
+    if (kind === 'address') problem = rejected > 0 ? 'missing' : ''
+    else if (credential === undefined) problem = name !== '' ? 'revoked' : rejected > 0 ? 'unknown' : ''
+    else if (token?.isSuspended) problem = 'suspended'
+    else if (!isValid(credential, this.#wallClockMs)) problem = 'expired'
+    else if (isUsed && this.#isExpiring(credential)) problem = 'expiring'
+    return {
+      ...{ id, kind, name, calls, cost, failed, rejected, connections, problem },
+      label: hash && idOfToken({ hash }),
+      program: program ? reportedText(program) : program === null ? '(range reads)' : '',
+      expiresMs: credential?.expiresMs ?? undefined,
+      rejectedAgoMs: rejectedAtMs === undefined ? undefined : this.#nowMs() - rejectedAtMs,
+    }
+  }
+
+  #isExpiring({ createdMs, expiresMs }: { readonly createdMs: number; readonly expiresMs: number | null }): boolean {
+    return (
+      expiresMs !== null && expiresMs - this.#wallClockMs() < Math.min(EXPIRING_MS_MAX, (expiresMs - createdMs) / 4)
+    )
+  }
+
+  #findHeaviest() {
+    const all = [...this.#tallies.values()]
+    const total = all.reduce((sum, { recentCost }) => sum + recentCost, 0)
+    const [heaviest] = all.sort((a, b) => b.recentCost - a.recentCost)
+    if (heaviest === undefined || total === 0) return undefined
+    return {
+      heaviest: this.#describe(heaviest),
+      share: heaviest.recentCost / total,
+      programName: heaviest.program?.name,
+    }
+  }
+
+  #logCredentials(nowMs: number): void {
+    const due = this.#list().filter(([{ loggedAtMs, loggedRejected }, { problem, rejected }]) =>
+      problem === 'expiring'
+        ? nowMs - loggedAtMs >= EXPIRING_LOG_MS
+        : rejected > loggedRejected && (loggedRejected === 0 || nowMs - loggedAtMs >= REJECTED_LOG_MS),
+    )
+    for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
+      const fields = { [kind]: name || undefined, expires: expiresMs && new Date(expiresMs).toISOString() }
+      if (problem === 'expiring') this.#host.warn(fields, 'the credentials of a client expire soon')
+      else
+        this.#host.warn(
+          { ...fields, problem, count: rejected - tally.loggedRejected },
+          'rejected the credentials of a client',
+        )
+      tally.loggedAtMs = nowMs
+      tally.loggedRejected = rejected
+    }
+  }
+}

@@ -1,0 +1,50 @@
+import { Lru } from '../../../lang/index.ts'
+import type { Request } from '../requests.ts'
+
+/** The cost units of one turn. Receiving and answering a request takes about as long as a program of this cost. */
+const TURN_COST = 250
+/** A request of more turns takes about a millisecond or longer, which delays other callers noticeably. */
+export const CHEAP_TURNS_MAX = 20
+/** The memory for the estimates. An entry counts as its key's length plus `ENTRY_BYTES`. */
+const BYTES_MAX = 2 * 1024 * 1024
+const ENTRY_BYTES = 200
+
+/** Converts cost units to turns, the unit of scheduling. Most requests cost one turn. */
+export function turnsFor(cost: number): number {
+  return Math.max(1, Math.floor(cost / TURN_COST))
+}
+
+export function isCostly(turns: number): boolean {
+  return turns > CHEAP_TURNS_MAX
+}
+
+export function tokenOf({ caller }: Request): string {
+  return caller?.hash ?? ''
+}
+
+/**
+ * Predicts a request's cost from earlier requests with the same token and program. Cost units are used instead of time,
+ * because a pause of the process would be charged to whichever request was running.
+ */
+export class RequestCosts {
+  /** The moving means that exceed one turn. */
+  readonly #means = new Lru<{ turns: number }>(BYTES_MAX)
+
+  expectedTurns(request: Request): number {
+    return this.#means.size === 0 ? 1 : (this.#means.get(keyOf(request))?.turns ?? 1)
+  }
+
+  record(request: Request, turns: number): void {
+    if (turns === 1 && this.#means.size === 0) return
+    const key = keyOf(request)
+    const mean = this.#means.get(key)
+    if (mean !== undefined) mean.turns = Math.floor((3 * mean.turns + turns) / 4)
+    else if (turns > 1) this.#means.add(key, { turns }, ENTRY_BYTES + key.length)
+    if (mean?.turns === 1) this.#means.delete(key)
+  }
+}
+
+function keyOf(request: Request): string {
+  const { kind } = request
+  return `${tokenOf(request)} ${kind.type === 'call' ? kind.name : kind.type === 'program' ? kind.text : kind.type}`
+}
