@@ -31,6 +31,7 @@ import {
   listTokens,
   type NewToken,
   revokeToken,
+  setTokenValidity,
   type Token,
   type TokenRights,
   updateToken,
@@ -159,6 +160,11 @@ export interface AdminTokens {
   add(token: NewToken, options?: CallOptions): Promise<AddedToken>
   /** Replaces all rights of a token. Its secret and expiry time stay the same. */
   update(name: string, rights: TokenRights, options?: CallOptions): Promise<Pick<AddedToken, 'unmatchedGrants'>>
+  /** Makes the cluster reject a token until it is resumed, and closes the connections that use only this token. */
+  suspend(name: string, options?: CallOptions): Promise<void>
+  resume(name: string, options?: CallOptions): Promise<void>
+  /** Postpones a token's expiry, even if it has expired, or removes the expiry if `expires` is null. */
+  extend(name: string, expires: Date | null, options?: CallOptions): Promise<void>
   /** Revokes a token and closes the connections that use it. */
   revoke(name: string, options?: CallOptions): Promise<void>
 }
@@ -211,6 +217,12 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       list: (given) => call(given, (reach) => listTokens(reach, given?.timeoutMs)),
       add: (token, given) => write(given, (reach) => addToken(reach, token, given?.timeoutMs)),
       update: (name, rights, given) => write(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
+      suspend: (name, given) =>
+        write(given, (reach) => setTokenValidity(reach, name, { suspended: true }, given?.timeoutMs)),
+      resume: (name, given) =>
+        write(given, (reach) => setTokenValidity(reach, name, { suspended: false }, given?.timeoutMs)),
+      extend: (name, expires, given) =>
+        write(given, (reach) => setTokenValidity(reach, name, { expires }, given?.timeoutMs)),
       revoke: (name, given) => write(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
     modules,

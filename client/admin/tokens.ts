@@ -22,10 +22,14 @@ export interface Token {
   /** Null if the token never expires. */
   readonly expires: Date | null
   readonly created: Date
+  /** A suspended token is rejected until it is resumed. */
+  readonly suspended: boolean
+  /** Identifies the token in the metrics. Empty if the leader runs a version up to 0.8.0. */
+  readonly id: string
 }
 
 /** The settings for a new token. The token has only the permissions set in `read`, `write`, `call` and `admin`. */
-export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
+export interface NewToken extends Partial<Omit<Token, 'name' | 'created' | 'suspended' | 'id'>> {
   /** The token's name: 1 to 64 characters, each a letter, a digit or one of `.@:+-_`. */
   readonly name: string
 }
@@ -53,21 +57,45 @@ function fetchTokens(access: ClusterAccess, timeoutMs: number): Promise<TokensRe
 }
 
 export function tokensIn({ tokens }: TokensResponse): readonly Token[] {
-  return tokens.map(({ expiresMs, createdMs, ...rights }) => ({
+  return tokens.map(({ expiresMs, createdMs, suspended = false, id = '', ...rights }) => ({
     ...rights,
     expires: expiresMs === 0 ? null : new Date(expiresMs),
     created: new Date(createdMs),
+    suspended,
+    id,
   }))
 }
 
 /** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
 export function additionOf({ name, expires = null, ...rights }: NewToken) {
-  if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
-    throw invalid(`expires is ${String(expires)}; it must be a Date`)
-  }
   const secret = newSecret()
-  const token = { name, ...encodeRights(rights), expiresMs: expires?.getTime() ?? 0, createdMs: 0 }
+  const token = { name, ...encodeRights(rights), expiresMs: encodeExpiry(expires), createdMs: 0 }
   return { secret, request: { token, hash: hashOfSecret(secret), requestId: newRequestId() } }
+}
+
+function encodeExpiry(expires: Date | null): number {
+  if (expires === null) return 0
+  if (expires instanceof Date && expires.getTime() > 0) return expires.getTime()
+  throw invalid(`expires is ${String(expires)}; it must be a Date`)
+}
+
+/** A change of a token's validity. */
+export type Validity = Pick<Token, 'suspended'> | Pick<Token, 'expires'>
+
+/** Builds the request that suspends, resumes or extends a token. */
+export function validityChangeOf(name: string, validity: Validity) {
+  const change = 'suspended' in validity ? validity : { expiresMs: encodeExpiry(validity.expires) }
+  return { name, ...change, requestId: newRequestId() }
+}
+
+export async function setTokenValidity(
+  access: ClusterAccess,
+  name: string,
+  validity: Validity,
+  patienceMs = ADMIN_RETRY_MS_MAX,
+): Promise<void> {
+  const request = validityChangeOf(name, validity)
+  await callLeader(access, patienceMs, (client, ...rest) => client.setTokenValidity(request, ...rest))
 }
 
 /** Builds the request that replaces the rights of one of the listed tokens. */

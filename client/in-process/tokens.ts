@@ -3,7 +3,7 @@ import type { AdminTokens } from '../admin/administer.ts'
 import { cancellable } from '../admin/cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, checkAdminResponse, newRequestId, retryTemporaryFailures } from '../admin/leader-client.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
-import { additionOf, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
+import { additionOf, tokensIn, unmatchedIn, updateOf, type Validity, validityChangeOf } from '../admin/tokens.ts'
 import { invalid, rejectDryRun } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
@@ -21,6 +21,8 @@ export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode
       }
       return retryTemporaryFailures(timeoutMs, attempt, signal)
     })
+  const setValidity = async (name: string, validity: Validity, options?: CallOptions) =>
+    void (await send({ type: 'validity', ...validityChangeOf(name, validity) }, options))
   return {
     list: async (options) => tokensIn(await send({ type: 'list' }, options)),
     async add(token, options) {
@@ -41,6 +43,9 @@ export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode
       )
       return { unmatchedGrants }
     },
+    suspend: (name, options) => setValidity(name, { suspended: true }, options),
+    resume: (name, options) => setValidity(name, { suspended: false }, options),
+    extend: (name, expires, options) => setValidity(name, { expires }, options),
     revoke: async (name, options) => void (await send({ type: 'revoke', name, requestId: newRequestId() }, options)),
   }
 }

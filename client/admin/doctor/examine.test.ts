@@ -3,13 +3,14 @@ import { examinationJson, examinationText } from '../../cli/admin/doctor.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { examinationOf, findingsOf } from './examine.ts'
 import { FINDINGS, type Finding, type FindingCode } from './finding.ts'
+import { CALLER_CASES } from './testing/caller-cases.ts'
 import { added, type Case, D, DOWN, silent, WITH_TOMBSTONES } from './testing/case.ts'
 import { CLUSTER_CASES } from './testing/cluster-cases.ts'
 import { MACHINE_CASES } from './testing/machine-cases.ts'
 import { A, B, C, healthy } from './testing/statuses.ts'
 
 /** The test cases by finding code. The type ensures that no code is left out. */
-const CASES: Readonly<Record<FindingCode, readonly Case[]>> = { ...CLUSTER_CASES, ...MACHINE_CASES }
+const CASES: Readonly<Record<FindingCode, readonly Case[]>> = { ...CALLER_CASES, ...CLUSTER_CASES, ...MACHINE_CASES }
 
 const worstFirstCodes = (codes: readonly FindingCode[]) =>
   Object.keys(FINDINGS).flatMap((code) => codes.filter((each) => each === code))

@@ -6,6 +6,7 @@ import { assessHealth } from '../health.ts'
 import { fetchStatusAwaitingLeader, routeToLeader } from '../leader-client.ts'
 import { listIndexesIfSupported } from '../modules/indexes.ts'
 import { sendToLeader } from '../modules/transports.ts'
+import * as callers from './callers.ts'
 import * as data from './data.ts'
 import { FINDINGS, type Finding, type Severity } from './finding.ts'
 import * as indexRules from './indexes.ts'
@@ -18,8 +19,8 @@ import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
 /** All diagnostic rules. The modules listed below must export only rules, because every export is called as one. */
-const RULES: readonly Rule[] = [data, indexRules, machines, membership, nodes, programs, settings].flatMap((rules) =>
-  Object.values(rules),
+const RULES: readonly Rule[] = [callers, data, indexRules, machines, membership, nodes, programs, settings].flatMap(
+  (rules) => Object.values(rules),
 )
 
 /** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */

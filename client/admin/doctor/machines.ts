@@ -1,5 +1,6 @@
 import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
+import { callerText } from '../callers.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, sentence } from '../words.ts'
@@ -185,23 +186,38 @@ export const outgrownMemory: Rule = (view) =>
     }
   })
 
+/** The share of a node's connections from which one caller is named. */
+const LEAK_SHARE = 0.5
+
 export const lowFileLimit: Rule = (view) =>
-  runningMembers(view).flatMap(({ address, process }) => {
+  runningMembers(view).flatMap(({ address, process, load }) => {
     if (process === undefined) return []
     const { clients, clientsMax, filesMax, filesReserved } = process
     const isTight = filesMax > 0 && clientsMax + filesReserved > filesMax
     if (!isTight && (clientsMax === 0 || clients < CONNECTIONS_WARNING_FRACTION * clientsMax)) return []
     const limit = `its limit on open files is ${filesMax.toLocaleString('en-US')}`
     const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} allowed`
+    const [most] = (load?.callers ?? [])
+      .filter(({ kind }) => kind !== 'certificate')
+      .sort((a, b) => b.connections - a.connections)
+    const isLeak = most !== undefined && most.connections >= LEAK_SHARE * clientsMax
+    const cause = isLeak ? ` ${sentence(`${callerText(most)} has ${most.connections} of them`)}` : ''
+    const token = isLeak && most.kind === 'token' ? most.name : ''
+    const advice = token
+      ? 'If that client leaks connections, restart it, or close them with `token suspend NAME`. '
+      : isLeak
+        ? 'If that client leaks connections, restart it. '
+        : ''
     return {
       code: 'connections-low',
       nodes: [address],
-      observed: `${address} has ${clients >= clientsMax ? 'no' : 'little'} capacity for more clients: ${taken}, because ${limit}.`,
+      observed: `${address} has ${clients >= clientsMax ? 'no' : 'little'} capacity for more clients: ${taken}, because ${limit}.${cause}`,
       effect: isTight
         ? 'At the limit, new clients are rejected. If the node cannot open its own files either, it exits.'
         : 'At the limit, new clients are rejected and connect to another node.',
       remedy:
-        'Raise the limit, and restart the node: `LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for ' +
+        `${advice}${advice ? 'Otherwise raise' : 'Raise'} the limit, and restart the node: ` +
+        '`LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for ' +
         'Docker, or in the shell that starts it:',
       commands: ['ulimit -n 65536'],
     }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { LoadStatus } from '../../../proto/gen/decree/v1/store.ts'
+import { callerLoad } from '../doctor/testing/caller-cases.ts'
 import { activityBetween, percentile, sumIntervals } from './interval.ts'
 
 const BEFORE: LoadStatus = {
@@ -14,6 +15,8 @@ const BEFORE: LoadStatus = {
   ],
   heavy: [],
   indexGaps: [],
+  callers: [],
+  overload: undefined,
   failures: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 50, cost: 100 },
@@ -36,6 +39,8 @@ const NOW: LoadStatus = {
   ],
   heavy: [],
   indexGaps: [],
+  callers: [],
+  overload: undefined,
   failures: [],
   programs: [
     { id: 1, text: 'get $key;', runs: 90, cost: 180 },
@@ -48,6 +53,7 @@ const NOW: LoadStatus = {
 describe("a node's activity between two status responses", () => {
   it('is reported per second, with the most expensive programs first', () => {
     expect(activityBetween(BEFORE, NOW)).toEqual({
+      callers: [],
       committed: 20,
       aborted: 1,
       failed: 0,
@@ -85,4 +91,16 @@ it('computes latency percentiles', () => {
   const interval = activityBetween(BEFORE, NOW)!
   expect([0.4, 0.5, 0.97, 0.99, 1].map((share) => percentile(interval, share))).toEqual([1, 2, 2, 4, 4])
   expect(percentile(activityBetween(NOW, { ...NOW, upMs: 13_000 })!, 0.5)).toBeNull()
+})
+
+it('callers are reported per second across nodes, unless they are idle and disconnected', () => {
+  const job = (calls: number, cost: number) => callerLoad({ id: 1, name: 'job', calls, cost, connections: 2 })
+  const idle = callerLoad({ id: 2, name: 'idle', calls: 7 })
+  const expired = callerLoad({ id: 3, name: 'old', rejected: 4, problem: 'expired' })
+  const before = { ...BEFORE, upMs: 1_000, callers: [job(10, 100), idle] }
+  const interval = activityBetween(before, { ...NOW, upMs: 3_000, callers: [expired, job(20, 700), idle] })!
+  expect(sumIntervals([interval, interval]).callers).toMatchObject([
+    { name: 'job', calls: 10, cost: 600, connections: 4 },
+    { name: 'old', rejected: 4, problem: 'expired' },
+  ])
 })

@@ -1,4 +1,5 @@
 import type { LoadStatus, ProgramLoad } from '../../../proto/gen/decree/v1/store.ts'
+import { type CallerTotals, mergeCallers } from '../callers.ts'
 
 /** The activity of one or more nodes between two status responses. Each counter is converted to a rate per second. */
 export interface Interval extends Readonly<Pick<LoadStatus, 'committed' | 'aborted' | 'failed' | 'durations'>> {
@@ -6,6 +7,8 @@ export interface Interval extends Readonly<Pick<LoadStatus, 'committed' | 'abort
    * The activity per program, most expensive first. Programs that differ only in their literals are counted together.
    */
   readonly programs: readonly ProgramRate[]
+  /** The callers that were active or connected, most expensive first. `connections` is not a rate. */
+  readonly callers: readonly CallerTotals[]
 }
 
 export type ProgramRate = Readonly<Omit<ProgramLoad, 'id'>>
@@ -17,6 +20,7 @@ export function activityBetween(before: LoadStatus, now: LoadStatus): Interval |
   const rate = (count: number) => count / seconds
   const counted = new Map(before.durations.map(({ ms, count }) => [ms, count]))
   const known = new Map(before.programs.map((program) => [program.id, program]))
+  const knownCallers = new Map(before.callers.map((caller) => [caller.id, caller]))
   return {
     committed: rate(now.committed - before.committed),
     aborted: rate(now.aborted - before.aborted),
@@ -28,8 +32,18 @@ export function activityBetween(before: LoadStatus, now: LoadStatus): Interval |
         return { text, runs: rate(runs - (old?.runs ?? 0)), cost: rate(cost - (old?.cost ?? 0)) }
       }),
     ),
+    callers: now.callers.flatMap(({ id, ...caller }) => {
+      for (const field of RATES) caller[field] = rate(caller[field] - (knownCallers.get(id)?.[field] ?? 0))
+      const isActive = caller.connections > 0 || RATES.some((field) => caller[field] > 0)
+      return isActive && caller.kind !== 'certificate' ? caller : []
+    }),
   }
 }
+
+const RATES = ['calls', 'cost', 'failed', 'rejected'] as const
+
+const byCost = (a: CallerTotals, b: CallerTotals) =>
+  b.cost - a.cost || b.rejected - a.rejected || b.connections - a.connections
 
 /** Sums the activity of several nodes. */
 export function sumIntervals(intervals: readonly Interval[]): Interval {
@@ -44,6 +58,7 @@ export function sumIntervals(intervals: readonly Interval[]): Interval {
     failed: sum(({ failed }) => failed),
     durations: Array.from(durations, ([ms, count]) => ({ ms, count })).sort((a, b) => a.ms - b.ms),
     programs: mergeAndSortByCost(intervals.flatMap(({ programs }) => programs)),
+    callers: mergeCallers(intervals.flatMap(({ callers }) => callers).sort(byCost)).toSorted(byCost),
   }
 }
 

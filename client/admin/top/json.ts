@@ -2,7 +2,7 @@ import { recentFailures } from '../failures.ts'
 import { toAbsentNode } from '../fetch-status.ts'
 import { assessHealth, highestApplied } from '../health.ts'
 import { type Interval, percentile } from './interval.ts'
-import { clusterInterval, type NodeSample } from './poll.ts'
+import { clusterInterval, findingsAmong, type NodeSample } from './poll.ts'
 
 /** Formats the nodes' activity as one line of JSON. */
 export function topJson(nodes: readonly NodeSample[]): string {
@@ -35,6 +35,19 @@ export function topJson(nodes: readonly NodeSample[]): string {
     }),
     programs: all?.programs.map(({ text, runs, cost }) => ({ text, runs: rounded(runs), cost: rounded(cost) })) ?? null,
     failures: recentFailures(servers),
+    callers:
+      all?.callers.map(({ kind, name, calls, cost, failed, rejected, connections, program, problem }) => ({
+        ...{
+          kind,
+          name,
+          calls: rounded(calls),
+          cost: rounded(cost),
+          failed: rounded(failed),
+          rejected: rounded(rejected),
+        },
+        ...{ connections, program, problem },
+      })) ?? null,
+    findings: findingsAmong(nodes),
   })
 }
 

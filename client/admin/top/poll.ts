@@ -3,6 +3,7 @@ import { type LoadStatus, StoreClient } from '../../../proto/gen/decree/v1/store
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
 import { within } from '../../session/deadline.ts'
+import { type Examination, examinationOf, findingsOf } from '../doctor/examine.ts'
 import {
   type ClusterAccess,
   deduplicateNodes,
@@ -23,6 +24,8 @@ export interface NodeSample {
    * runs an older version.
    */
   readonly interval: Interval | null
+  /** The response before the last one. */
+  readonly before?: ServerStatus | undefined
 }
 
 interface PolledNode extends NodeSample {
@@ -42,6 +45,13 @@ export function clusterInterval(nodes: readonly NodeSample[]): Interval | null {
   })
   const intervals = nodes.flatMap(({ interval }) => interval ?? [])
   return isUnknown || intervals.length === 0 ? null : sumIntervals(intervals)
+}
+
+/** Returns the findings of `doctor`, except for those about indexes and backups. */
+export function findingsAmong(nodes: readonly NodeSample[]): Examination['findings'] {
+  const servers = nodes.map(({ server }) => server)
+  const before = nodes.map(({ server, before = server }) => before)
+  return examinationOf(servers, findingsOf({ servers, before })).findings
 }
 
 /** Polls the nodes of a cluster and follows membership changes. */
@@ -134,7 +144,7 @@ export class ClusterPoller {
     const interval = before === undefined || load === undefined ? null : activityBetween(before, load)
     const last = this.#nodes.get(address)
     const lostMs = server.reached ? null : last?.server.reached ? performance.now() : (last?.lostMs ?? null)
-    this.#nodes.set(address, { server, load, interval, pending: null, askedMs, lostMs })
+    this.#nodes.set(address, { server, before: last?.server, load, interval, pending: null, askedMs, lostMs })
     if (!server.reached) return
     const named = reportedAddresses(server.status).filter((node) => !this.#nodes.has(node))
     await Promise.all(named.map((node) => this.#poll(node)))

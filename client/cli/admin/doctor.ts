@@ -12,7 +12,7 @@ const COLUMNS = 100
 /** Tells the user what was checked. Printed when the cluster is healthy. */
 const CHECKED =
   'majority and leader, network between the nodes, data, clocks, versions, members, settings, disk space, ' +
-  'disk speed, memory, connections'
+  'disk speed, memory, connections, overload, credentials'
 
 const SUMMARY: Readonly<Record<Severity, string>> = {
   broken: 'Requests are failing. Start with the first finding.',

@@ -1,6 +1,15 @@
 import type { Command } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
-import { addToken, listTokens, parseValidity, revokeToken, type Token, updateToken } from '../../admin/tokens.ts'
+import {
+  addToken,
+  listTokens,
+  parseValidity,
+  revokeToken,
+  setTokenValidity,
+  type Token,
+  updateToken,
+  type Validity,
+} from '../../admin/tokens.ts'
 import type { DecreeError } from '../../errors.ts'
 import { type CommandResult, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
@@ -63,6 +72,21 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       return { text: tokenTable(tokens), fields: { status: undefined, tokens } }
     }),
   )
+  const change = (given: SharedOptions, name: string, validity: Validity, state: string) =>
+    report(given, async () => {
+      await setTokenValidity(clusterOf(given), name, validity, explicitTimeoutOf(given))
+      return { text: `${name} ${state}`, fields: { name, ...validity } }
+    })
+  define('suspend <name>', 'rejects a token until it is resumed, and closes its connections', (given, [name = '']) =>
+    change(given, name, { suspended: true }, 'is suspended'),
+  )
+  define('resume <name>', 'accepts a suspended token again', (given, [name = '']) =>
+    change(given, name, { suspended: false }, 'is resumed'),
+  )
+  define<AddTokenOptions>('extend <name>', "postpones a token's expiry, and keeps its secret", (given, [name = '']) => {
+    const expires = given.expires === 'never' ? null : validUntil(given.expires ?? '')
+    return change(given, name, { expires }, expires === null ? 'never expires' : `expires at ${timeText(expires)}`)
+  }).requiredOption('--expires <time>', 'how long the token is valid from now, such as 12h or 90d, or never')
   define('revoke <name>', 'revokes a token and closes the connections that use it', (given, [name = '']) =>
     report(given, async () => {
       await revokeToken(clusterOf(given), name, explicitTimeoutOf(given))
@@ -85,13 +109,14 @@ function rejectionJson({ message }: DecreeError): string {
 
 function tokenTable(tokens: readonly Token[]): string {
   if (tokens.length === 0) return 'There are no tokens, so access is unrestricted.'
-  const rows = tokens.map(({ name, read, write, call, admin, expires, created }) => {
+  const rows = tokens.map(({ name, read, write, call, admin, expires, created, suspended, id }) => {
     const [reads, writes] = admin ? ['everything', 'everything'] : [prefixesText(read), prefixesText(write)]
     const calls = admin ? 'everything' : call.join(' ') || '-'
     const times = [expires === null ? 'never' : timeText(expires), timeText(created)]
-    return { cells: [name, reads, writes, calls, admin ? 'yes' : 'no', ...times] }
+    const state = suspended ? 'suspended' : expires !== null && expires.getTime() <= Date.now() ? 'expired' : 'valid'
+    return { cells: [name, reads, writes, calls, admin ? 'yes' : 'no', ...times, state, id || '-'] }
   })
-  return table(['name', 'reads', 'writes', 'calls', 'admin', 'expires', 'created'], rows).join('\n')
+  return table(['name', 'reads', 'writes', 'calls', 'admin', 'expires', 'created', 'state', 'id'], rows).join('\n')
 }
 
 function prefixesText(prefixes: readonly string[]): string {

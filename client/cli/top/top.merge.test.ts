@@ -34,6 +34,8 @@ function simulateLoad(servers: readonly FakeServer[], addresses: readonly string
           programs,
           heavy: [],
           indexGaps: [],
+          callers: [],
+          overload: undefined,
           failures: [],
         }
         return { ...found.status, load, peers: silent(...addresses.slice(servers.length)) }

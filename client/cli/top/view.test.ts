@@ -7,7 +7,7 @@ import { topJson } from '../../admin/top/json.ts'
 import type { NodeSample } from '../../admin/top/poll.ts'
 import { renderTop as view } from './view.ts'
 
-const IDLE: Interval = { committed: 0, aborted: 0, failed: 0, durations: [], programs: [] }
+const IDLE: Interval = { committed: 0, aborted: 0, failed: 0, durations: [], programs: [], callers: [] }
 const BUSY: Interval = {
   committed: 1_234.56,
   aborted: 12,
@@ -20,6 +20,7 @@ const BUSY: Interval = {
     { text: 'for key, value in scan $prefix { put key \x1b[2J value; }', runs: 10, cost: 7_500 },
     { text: 'get $key;', runs: 1_000, cost: 2_500 },
   ],
+  callers: [],
 }
 const LOAD = {
   upMs: 1,
@@ -31,6 +32,8 @@ const LOAD = {
   programs: [],
   heavy: [],
   indexGaps: [],
+  callers: [],
+  overload: undefined,
   failures: [],
 }
 
@@ -94,6 +97,8 @@ describe('the view', () => {
 it('topJson formats a sample as one JSON object', () => {
   const { nodes, ...cluster } = JSON.parse(topJson(NODES))
   expect(cluster).toEqual({
+    callers: [],
+    findings: [expect.objectContaining({ code: 'node-down', severity: 'attention' })],
     healthy: true,
     summary: '2 of 3 nodes are up, 10.0.0.1:50051 leads',
     leader: A,

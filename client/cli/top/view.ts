@@ -1,6 +1,7 @@
 import { formatLine } from '../../../lang/source.ts'
 import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
+import { callerName } from '../../admin/callers.ts'
 import { recentFailures } from '../../admin/failures.ts'
 import { formatAbsentNode } from '../../admin/fetch-status.ts'
 import { assessHealth, highestApplied } from '../../admin/health.ts'
@@ -24,7 +25,7 @@ const UNKNOWN = '-'
 
 /**
  * Returns the lines of the `top` screen, truncated to fit the viewport. The screen shows each node's activity, the
- * failing programs and the most expensive programs.
+ * failing programs, and the most expensive callers and programs.
  */
 export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Viewport): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
@@ -43,7 +44,11 @@ export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColo
     paint(truncate(line, columns), nodes[index]?.server.reached ? null : FAULT),
   )
   const failures = failureLines(nodes).map((line, index) => paint(truncate(line, columns), index ? FAULT : HEADING))
-  const above = [...head, paint(names, HEADING), ...nodeLines, ...(failures.length > 0 ? ['', ...failures] : [])]
+  const callers = callerLines(all?.callers ?? []).map((line, index) =>
+    paint(truncate(line, columns), index ? null : HEADING),
+  )
+  const sections = [failures, callers].flatMap((section) => (section.length > 0 ? ['', ...section] : []))
+  const above = [...head, paint(names, HEADING), ...nodeLines, ...sections]
   const programs = all === null ? [] : all.programs.slice(0, Math.max(0, rows - above.length - 2))
   if (programs.length === 0) return above.slice(0, rows)
   return [...above, '', ...programLines(programs, all?.programs ?? [], columns, paint, hasColours)]
@@ -89,6 +94,39 @@ function failureLines(nodes: readonly NodeSample[]): readonly string[] {
   return [...table(['failed', 'program', 'error', 'at', 'last'], rows), ...more]
 }
 
+const CALLERS_SHOWN = 5
+
+/** Besides the most expensive callers, shows those that are rejected, and the one with the most connections. */
+function callerLines(all: Interval['callers']): readonly string[] {
+  const active = all.filter(({ calls, rejected, connections }) => calls + rejected > 0 || connections > 1)
+  const whole = active.reduce((sum, { cost }) => sum + cost, 0)
+  const most = Math.max(...active.map(({ connections }) => connections))
+  const notable = active
+    .slice(CALLERS_SHOWN)
+    .filter(({ rejected, connections }) => rejected > 0 || connections === most)
+  const rows = [...active.slice(0, CALLERS_SHOWN), ...notable.slice(0, CALLERS_SHOWN)].map((caller) => {
+    const { cost, calls, failed, rejected, connections, problem, program } = caller
+    const cells = [
+      visible(callerName(caller)),
+      shareText(cost, whole),
+      rateText(calls),
+      rateText(failed),
+      rateText(rejected),
+    ]
+    const remark = rejected > 0 || problem === 'expiring' ? `(${problem})` : cost > 0 ? program : ''
+    return { cells: [...cells, String(connections)], remark: visible(remark) }
+  })
+  const more = active.length > rows.length ? [`  --json lists ${active.length - rows.length} more`] : []
+  return [
+    ...table(['caller', 'cost', 'calls/s', 'failed/s', 'rejected/s', 'connections', 'main program'], rows),
+    ...more,
+  ]
+}
+
+function shareText(cost: number, whole: number): string {
+  return `${whole === 0 ? 0 : Math.round((100 * cost) / whole)} %`
+}
+
 function programLines(
   programs: readonly ProgramRate[],
   all: readonly ProgramRate[],
@@ -98,8 +136,7 @@ function programLines(
 ): readonly string[] {
   const whole = all.reduce((sum, { cost }) => sum + cost, 0)
   const rows = programs.map(({ text, runs, cost }) => {
-    const share = `${whole === 0 ? 0 : Math.round((100 * cost) / whole)} %`
-    return { cells: [share, rateText(runs), rateText(cost / runs)], remark: visible(text) }
+    return { cells: [shareText(cost, whole), rateText(runs), rateText(cost / runs)], remark: visible(text) }
   })
   const [heading = '', ...lines] = table(['cost', 'runs/s', 'per run', 'program'], rows)
   const left = heading.indexOf('program')

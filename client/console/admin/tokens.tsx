@@ -25,7 +25,7 @@ const COLUMNS = [
   ['Actions', 'actions'],
 ] as const
 
-/** Lists, adds and revokes access tokens. */
+/** Lists, adds, suspends and revokes access tokens. */
 export function Tokens() {
   const [tokens, setTokens] = useState<readonly AccessToken[] | null>(null)
   const { problem, act } = useAction()
@@ -48,6 +48,11 @@ export function Tokens() {
       await read()
     })
   }
+  const setSuspended = (name: string, suspended: boolean) =>
+    act(async () => {
+      await fetchApi(`v1/tokens/${encodeURIComponent(name)}`, { method: 'PATCH', body: JSON.stringify({ suspended }) })
+      await read()
+    })
 
   return (
     <section class="panel">
@@ -63,11 +68,12 @@ export function Tokens() {
       )}
       {tokens !== null && tokens.length > 0 && (
         <Table caption="Access tokens" columns={COLUMNS}>
-          {tokens.map(({ name, read, write, call, admin, expires, created }) => (
+          {tokens.map(({ name, read, write, call, admin, expires, created, suspended }) => (
             <tr key={name}>
               <th scope="row">
                 {name}
                 {admin && <div class="muted">administrator</div>}
+                {suspended && <div class="warn">suspended</div>}
               </th>
               <td>{admin ? 'everything' : prefixesText(read)}</td>
               <td>{admin ? 'everything' : prefixesText(write)}</td>
@@ -75,6 +81,13 @@ export function Tokens() {
               <td>{expires === null ? 'never' : dayText(expires)}</td>
               <td>{dayText(created)}</td>
               <td class="actions">
+                <Button
+                  kind="quiet"
+                  aria-label={`${suspended ? 'Resume' : 'Suspend'} ${name}`}
+                  onClick={() => setSuspended(name, !suspended)}
+                >
+                  {suspended ? 'Resume' : 'Suspend'}
+                </Button>
                 <Button kind="quiet" aria-label={`Revoke ${name}`} onClick={() => setDialog({ revoke: name })}>
                   Revoke
                 </Button>

@@ -2,7 +2,7 @@ import type { Problem as Described } from '../../frontends/http/problem.ts'
 import { replaceRejectedToken, token } from './token.ts'
 
 export interface FetchApiOptions {
-  readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  readonly method?: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE'
   /**
    * The request body as JSON text. We take text rather than an object, because the body may contain integers too large
    * for a JavaScript number.

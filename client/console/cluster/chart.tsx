@@ -4,18 +4,19 @@ import 'uplot/dist/uPlot.min.css'
 import { clockText } from '../ui/format.ts'
 import { ticksUpTo } from './axis.ts'
 import { samples, shownTime } from './feed.ts'
+import type { Rates } from './top.ts'
 
 interface ChartProps {
   readonly title: string
   /** The metric that each line shows, keyed by label. */
-  readonly lines: Readonly<Record<string, 'committed' | 'aborted' | 'p50Ms' | 'p99Ms' | 'usedBytes'>>
+  readonly lines: Readonly<Record<string, keyof Rates | 'usedBytes'>>
   readonly format: (value: number | null) => string
   /** The ratio between successive units that `format` displays, such as 1,024 for bytes. Default 1,000. */
   readonly base?: number
 }
 
 /** Line colours, defined in ui/theme.css. */
-const COLOURS = ['--series-1', '--series-2']
+const COLOURS = ['--series-1', '--series-2', '--bad']
 const HEIGHT = 150
 /** The width of the y-axis labels. It is the same for all charts, so that their time axes line up. */
 const Y_AXIS_WIDTH = 68

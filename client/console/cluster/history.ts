@@ -25,11 +25,11 @@ export function stateOf(node: TopNode): NodeState {
 }
 
 export function sampleOf(top: Top, timeMs: number): Sample {
-  const { committed, aborted, p50Ms, p99Ms, nodes } = top
+  const { committed, aborted, failed, p50Ms, p99Ms, nodes } = top
   const states = new Map(nodes.map((node) => [node.address, stateOf(node)]))
   const sizes = nodes.flatMap((node) => (node.reached ? (node.usedBytes ?? []) : []))
   const usedBytes = sizes.length === 0 ? null : Math.max(...sizes)
-  return { timeMs, committed, aborted, p50Ms, p99Ms, usedBytes, states }
+  return { timeMs, committed, aborted, failed, p50Ms, p99Ms, usedBytes, states }
 }
 
 export function leaderOf({ states }: Sample): string | null {

@@ -1,4 +1,5 @@
 import { formatLine } from '../../../lang/source.ts'
+import { callerName } from '../../admin/callers.ts'
 import { bytesText, countText, durationText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
@@ -26,7 +27,11 @@ export function ClusterPage() {
       {problem !== null && <ProblemMessage error={`${problem.message} These are the last figures that it sent.`} />}
       <Remarks />
       <div class="stack charts">
-        <Chart title="Transactions/s" lines={{ committed: 'committed', aborted: 'aborted' }} format={countText} />
+        <Chart
+          title="Transactions/s"
+          lines={{ committed: 'committed', aborted: 'aborted', failed: 'failed' }}
+          format={countText}
+        />
         <Chart title="Latency" lines={{ median: 'p50Ms', '99 %': 'p99Ms' }} format={durationText} />
         <Chart title="Data" lines={{ size: 'usedBytes' }} format={bytesText} base={1_024} />
       </div>
@@ -34,6 +39,7 @@ export function ClusterPage() {
         <Nodes />
       </div>
       <FailingPrograms />
+      <Callers />
       <div class="stack details">
         <CostlyPrograms />
         <Events />
@@ -75,6 +81,36 @@ function FailingPrograms() {
 }
 
 const PROGRAMS_MAX = 8
+
+/** Lists the callers, most expensive first. Only an administrator sees them. */
+function Callers() {
+  const callers = top.value?.callers ?? []
+  if (callers.length === 0) return null
+  const shown = callers.filter(({ rejected }, index) => index < PROGRAMS_MAX || rejected > 0).slice(0, 2 * PROGRAMS_MAX)
+  const numbers = ['Calls/s', 'Cost/s', 'Failed/s', 'Rejected/s', 'Connections'].map(
+    (name) => [name, 'number'] as const,
+  )
+  return (
+    <section class="panel">
+      <h2>Callers by cost</h2>
+      <Table caption="Callers by cost" columns={[['Token or address'], ['Main program', 'rest'], ...numbers]}>
+        {shown.map((caller) => (
+          <tr key={`${caller.kind} ${caller.name} ${caller.problem}`}>
+            <th scope="row">
+              {callerName(caller)} {caller.kind === 'token' && <span class="warn">{caller.problem}</span>}
+            </th>
+            <td class="rest">{caller.cost > 0 && <code class="program">{caller.program}</code>}</td>
+            <td class="number">{countText(caller.calls)}</td>
+            <td class="number">{countText(caller.cost)}</td>
+            <td class={caller.failed > 0 ? 'number bad' : 'number'}>{countText(caller.failed)}</td>
+            <td class={caller.rejected > 0 ? 'number bad' : 'number'}>{countText(caller.rejected)}</td>
+            <td class="number">{countText(caller.connections)}</td>
+          </tr>
+        ))}
+      </Table>
+    </section>
+  )
+}
 
 /** Lists the most expensive programs. */
 function CostlyPrograms() {

@@ -1,44 +1,33 @@
 import type { ClusterStatus } from '../../admin/status.ts'
 import { usePolled } from '../api/poll.ts'
-import { durationText } from '../ui/format.ts'
+import { outage, top } from './feed.ts'
 
 /** The polling interval, in ms. */
 const POLL_INTERVAL_MS = 5_000
 
-/**
- * Displays warnings about conditions that the metrics do not show: a membership change in progress, clock skew, low
- * storage space or corrupt data.
- */
+/** Displays a membership change in progress, and the findings of `doctor`. */
 export function Remarks() {
-  const status = usePolled<ClusterStatus>('v1/status', POLL_INTERVAL_MS)
-  if (status === null) return null
-  return remarksOn(status).map((remark) => (
-    <p key={remark} class="message warn" role="status">
-      {remark}
-    </p>
-  ))
-}
-
-/** Returns one sentence for each condition that may need the operator's attention. */
-function remarksOn({ change, nodes }: ClusterStatus): readonly string[] {
-  const reached = nodes.flatMap((node) => (node.reached ? [node] : []))
-  return [
-    ...(change === null ? [] : [changeText(change)]),
-    ...reached.flatMap(({ held }) => held?.warning ?? []),
-    ...reached.flatMap(({ address, clockAheadMs: ms }) => {
-      if (ms === 0) return []
-      return `The clock of ${address} is ${durationText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} most members. Correct the clock.`
-    }),
-    ...reached.flatMap(({ address, faults }) => {
-      if (faults.length === 0) return []
-      const others = [...new Set(faults.map(({ other }) => other))]
-      return others.map((other) =>
-        other === null
-          ? `${address} cannot read part of its data. Run “decree-client doctor” for advice.`
-          : `${address} and ${other} hold different data. Run “decree-client doctor” for advice.`,
-      )
-    }),
-  ]
+  const change = usePolled<ClusterStatus>('v1/status', POLL_INTERVAL_MS)?.change
+  // An outage has its own banner, and a brief gap between two leaders needs none.
+  const findings = outage.value === null ? (top.value?.findings ?? []).filter(({ code }) => code !== 'no-leader') : []
+  return (
+    <>
+      {change && (
+        <p class="message warn" role="status">
+          {changeText(change)}
+        </p>
+      )}
+      {findings.map(({ code, severity, nodes, observed, effect, remedy, commands }) => (
+        <details key={`${code} ${nodes}`} class={`message finding ${severity === 'broken' ? 'bad' : 'warn'}`}>
+          <summary>{observed}</summary>
+          <p>
+            {effect} {remedy}
+          </p>
+          {commands.length > 0 && <pre class="code">{commands.join('\n')}</pre>}
+        </details>
+      ))}
+    </>
+  )
 }
 
 function changeText({ add, remove }: NonNullable<ClusterStatus['change']>): string {

@@ -1,4 +1,6 @@
 import type { ProgramFailure } from '../../../proto/gen/decree/v1/store.ts'
+import type { CallerTotals } from '../../admin/callers.ts'
+import type { Examination } from '../../admin/doctor/examine.ts'
 import type { AbsentNode } from '../../admin/fetch-status.ts'
 import type { ClusterStatus, NodeStatus } from '../../admin/status.ts'
 import type { ProgramRate } from '../../admin/top/interval.ts'
@@ -9,12 +11,16 @@ export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 
   readonly programs: readonly ProgramRate[] | null
   /** Absent if the node runs a version up to 0.6.0. */
   readonly failures?: readonly ProgramFailure[]
+  /** These two are absent if the node runs a version up to 0.8.0. */
+  readonly callers?: readonly CallerTotals[] | null
+  readonly findings?: Examination['findings']
 }
 
 /** Program throughput (per second) and latency (in ms). */
 export interface Rates {
   readonly committed: number | null
   readonly aborted: number | null
+  readonly failed: number | null
   readonly p50Ms: number | null
   readonly p99Ms: number | null
 }

@@ -57,7 +57,7 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   if (origins.length > 0) {
     app.register(cors, {
       origin: [...origins],
-      methods: ['GET', 'PUT', 'POST', 'DELETE'],
+      methods: ['GET', 'PUT', 'POST', 'PATCH', 'DELETE'],
       exposedHeaders: ['etag', 'retry-after', 'www-authenticate'],
       maxAge: 600,
     })

@@ -48,6 +48,8 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
 
 const ADDRESS = text('`host:port`')
 const ADDRESS_OR_NONE = { ...ADDRESS, type: ['string', 'null'] } as const
+const NUMBER = { type: 'number' } as const
+const TEXTS = { type: 'array', items: TEXT } as const
 const NUMBER_OR_UNKNOWN = { type: ['number', 'null'] } as const
 const OBJECT_OR_NONE = { type: ['object', 'null'], additionalProperties: true } as const
 
@@ -136,7 +138,35 @@ export const TOP = {
       },
       programs: {
         type: ['array', 'null'],
-        items: object({ text: TEXT, runs: { type: 'number' }, cost: { type: 'number' } }),
+        items: object({ text: TEXT, runs: NUMBER, cost: NUMBER }),
+      },
+      callers: {
+        type: ['array', 'null'],
+        description: 'Empty unless the access token is an administrator. All numbers but `connections` are per second.',
+        items: object({
+          kind: text('`token`, or `address` for a client without a token.'),
+          name: TEXT,
+          calls: NUMBER,
+          cost: NUMBER,
+          failed: NUMBER,
+          rejected: NUMBER,
+          connections: INTEGER,
+          program: text('The program with most of the recent cost.'),
+          problem: text('Empty, `expiring`, `expired`, `suspended`, `revoked`, `unknown` or `missing`.'),
+        }),
+      },
+      findings: {
+        type: 'array',
+        description: 'The findings of `doctor`, except for those about indexes and backups.',
+        items: object({
+          code: TEXT,
+          severity: TEXT,
+          nodes: TEXTS,
+          observed: TEXT,
+          effect: TEXT,
+          remedy: TEXT,
+          commands: TEXTS,
+        }),
       },
       failures: {
         type: 'array',

@@ -1,4 +1,4 @@
-import { addToken, listTokens, parseValidity, revokeToken, updateToken } from '../../admin/tokens.ts'
+import { addToken, listTokens, parseValidity, revokeToken, setTokenValidity, updateToken } from '../../admin/tokens.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import { invalid } from './problem.ts'
@@ -23,6 +23,8 @@ const TOKEN = object({
   ...RIGHTS,
   expires: { type: ['string', 'null'], format: 'date-time', description: 'Null: never.' },
   created: { type: 'string', format: 'date-time' },
+  suspended: BOOLEAN,
+  id: text('Identifies the token in the metrics.'),
 })
 
 const EXPIRES = {
@@ -84,6 +86,27 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   app.put('/v1/tokens/:name', { schema: updating }, async (request) =>
     updateToken(await sessions.accessOf(tokenOf(request)), request.params.name, request.body, request.query.timeoutMs),
   )
+
+  const changing = {
+    operationId: 'setTokenValidity',
+    summary: 'Suspend or resume an access token, or postpone its expiry',
+    params: TOKEN_NAME_OBJECT,
+    querystring,
+    body: {
+      ...optionalFields({ suspended: BOOLEAN, expires: EXPIRES }),
+      additionalProperties: false,
+      minProperties: 1,
+      maxProperties: 1,
+    },
+    response: responses({ 200: jsonResponse('The token was changed.', TOKEN_NAME_OBJECT) }),
+  } as const
+  app.patch('/v1/tokens/:name', { schema: changing }, async (request) => {
+    const { name } = request.params
+    const { suspended, expires } = request.body
+    const validity = suspended === undefined ? { expires: expiryOf(expires) } : { suspended }
+    await setTokenValidity(await sessions.accessOf(tokenOf(request)), name, validity, request.query.timeoutMs)
+    return { name }
+  })
 
   const revoking = {
     operationId: 'revokeToken',

@@ -1,4 +1,5 @@
 import { hashDefinition } from '../../../../lang/indexes/hash.ts'
+import { callerLoad, withLoad } from './caller-cases.ts'
 import { type Case, D, WITH_TOMBSTONES } from './case.ts'
 import { A, B, C, DEFAULT_STORAGE_STATUS, healthy, settings } from './statuses.ts'
 
@@ -113,6 +114,13 @@ export const MACHINE_CASES = {
     },
   ],
   'connections-low': [
+    {
+      servers: healthy({
+        [B]: { process: { clients: 900 }, ...withLoad({ callers: [callerLoad({ name: 'job', connections: 870 })] }) },
+      }),
+      fragments: ['The token job has 870 of them.', 'token suspend'],
+      nodes: [B],
+    },
     {
       servers: healthy({ [B]: { process: { clients: 840 } } }),
       fragments: [
@@ -348,6 +356,8 @@ function withHeavyRun(ratio: number, agoMs: number) {
       programs: [],
       heavy,
       indexGaps: [],
+      callers: [],
+      overload: undefined,
       failures: [],
     },
   }
