@@ -13,6 +13,7 @@ const COMMANDS = new Map<string, () => Promise<unknown>>([
 
 /** The benchmarks without options. */
 const PLAIN = new Map<string, () => Promise<string>>([
+  ['costly-caller', async () => (await import('./costly-caller.ts')).benchCostlyCaller()],
   ['dev', async () => (await import('./dev.ts')).benchDev()],
   ['editor', async () => (await import('./editor.ts')).benchEditor()],
   ['lang', async () => (await import('./lang.ts')).benchLanguage()],

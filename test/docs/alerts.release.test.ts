@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { callerLoad } from '../../client/admin/doctor/testing/caller-cases.ts'
 import { STATUS } from '../../node/api/testing/fixture.ts'
 import { createExporter, type Measurements } from '../../node/metrics/exporter.ts'
 import type { Reading } from '../../node/metrics/reading.ts'
@@ -41,6 +42,9 @@ const HEALTHY: Reading = {
   live: { queries: 0, runs: 0, lagMs: 0, bytes: 0 },
   heavyPrograms: [],
   failureTotals: null,
+  programTotals: [],
+  callers: [],
+  certificates: [],
   streams: 1,
   maxBytes: 100_000,
   disk: { journalBytes: 100, freeBytes: 50_000, sizeBytes: 100_000 },
@@ -57,6 +61,8 @@ interface Scenario {
   /** The status that the node reports. */
   readonly status?: Partial<Reading['status']>
   readonly reading?: Partial<Reading>
+  /** The counters that differ one scrape later. */
+  readonly later?: Partial<Reading>
   /** The backup metrics at a time in seconds, without the prefix `decree_backup_`. */
   readonly backup?: (now: number) => Record<string, number>
   /** Simulates the node's activity between two scrapes. */
@@ -81,6 +87,9 @@ const PROCESS = { ...STATUS.process!, tls: null, deletedFiles: null }
 const deleted = (saved: boolean) => ({ process: { ...PROCESS, deletedFiles: { timeMs: 0, saved, why: '' } } })
 // The clock in promtool tests starts at the Unix epoch.
 const expiringIn = (days: number) => ({ process: { ...PROCESS, tls: { optional: false, expiresMs: days * DAY_MS } } })
+
+const EXPIRING = { label: 'app', problem: 'expiring', expiresMs: DAY_MS }
+const withClients = (clients: number) => ({ process: { ...PROCESS, clients, clientsMax: 100 } })
 
 const repeat = (times: number, run: () => void) => Array.from({ length: times }, run)
 
@@ -126,6 +135,39 @@ const SCENARIOS: readonly Scenario[] = [
         await setImmediate()
       }
     },
+  },
+  { name: 'slow calls', alerts: ['DecreeSlowCalls'], happens: ({ transaction }) => transaction('committed', 900) },
+  { name: 'a failing program', alerts: ['DecreeProgramFailing'], later: { failureTotals: new Map([['m.f', 10]]) } },
+  { name: 'leaked connections', alerts: ['DecreeConnectionsLow'], status: withClients(95) },
+  { name: 'an expiring token', alerts: ['DecreeTokenExpires'], reading: { callers: [callerLoad(EXPIRING)] } },
+  {
+    name: "a client's expiring certificate",
+    alerts: ['DecreeClientCertificateExpires'],
+    reading: { certificates: [callerLoad(EXPIRING)] },
+  },
+  {
+    name: 'an expired token',
+    alerts: ['DecreeTokenRejected'],
+    later: { callers: [callerLoad({ label: 'app', problem: 'expired', rejected: 10 })] },
+  },
+  {
+    name: 'late expiry',
+    alerts: ['DecreeExpiryLate'],
+    status: { held: { ...HEALTHY.status.held, expiryLagMs: 60_000 } },
+  },
+  {
+    name: 'callers just within all thresholds',
+    quiet: [
+      ...['DecreeSlowCalls', 'DecreeProgramFailing', 'DecreeConnectionsLow', 'DecreeTokenExpires'],
+      ...['DecreeClientCertificateExpires', 'DecreeTokenRejected', 'DecreeExpiryLate'],
+    ],
+    status: { ...withClients(89), held: { ...HEALTHY.status.held, expiryLagMs: 29_000 } },
+    reading: {
+      failureTotals: new Map([['m.f', 10]]),
+      callers: [callerLoad({ ...EXPIRING, problem: '', rejected: 10 })],
+      certificates: [callerLoad({ ...EXPIRING, problem: 'expired' })],
+    },
+    happens: ({ transaction }) => transaction('committed', 200),
   },
   { name: 'leaders that fail', alerts: ['DecreeLeaderLost'], happens: ({ leading }) => leading(false) },
   {
@@ -294,12 +336,12 @@ async function expectRules(evaluationSeconds: number, test: object): Promise<voi
 }
 
 /** Extrapolates the samples of the nth scrape from two real ones, assuming the same activity in every interval. */
-async function scraperOf({ status, reading, backup, happens, up = [1, 1] }: Scenario) {
+async function scraperOf({ status, reading, later, backup, happens, up = [1, 1] }: Scenario) {
   const exporter = await createExporter()
   const own = { ...HEALTHY, ...reading, status: { ...HEALTHY.status, ...status } }
   const before = samplesIn(await exporter.text(own))
   await happens?.(exporter.measurements)
-  const text = await exporter.text(own)
+  const text = await exporter.text({ ...own, ...later })
   const after = up[0] === 1 ? samplesIn(text) : []
   const gauges = new Set(text.match(/(?<=^# TYPE )\S+(?= gauge$)/gm))
   return (n: number, now: number): Samples => {

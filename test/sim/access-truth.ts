@@ -22,7 +22,7 @@ export class AccessTruth {
     for (const [key, { revision, value }] of entries) {
       if (!key.startsWith(TENANT_PREFIX)) continue
       const tokens = access !== undefined && revision > access.revision ? next : this.#tokens
-      const token = tokens.find(({ hash }) => hash === value)
+      const token = tokens.find(({ hash, isSuspended }) => hash === value && !isSuspended)
       if (token?.write.some((prefix) => key.startsWith(prefix)) === true) continue
       const why = token === undefined ? 'with a token that was not valid' : `with the token ${token.name}`
       throw new Failure('access', `slot ${slot} writes ${key} ${why}`)

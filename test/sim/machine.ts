@@ -6,7 +6,7 @@ import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
 import { Engine } from '../../node/engine/engine.ts'
 import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
-import type { AdminRequest, ExecutorOptions, Request, Response, TokenRequest } from '../../node/exec/index.ts'
+import type { AdminRequest, Executor, ExecutorOptions, Request, Response, TokenRequest } from '../../node/exec/index.ts'
 import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
 import type { MemberBody, PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
@@ -770,7 +770,8 @@ export class Machine {
         },
         workClock: this.#workClock,
         later: (ms, run) => {
-          this.#world.witness.record('slot waited for callers')
+          const isResting = (this.#engine?.executor as Executor | undefined)?.restsUntilMs != null
+          this.#world.witness.record(isResting ? 'costly request rested' : 'slot waited for callers')
           schedule.after(ms / clockRate, () => this.#ifRunning(generation, run))
         },
         wake: () => {

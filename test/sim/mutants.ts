@@ -678,8 +678,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request rejected by a full queue is still executed',
     'node/exec/cluster/backlog.ts',
-    '    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) return false\n',
-    `    if (!this.capacity.tryReserve(request.session, bytes, queue.isExempt(request))) {
+    '    if (!this.capacity.tryReserve(request.session, bytes, queue.headroom(request))) return false\n',
+    `    if (!this.capacity.tryReserve(request.session, bytes, queue.headroom(request))) {
       this.#requeue({ request, respond, program, bytes, parsed: null }, queue)
       return false
     }\n`,
@@ -687,8 +687,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request that would wait too long is rejected but still executed',
     'node/exec/cluster/executor.ts',
-    '      if (rejection !== null) return this.#respond({ respond, response: rejection })\n',
-    '      if (rejection !== null) {\n        this.#respond({ respond, response: rejection })\n        return this.#enqueue({ request, respond: () => undefined, program: null })\n      }\n',
+    'return this.#respond({ respond, response: rejection })\n',
+    'this.#respond({ respond, response: rejection })\n        return this.#enqueue({ request, respond: () => undefined, program: null })\n',
   ),
   mutant(
     'programs run during a restore',
@@ -699,14 +699,21 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a session is never scheduled a second time',
     'node/exec/scheduling/fair-lanes.ts',
-    'if (this.#lanes.get(key)?.length) this.#ring.push(key)',
-    'if (this.#lanes.get(key) === undefined) this.#ring.push(key)',
+    'if (!this.#dropIfEmpty(key)) this.#enter(key, turns)',
+    'this.#lanes.delete(key)',
   ),
+  mutant(
+    'costly: requests take turns whatever they cost',
+    'node/exec/scheduling/fair-lanes.ts',
+    'if (turns === 1) return',
+    'if (turns > 0) return',
+  ),
+  mutant('costly: a suspended token still works', 'node/access/token.ts', '!isSuspended && ', ''),
   mutant(
     'a renewal that overtakes stays in the queue',
     'node/exec/scheduling/fair-lanes.ts',
-    '    return (mayOvertake ? this.urgent : this.#ordinary).removeFirst()',
-    `    const item = (mayOvertake ? this.urgent : this.#ordinary).removeFirst()
+    '    return this.#served.removeFirst()',
+    `    const item = this.#served.removeFirst()
     if (mayOvertake && item !== undefined && item.request.kind.type === 'program') this.urgent.putBack(item)
     return item`,
   ),
@@ -1216,7 +1223,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'an updated token keeps its rights',
     'node/exec/admin/manage-tokens.ts',
-    'call: [], ...request.rights }',
+    'call: [], ...rights }',
     'call: [] }',
   ),
   mutant(

@@ -6,6 +6,7 @@ import { Random } from '../support/random.ts'
 import { type Count, type ObservedResult, WORKLOADS, type Workload, type WorkloadCall } from '../workload/index.ts'
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
+import { CostlyCallers } from './costly-callers.ts'
 import { damageLeader } from './damaged-leader.ts'
 import { Failure } from './failure.ts'
 import { canRepairWithout } from './good-copies.ts'
@@ -76,6 +77,8 @@ const READ_STREAK_SEED_ENDINGS = [
 const POSTPONING_SEED_ENDINGS = [
   3, 11, 12, 16, 23, 28, 32, 38, 39, 40, 48, 50, 62, 64, 68, 70, 73, 75, 81, 84, 88, 90, 91, 92, 93, 94, 96,
 ]
+/** Likewise for the seeds with costly callers, or with suspensions if they have tenants. */
+const COSTLY_SEED_ENDINGS = [12, 16, 28, 39, 48, 62, 64, 70, 75, 81, 90, 92, 93, 96]
 const RECORDED_SEED_MAX = 1_000_000
 
 /**
@@ -103,6 +106,7 @@ class Run {
   readonly #faults = new Map<string, number>()
   readonly #restores: Randomness
   readonly #tenants: Tenants | null
+  readonly #costlyCallers: CostlyCallers | null
   readonly #moduleCallers: ModuleCallers | null
   readonly #indexUsers: IndexUsers | null
   readonly #liveUsers: LiveUsers | null
@@ -170,7 +174,10 @@ class Run {
       lanes: 1,
     }
     const isTimely = !this.#swarm.faults.some(({ fault }) => fault.name === 'clock far ahead')
-    this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
+    const isCostly = COSTLY_SEED_ENDINGS.includes(seed % 100)
+    this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely, isCostly) : null
+    this.#costlyCallers =
+      isCostly && !hasTenants && !hasModules ? new CostlyCallers(this.#world, random.stream('costly')) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
     this.#indexUsers = hasIndexes
       ? new IndexUsers(
@@ -195,6 +202,7 @@ class Run {
     const begin = (): void => {
       // A restore can begin only on an empty store, so starting these clients any earlier could make it fail.
       this.#tenants?.begin()
+      this.#costlyCallers?.begin()
       this.#moduleCallers?.begin()
       this.#indexUsers?.begin()
       this.#liveUsers?.begin()
@@ -213,6 +221,7 @@ class Run {
     await schedule.run(this.#swarm.stormMs)
     this.#world.isStorm = false
     const { network } = this.#world
+    if (this.#costlyCallers !== null) this.#faults.set('flood of costly requests', this.#costlyCallers.bursts)
     this.#count('loss', network.counts.lost, network.behavior.loss)
     this.#count('duplication', network.counts.duplicated, network.behavior.duplication)
     this.#check(await this.#calm())

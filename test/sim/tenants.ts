@@ -46,6 +46,7 @@ export class Tenants {
   readonly #operator: Operator
   readonly #tenants: Tenant[] = []
   readonly #mayResend: boolean
+  readonly #suspends: boolean
   #isStorm = true
   #requests = 0
 
@@ -53,7 +54,8 @@ export class Tenants {
    * `mayRepeat` lets tenants resend requests. Disable it if clock skew could make the cluster forget a result early,
    * because the resent request would then run twice.
    */
-  constructor(world: World, random: Random, mayRepeat: boolean) {
+  constructor(world: World, random: Random, mayRepeat: boolean, suspends: boolean) {
+    this.#suspends = suspends
     this.#world = world
     this.#random = random
     this.#operator = new Operator(world, random)
@@ -108,9 +110,20 @@ export class Tenants {
         revoke(end)
       })
     }
+    // A request can be delayed past the resumption, so only `AccessTruth` can judge it.
+    const suspend = (): void => {
+      tenant.state = 'asked'
+      const resume = () => this.#operator.changeTokens({ type: 'validity', name, suspended: false }, () => revoke(end))
+      this.#operator.changeTokens({ type: 'validity', name, suspended: true }, () => {
+        this.#world.witness.record('token suspended')
+        this.#world.schedule.after(this.#random.between(500, 2_000), resume)
+      })
+    }
     this.#operator.changeTokens({ type: 'add', token }, () => {
       tenant.state = 'valid'
-      if (this.#tenants.length % 3 === 1) this.#world.schedule.after(this.#random.between(50, 1_500), update)
+      if (this.#suspends && this.#tenants.length % 2 === 1)
+        this.#world.schedule.after(this.#random.between(50, 500), suspend)
+      else if (this.#tenants.length % 3 === 1) this.#world.schedule.after(this.#random.between(50, 1_500), update)
       else revoke(this.#random.chance(0.5) ? narrow : end)
     })
   }
