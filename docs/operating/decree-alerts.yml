@@ -87,6 +87,62 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses {{ $value | humanize }} calls a second because it is overloaded."
 
+      - alert: DecreeSlowCalls
+        expr: histogram_quantile(0.9, sum by (job, le) (rate(decree_call_duration_seconds_bucket[5m]))) > 0.25
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "One call in ten takes {{ $value | humanizeDuration }} in {{ $labels.job }}."
+
+      - alert: DecreeProgramFailing
+        expr: sum by (job, program) (rate(decree_program_failures_total[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.program }} fails {{ $value | humanize }} times a second in {{ $labels.job }}."
+
+      - alert: DecreeConnectionsLow
+        expr: decree_connections > 0.9 * decree_connections_max
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} connections, and will soon reject new clients."
+
+      # These two metrics exist only for credentials that are in use and expire soon.
+      - alert: DecreeTokenExpires
+        expr: min by (job, token) (decree_token_expiry_timestamp_seconds) - time()
+        labels:
+          severity: warning
+        annotations:
+          summary: "The token {{ $labels.token }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}."
+
+      - alert: DecreeClientCertificateExpires
+        expr: min by (job) (decree_client_certificate_expiry_timestamp_seconds) - time()
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of a client of {{ $labels.job }} expires in {{ $value | humanizeDuration }}."
+
+      - alert: DecreeTokenRejected
+        expr: sum by (job, token) (rate(decree_token_rejections_total[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} keeps rejecting the token {{ $labels.token }}."
+
+      # The minimum ignores a follower that is merely behind.
+      - alert: DecreeExpiryLate
+        expr: min by (job) (decree_expiry_lag_seconds) > 30
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} deletes expired keys {{ $value | humanizeDuration }} late."
+
       - alert: DecreeBusyEventLoop
         expr: decree_nodejs_eventloop_lag_p99_seconds > 0.1
         for: 5m
