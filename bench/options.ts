@@ -155,6 +155,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'Measures a fresh cluster of three server processes on this machine. Each caller runs programs sequentially\n' +
         'through the client library, with durable writes. Every response is verified, and so is every key at the end.\n' +
         '`npm run bench -- lang`, `editor` and `dev` measure the language, the language server and the command dev;\n' +
+        '`npm run bench -- costly-caller` measures an application beside a job with costly programs;\n' +
         '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
         '`npm run bench -- live` measures the cost of as many live queries as --keys, and with --checkout, of having none;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +

@@ -82,6 +82,8 @@ export interface Channel {
   watch(events: WatchEvents): FrameStream<WatchRequest>
   /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
   connect?(): void
+  /** Undoes `connect`, and closes the connection unless it has a stream. The next stream connects again. */
+  release?(): void
   /**
    * Returns the number of bytes received from the server so far. A growing count shows that the server is alive, even
    * while a large response is still incomplete.

@@ -22,6 +22,7 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
     return {
       ...channel,
       connect: () => link.keepConnected(),
+      release: () => link.release(),
       arrived: () => link.bytesRead,
       close() {
         channel.close()

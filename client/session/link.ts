@@ -27,6 +27,7 @@ export class Link {
    */
   #rateLimit: { readonly status: Status; readonly untilMs: number } | undefined
   #shouldStayConnected = false
+  #openCalls = 0
   #isClosed = false
 
   constructor(address: string, credentials: ChannelCredentials) {
@@ -46,9 +47,11 @@ export class Link {
     if (details !== undefined) return failedCall(events, { code: status.UNAVAILABLE, details })
     const limit = this.#rateLimit
     if (limit !== undefined && performance.now() < limit.untilMs) return failedCall(events, limit.status)
+    this.#openCalls += 1
     return this.#ensureConnection().call(path, {
       ...events,
       ended: (how, wasSent) => {
+        this.#openCalls -= 1
         if (how.httpStatus === 429) {
           this.#rateLimit = { status: how, untilMs: performance.now() + LIMITS.proxyRateLimitMs }
         }
@@ -61,6 +64,12 @@ export class Link {
   keepConnected(): void {
     this.#shouldStayConnected = true
     if (this.#failure === undefined) this.#ensureConnection()
+  }
+
+  release(): void {
+    this.#shouldStayConnected = false
+    // Closing a connection attempt would count as a failure of the server.
+    if (this.#openCalls === 0) for (const connection of this.#connections) if (connection.isReady) connection.close()
   }
 
   close(): void {

@@ -1,4 +1,5 @@
 import type { Membership } from '../../proto/gen/decree/v1/store.ts'
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { LIMITS } from '../limits.ts'
 import type { Dial } from './channel.ts'
 import { KnownClusters } from './known-clusters.ts'
@@ -114,7 +115,9 @@ export class Routes {
   lost(stream: Stream): void {
     this.failOverFrom(stream)
     this.#removeFormerMembers()
-    if (this.#members.version > 0) this.#ensureStream()
+    // With a rejected token, standby connections and idle streams would only use up the servers' capacity.
+    if (stream.lastError?.subject === TOKEN_SUBJECT) for (const { channel } of this.all) channel.release?.()
+    else if (this.#members.version > 0) this.#ensureStream()
   }
 
   #add(address: string): Stream {

@@ -28,6 +28,8 @@ export class Admission {
   /** The distinct callers that have used each connection. */
   readonly #callers = new WeakMap<Socket, Caller[]>()
   readonly #rejected = new Set<Socket>()
+  /** Connections that are about to be closed, because their tokens are not valid. */
+  readonly #unwanted = new Set<Socket>()
   #isFull = false
 
   /**
@@ -67,6 +69,13 @@ export class Admission {
    * (see `isRejected`). If there are already too many such connections, closes the socket immediately and returns false.
    */
   admit(socket: Socket): boolean {
+    // Libraries up to 0.8.0 keep reconnecting with a rejected token, and must not keep other clients out.
+    for (const unwanted of this.#unwanted) {
+      if (this.#clients.size < this.#clientsMax) break
+      this.#clients.delete(unwanted)
+      this.#unwanted.delete(unwanted)
+      unwanted.destroy()
+    }
     if (this.#clients.size < this.#clientsMax) {
       if (this.#clients.size < this.#clientsMax * (1 - REARM_FREE_FRACTION)) this.#isFull = false
       this.#track(this.#clients, socket)
@@ -84,6 +93,11 @@ export class Admission {
     }, REJECTION_GRACE_MS)
     socket.once('close', () => clearTimeout(timer))
     return true
+  }
+
+  /** Lets a new connection replace this one if the node is full. */
+  markAsUnwanted(socket: Socket): void {
+    if (!this.#unwanted.has(socket)) this.#track(this.#unwanted, socket)
   }
 
   isRejected(socket: Socket): boolean {

@@ -98,8 +98,9 @@ export function manageConnections(
     for (const connection of open) {
       connection.sendKeepaliveIfNeeded()
       const { socket } = connection
-      if (secured?.isTrusted(socket) === false || limits.admission.isUsedOnlyBy(socket, isShutOut))
-        connection.closeGracefully()
+      const isUnwanted = limits.admission.isUsedOnlyBy(socket, isShutOut)
+      if (isUnwanted) limits.admission.markAsUnwanted(socket)
+      if (isUnwanted || secured?.isTrusted(socket) === false) connection.closeGracefully()
     }
   }, ACTIVITY_CHECK_MS).unref()
   if (callers !== undefined) callers.listClients = () => listClients(limits)

@@ -1,5 +1,5 @@
 import type { ProcessStatus } from '../api/index.ts'
-import { reservedDescriptors } from '../connections/index.ts'
+import { clientsMax, reservedDescriptors } from '../connections/index.ts'
 import { freeMemoryBytes, memoryMaxBytes } from '../runtime/process-memory.ts'
 import type { Settings } from '../settings/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
@@ -19,12 +19,13 @@ export function processStatus(
   { connectionsMax, protection }: ListenOptions,
 ): Omit<ProcessStatus, 'deletedFiles'> {
   const isInMemory = dataDirectory === null && store === null && storage === undefined
+  const frontendConnectionsMax = Number.isFinite(filesMax) ? clientsMax(addresses.length, filesMax) - connectionsMax : 0
   return {
     syncs: isInMemory ? null : syncs.summary,
     clients,
     clientsMax: connectionsMax,
     filesMax,
-    filesReserved: reservedDescriptors(addresses.length),
+    filesReserved: reservedDescriptors(addresses.length) + frontendConnectionsMax,
     freeMemoryBytes: freeMemoryBytes(),
     memoryMaxBytes: memoryMaxBytes(),
     tls: protection && { optional: protection.isOptional, expiresMs: protection.identity.expiresMs },

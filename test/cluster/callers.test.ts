@@ -10,7 +10,7 @@ const MODULE = 'module shop; export program find(): int { return 1; }'
 
 it('an operator finds a caller that leaks connections, suspends its token, and resumes it', async () => {
   const [address = '', metrics = '', http = ''] = await freeAddresses(3)
-  const prefix = ['sh', '-c', 'ulimit -n 100; exec "$0" "$@"']
+  const prefix = ['sh', '-c', 'ulimit -n 96; exec "$0" "$@"']
   const cluster = new ProcessCluster([address], () => ({ prefix, options: ['--metrics', metrics, '--http', http] }))
   try {
     cluster.start(address)
@@ -26,19 +26,19 @@ it('an operator finds a caller that leaks connections, suspends its token, and r
     const connectionsOfJob = async () =>
       Number(/^decree_token_connections\{token="job"\} (\d+)/m.exec(await scrape(secret))?.[1])
 
-    // The HTTP port has a quarter of the 25 connections.
+    // The HTTP port has a quarter of the 32 connections.
     const leaked = []
-    for (let n = 0; n < 18; n += 1) leaked.push(await connect({ servers: address, token: job.secret }))
+    for (let n = 0; n < 23; n += 1) leaked.push(await connect({ servers: address, token: job.secret }))
     const [db = expect.unreachable()] = leaked
     await db.call('shop.find')
     const { findings } = await admin.doctor(PATIENT)
     expect(findings.find(({ code }) => code === 'connections-low')?.observed).toMatch(
-      /of 19 allowed.* The token job has 18 of them/,
+      /of 24 allowed.* The token job has 23 of them/,
     )
 
     const id = (await admin.tokens.list(PATIENT)).find(({ name }) => name === 'job')?.id
     for (const page of [await scrape(), await scrape(job.secret)]) {
-      expect(page).toContain(`decree_token_calls_total{token="${id}"} 1\n`)
+      expect(page).toContain(`decree_token_connections{token="${id}"} 23\n`)
       expect(page).toContain('decree_program_calls_total{program="shop.find"} 1\n')
       expect(page).not.toContain('"job"')
     }
