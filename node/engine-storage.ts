@@ -46,6 +46,7 @@ export function storageOf(
   | 'isCompacting'
   | 'isBacklogged'
   | 'isStorageSlow'
+  | 'syncMs'
   | 'serve'
   | 'shorten'
   | 'storedChunk'
@@ -77,6 +78,7 @@ export function storageOf(
     isCompacting: () => store.isCompacting,
     isBacklogged: () => store.isBacklogged,
     isStorageSlow: () => store.isSlow,
+    syncMs: () => store.syncMs,
     serve: ({ after: above, cursor }, isUrgent, done) => {
       const deadlineMs = loop.nowMs() + READ_MS_MAX
       const isLate = () => loop.nowMs() > deadlineMs

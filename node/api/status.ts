@@ -85,6 +85,8 @@ export interface PeerStatus {
   readonly silentMs: number | null
   /** The round-trip time to the peer; null if the peer has not responded since this node started. */
   readonly roundTripMs: number | null
+  /** The median duration of the peer's latest syncs, as it last reported. Absent if it is unknown. */
+  readonly syncMs?: number
 }
 
 /** Statistics, resource limits and settings of a node's process. */

@@ -159,6 +159,7 @@ function handleEvent(step: Step, event: Event): void {
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY
       state.isDamaged = event.isDamaged === true
       state.isPreparing = event.isPreparing === true
+      state.avoided = event.avoided ?? []
       if (state.phase.type === 'leading') tickLeader(step, state.phase)
       if (state.phase.type === 'leading') tickRotation(step, state.phase, event.busyMs)
       if (state.phase.type === 'leading') tickRounds(step, state.phase)

@@ -44,7 +44,11 @@ export function tickRotation(step: Step, phase: Leading, busyMs = 0): void {
     if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
     if (!isDue || extendIfBusy(step, phase) || awaitsPreparation(step, phase)) return
-    if ([...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
+    if (![...phase.followers.values()].every((follower) => isStable(step, follower))) return
+    // Rotation is optional, so staying is better than moving to a slow disk.
+    const successor = pickSuccessor(step, phase, undefined)
+    if (successor !== null && state.avoided.includes(successor)) phase.since = state.tick
+    else beginHandoff(step, phase)
     return
   }
   const voteTicks = phase.followers.get(phase.handoff.to)?.voteTicks ?? 0
@@ -134,8 +138,9 @@ export function continueHandoff(step: Step, phase: Leading): void {
 
 /**
  * Picks the next member in round-robin order that is alive, caught up and quick to vote. If `wanted` is given, only
- * that member is considered. A member that has just come back online is a second choice, and one that is still
- * compiling stored programs is the last resort. A damaged member is picked only if this node is leaving the cluster.
+ * that member is considered. A member that has just come back online is a second choice, one that is still
+ * compiling stored programs is the third, and one with a slow disk is the last resort. A damaged member is picked only
+ * if this node is leaving the cluster.
  */
 function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
@@ -145,6 +150,7 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
   const lagMax = state.isDamaged ? Math.min(state.recent.size, LAG_SLOTS_MAX) : LAG_SLOTS_MAX
   let returned: NodeId | null = null
   let preparing: NodeId | null = null
+  let avoided: NodeId | null = null
   for (const id of [...ids.slice(own + 1), ...ids.slice(0, own)]) {
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
@@ -157,11 +163,12 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     // otherwise disqualify a member forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
     if (!isLive || isSlow || follower.lag > lagMax) continue
-    if (follower.isPreparing === true) preparing ??= id
+    if (state.avoided.includes(id)) avoided ??= id
+    else if (follower.isPreparing === true) preparing ??= id
     else if (hasJustReturned(step, follower)) returned ??= id
     else return id
   }
-  return returned ?? preparing
+  return returned ?? preparing ?? avoided
 }
 
 /** Whether the member has responded within the last heartbeat interval, plus a small tolerance. */

@@ -68,6 +68,8 @@ export interface State {
   isDamaged: boolean
   /** Whether this node is compiling stored programs. This affects only planned handoffs. */
   isPreparing: boolean
+  /** The members whose disks are too slow to lead well. This affects only planned handoffs. */
+  avoided: readonly NodeId[]
 
   /**
    * Tombstones up to this slot may be dropped, because every member has written those deletions to disk. Members that
@@ -302,6 +304,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     deferUntil: 0,
     isDamaged: false,
     isPreparing: false,
+    avoided: [],
     collectable: restored.marks.floor,
     collectMax: Number.POSITIVE_INFINITY,
     collectors: new Set(),

@@ -4,6 +4,7 @@ import { MajorityClock } from './majority-clock.ts'
 import { type LatencyReport, Placement } from './placement.ts'
 import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 import { SlotTiming } from './slot-timing.ts'
+import { SlowDisks } from './slow-disks.ts'
 
 /** Interval between pings to the peers, in ticks: 500 ms. */
 const PING_TICKS = 50
@@ -20,6 +21,7 @@ const PLACEMENT_TICKS = 100
 export class Distances {
   readonly timing = new SlotTiming()
   readonly clock: MajorityClock
+  readonly disks: SlowDisks
   readonly #id: NodeId
   readonly #roundTrips: RoundTrips
   readonly #placement: Placement | null
@@ -28,6 +30,7 @@ export class Distances {
   /** @param isPlacing enables leader placement, which moves leadership to a node near the clients */
   constructor(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number, isPlacing: boolean) {
     this.#id = id
+    this.disks = new SlowDisks(id)
     this.clock = new MajorityClock(id, wallClockMs)
     this.#roundTrips = createRoundTrips(id, send, wallClockMs)
     this.#placement = isPlacing ? new Placement() : null
@@ -43,14 +46,25 @@ export class Distances {
     }
     this.#ticks += 1
     if (this.#placement === null || this.#ticks % PLACEMENT_TICKS > 0) return null
-    if (leads) return this.#placement.chooseLeader(this.#id, config, this.#roundTrips)
+    if (leads) return this.#placement.chooseLeader(this.#id, config, this.#roundTrips, this.disks.avoided)
     this.#placement.reset()
     return null
+  }
+
+  /** Returns the member that should take over because this node's disk is slow, or null. See `SlowDisks`. */
+  checkDisks(config: Config, leads: boolean, syncMs: number, nowMs: number): NodeId | null {
+    const msTo = (id: NodeId): number => this.#roundTrips.between(this.#id, id) ?? Number.MAX_VALUE
+    const others = config.members.filter(({ id }) => id !== this.#id).sort((a, b) => msTo(a.id) - msTo(b.id))
+    const to = this.disks.check(syncMs, leads, others, nowMs)
+    // Slow syncs make this node drop most of its ticks, and with them the regular pings.
+    if (this.disks.isOwnSlow) this.#roundTrips.ask(config, nowMs)
+    return to
   }
 
   onPing(ping: PingMessage, config: Config, nowMs: number): void {
     const ms = this.#roundTrips.onPing(ping, config, nowMs)
     if (ms !== null) {
+      this.disks.onPong(ping)
       this.clock.recordSample(ping.from, ping.clockMs, ms, nowMs)
       this.clock.compareClocks(config, nowMs)
     }
@@ -59,10 +73,15 @@ export class Distances {
 
   /**
    * Returns the time since the peer last answered a ping (`silentMs`), and the round-trip time to the peer. Both are
-   * null if the peer has not answered since this node started.
+   * null if the peer has not answered since this node started. `syncMs` is the peer's sync time, if it is known.
    */
   peer(id: NodeId, nowMs: number) {
-    return { silentMs: this.#roundTrips.silence(id, nowMs), roundTripMs: this.#roundTrips.between(this.#id, id) }
+    const syncMs = this.disks.syncMsOf(id)
+    return {
+      silentMs: this.#roundTrips.silence(id, nowMs),
+      roundTripMs: this.#roundTrips.between(this.#id, id),
+      ...(syncMs > 0 && { syncMs }),
+    }
   }
 
   /** Records the latencies that a client has measured to each node, for use in leader placement. */

@@ -47,6 +47,7 @@ function decide(
   self: string,
   calls: Readonly<Record<string, number>>,
   known: readonly string[] = ['west', 'middle', 'far'],
+  avoided: readonly string[] = [],
 ) {
   const placement = new Placement()
   const trips = roundTrips(self)
@@ -55,7 +56,7 @@ function decide(
       const distances = new Map(known.map((name) => [`${name}:1`, ROUND_TRIP_MS[region]?.[name] ?? 0]))
       placement.recordClientLatencies({ calls: count, distances }, CONFIG, trips)
     }
-    const to = placement.chooseLeader(self, CONFIG, trips)
+    const to = placement.chooseLeader(self, CONFIG, trips, avoided)
     if (to !== null) return { to: nameOf(to), second }
   }
   return null
@@ -121,4 +122,10 @@ describe('leader placement', () => {
       expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     }
   })
+})
+
+it('placement does not choose a member with a slow disk', () => {
+  const known = ['west', 'middle', 'far']
+  expect(decide(FAR, { west: 100 }, known, [WEST])).toEqual(decide(FAR, { middle: 100 }))
+  expect(decide(FAR, { west: 100 }, known, [WEST])).not.toEqual(decide(FAR, { west: 100 }))
 })

@@ -54,13 +54,13 @@ export class Placement {
 
   /**
    * Returns the member that should take over from the current leader, `self`, or null if leadership should not move.
-   * The leader calls this once a second.
+   * The leader calls this once a second. The `avoided` members are not considered.
    */
-  chooseLeader(self: NodeId, config: Config, roundTrips: RoundTrips): NodeId | null {
+  chooseLeader(self: NodeId, config: Config, roundTrips: RoundTrips, avoided: readonly NodeId[] = []): NodeId | null {
     const now = this.#cost(self, config, roundTrips)
     let best: { readonly id: NodeId; readonly ms: number } | null = null
     for (const { id } of config.members) {
-      const ms = this.#cost(id, config, roundTrips)
+      const ms = avoided.includes(id) ? null : this.#cost(id, config, roundTrips)
       if (ms !== null && (best === null || ms < best.ms)) best = { id, ms }
     }
     const isBetter = now !== null && best !== null && now - best.ms >= Math.max(GAIN_MS_MIN, GAIN_MIN * now)

@@ -43,6 +43,8 @@ const ANNOUNCE_TICKS = 10
 const CLOCK_TICKS = 100
 /** Ticks between checks that the leader still has exclusive access to its storage. */
 const STORAGE_TICKS = 10
+/** The interval between comparisons of the members' disks. It is in ms, because a slow disk makes the node drop ticks. */
+const DISKS_INTERVAL_MS = 500
 /**
  * An idle node sleeps for at most this many ticks, so that a long heartbeat interval does not hold up pings and other
  * periodic work.
@@ -94,6 +96,7 @@ export class Engine {
   readonly #continuity = new Continuity()
   #life: Life = { type: 'new' }
   #ticks = 0
+  #disksCheckedMs = Number.NEGATIVE_INFINITY
   readonly #nowMs = (): number => this.#host.nowMs()
 
   /** Creates the engine without starting it. Call `begin` to start it. */
@@ -150,6 +153,11 @@ export class Engine {
       time: this.time,
       watching: this.#watching,
       zoneRules: options.zoneRules ?? '',
+      syncMs: () => {
+        // A node that would hand off immediately must not attract the leadership with its fast disk.
+        const isUnfit = host.isCompacting?.() === true || this.time.aheadMs !== 0 || !host.holdsStorage()
+        return isUnfit && !this.#distances.disks.isOwnSlow ? 0 : (host.syncMs?.() ?? 0)
+      },
     })
     this.#keepAlive = new KeepAlive(options.core, this.#nowMs, (message) =>
       this.#post(message.to, { type: 'core', message }),
@@ -327,12 +335,16 @@ export class Engine {
     if (core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     if (!this.#hasEnded && !this.isCopying) this.#guarded(() => this.#executor.warmUp(this.#host.nowMs()))
+    const { avoided, isOwnSlow } = this.#distances.disks
+    // Leaders up to 0.8.0 know nothing of slow disks, but a preparing member is their last choice.
+    const isReluctant = this.#host.isCompacting?.() === true || (isOwnSlow && core.role !== 'leader')
     // Each of these steps can end the engine.
     this.#replica?.step({
       type: 'tick',
       collectMax: this.#watching.collectMax(core.state),
       isDamaged: this.isDamaged,
-      isPreparing: this.#executor.warm.isPreparing || this.#host.isCompacting?.() === true,
+      isPreparing: this.#executor.warm.isPreparing || isReluctant,
+      avoided,
       busyMs: this.#executor.takeBusyMs(),
     })
     if (this.#replica !== null) this.#tickDistances(this.#replica)
@@ -351,6 +363,7 @@ export class Engine {
   #tickDistances({ core, config }: Replica): void {
     const to = this.#distances.tick(config, core.role === 'leader', this.#host.nowMs())
     if (to !== null) this.handOff(to)
+    this.#checkDisks(config, core.role === 'leader')
     const checksStorage = this.#ticks % STORAGE_TICKS === 0 && core.role === 'leader'
     if (checksStorage && (!this.#host.holdsStorage() || this.#host.isCompacting?.() === true)) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
@@ -358,6 +371,19 @@ export class Engine {
     // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a
     // correct clock makes a better leader.
     if (this.time.aheadMs !== 0 && core.role === 'leader') this.handOff()
+  }
+
+  #checkDisks(config: Config, leads: boolean): void {
+    const nowMs = this.#host.nowMs()
+    if (nowMs - this.#disksCheckedMs < DISKS_INTERVAL_MS) return
+    this.#disksCheckedMs = nowMs
+    const syncMs = this.#host.syncMs?.() ?? 0
+    const to = this.#distances.checkDisks(config, leads, syncMs, nowMs)
+    if (to === null || this.isHandingOver) return
+    this.handOff(to)
+    if (!this.isHandingOver) return
+    const fields = { syncMs: Math.round(syncMs), to: this.#addresses.of(to) }
+    this.#options.log.warn(fields, 'handing off the leadership, because the disk is slow')
   }
 
   /** Submits a client's request for execution. `respond` is called once, possibly before this call returns. */

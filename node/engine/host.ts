@@ -46,6 +46,8 @@ export interface EngineHost {
   isCompacting?(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
+  /** See `OpenStorage.syncMs`. */
+  syncMs?(): number
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
   /**

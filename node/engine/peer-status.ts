@@ -16,6 +16,7 @@ interface Sources {
   readonly time: Uptime
   readonly watching: Watching
   readonly zoneRules: string
+  syncMs(): number
 }
 
 /** Ping responses report how long the cluster has run without an outage. The reported time is capped at this value. */
@@ -54,6 +55,7 @@ export class PeerStatusExchange {
       level: LATEST.level,
       localAdmin: this.#localAdmin ?? '',
       zoneRules,
+      syncMs: this.#sources.syncMs(),
       watched: watching.hasReaders,
       servedMs: Math.min(REPORTED_UPTIME_MS_MAX, Math.floor(time.servedMs)),
       shortage: capacity.ownShortage ?? '',

@@ -88,6 +88,7 @@ function encodePing(ping: PingMessage): WireBody {
     servedMs: ping.servedMs ?? 0,
     localAdmin: ping.localAdmin ?? '',
     zoneRules: ping.zoneRules ?? '',
+    syncMs: ping.syncMs,
     level,
     // Versions that predate the `level` field read these two flags instead.
     expires: level > 0,
@@ -111,6 +112,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     servedMs: pong.servedMs,
     localAdmin: pong.localAdmin,
     zoneRules: pong.zoneRules.slice(0, PEER_TEXT_LENGTH_MAX),
+    ...(Number.isFinite(pong.syncMs) && { syncMs: pong.syncMs }),
     // Older nodes do not send `level`. If such a node supports access tokens, it is at feature level 1.
     level: Math.max(pong.level, pong.tokens ? 1 : 0),
   }

@@ -205,6 +205,11 @@ export class DurableStore {
     return this.#storage.isSlow?.() ?? false
   }
 
+  /** See `OpenStorage.syncMs`. */
+  get syncMs(): number {
+    return this.#storage.syncMs?.() ?? 0
+  }
+
   /** See `Checkpointer.isBacklogged`. */
   get isBacklogged(): boolean {
     return this.checkpointer.isBacklogged

@@ -44,6 +44,8 @@ export interface OpenStorage {
    * writes that affect its data.
    */
   isSlow?(): boolean
+  /** The median duration of the log's latest syncs in ms, or 0 if it is unknown. A node with slow syncs avoids leading. */
+  syncMs?(): number
   /**
    * Whether the storage's files were deleted while open. This process can still read them, but they would be lost on
    * restart. Called about once a second. Defaults to false.

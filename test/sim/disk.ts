@@ -43,6 +43,8 @@ export class SimDisk {
   readonly #random: Random
   readonly #options: SegmentLogOptions
   readonly #witness: Witness
+  /** Whether the store reports its sync time, which makes nodes avoid a slow leader. */
+  isTimed = false
   readonly readAhead = new ReadAhead()
   #tables: MemoryTables
   #files: SimFiles
@@ -131,6 +133,7 @@ export class SimDisk {
       transfer: this.#transfer(user, write, isHeld),
       isHeld,
       isSlow: () => this.behavior.commitMs > 1,
+      syncMs: () => (this.isTimed ? this.behavior.commitMs : 0),
       isDeleted: () => isHeld() && this.#isDeleted,
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),
       close: async () => undefined,

@@ -656,6 +656,7 @@ export class Machine {
       holdsStorage: storage.holdsStorage,
       isBacklogged: storage.isBacklogged,
       isStorageSlow: storage.isStorageSlow,
+      syncMs: () => storage.syncMs?.() ?? 0,
       serve: (request, isUrgent, done) => {
         const serve = (): void => {
           if (store.merged.damage.integrity === undefined)

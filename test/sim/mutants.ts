@@ -1235,6 +1235,20 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('watches see hidden keys', 'node/watch/change-block.ts', '!isInternalKey(key)', "!isInternalKey('k')"),
   mutant('epochs: an election begins none', 'node/exec/cluster/epoch-recorder.ts', '!isHandoff || ', ''),
   mutant('epochs: a watch is compared with the latest one', 'node/watch/watch.ts', '?? [], after)', '?? [], Infinity)'),
+  mutant('slow disk: the leader stays', 'node/distance/slow-disks.ts', 'faster.length > 0', 'false'),
+  mutant(
+    'slow disk: any disk counts as faster',
+    'node/distance/slow-disks.ts',
+    'candidates.filter(({ syncMs }) => isMuchFaster(syncMs, ownMs))',
+    'candidates',
+  ),
+  {
+    name: 'slow disk: rotation returns to it',
+    changes: [
+      change('node/core/core.ts', 'event.avoided ?? []', '[]'),
+      change('node/engine/engine.ts', "isOwnSlow && core.role !== 'leader'", 'false'),
+    ],
+  },
   ...DAMAGE_MUTANTS,
   ...CATCH_UP_MUTANTS,
   ...INDEX_MUTANTS,

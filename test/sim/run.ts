@@ -18,7 +18,7 @@ import { removeLeader } from './member-faults.ts'
 import { ModuleCallers } from './module-callers.ts'
 import { ADMIN } from './operator.ts'
 import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.ts'
-import { drawSwarm, type Swarm, withPostponing, withUnlimitedReadStreaks } from './swarm.ts'
+import { drawSwarm, type Swarm, withPostponing, withSlowLeaderDisk, withUnlimitedReadStreaks } from './swarm.ts'
 import { Tenants } from './tenants.ts'
 import type { Truth } from './truth.ts'
 import { RESUMER_SHARE, WatchResumer } from './watch-resumer.ts'
@@ -78,7 +78,9 @@ const POSTPONING_SEED_ENDINGS = [
   3, 11, 12, 16, 23, 28, 32, 38, 39, 40, 48, 50, 62, 64, 68, 70, 73, 75, 81, 84, 88, 90, 91, 92, 93, 94, 96,
 ]
 /** Likewise for the seeds with costly callers, or with suspensions if they have tenants. */
-const COSTLY_SEED_ENDINGS = [12, 16, 28, 39, 48, 62, 64, 70, 75, 81, 90, 92, 93, 96]
+const COSTLY_SEED_ENDINGS = [12, 16, 39, 48, 62, 64, 70, 75, 81, 90, 92, 93, 96]
+/** Likewise for the seeds in which nodes compare their disks. Those with the first ending have a dedicated scenario. */
+const TIMED_DISK_SEED_ENDINGS = [28, 12, 16, 32, 40, 48, 62, 64, 68, 70, 73, 75, 81, 84, 88]
 const RECORDED_SEED_MAX = 1_000_000
 
 /**
@@ -129,7 +131,8 @@ class Run {
     const swarm = postpones
       ? withPostponing(drawn, random.stream('terms').pick([0, 2, 2, 10]), 40)
       : withPostponing(drawn, 0, 0)
-    this.#swarm = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
+    const usual = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
+    this.#swarm = seed % 100 === TIMED_DISK_SEED_ENDINGS[0] ? withSlowLeaderDisk(usual, seed % 200 > 100) : usual
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
     Object.assign(this.#world.network.behavior, network)
@@ -138,7 +141,10 @@ class Run {
       const to = this.#random.pick(this.#world.machines.filter((other) => other !== from))
       this.#world.network.setLinkLoss(from.name, to.name, this.#random.between(0.2, 0.7))
     }
-    for (const { disk } of this.#world.machines) disk.behavior.commitMs = commitMs
+    for (const { disk } of this.#world.machines) {
+      disk.behavior.commitMs = commitMs
+      disk.isTimed = TIMED_DISK_SEED_ENDINGS.includes(seed % 100)
+    }
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {

@@ -99,6 +99,42 @@ export const DAMAGE_WITH_GAPS = staged('only complete member damaged', function*
   }
 })
 
+/**
+ * Slows down the leader's disk, but not enough for an election. The leader must hand off, and must not lead again.
+ * Without rotation, all other disks then become as slow, which must not move the leadership.
+ */
+export function slowLeaderDisk(rotates: boolean): Fault {
+  return staged('lasting slow disk on the leader', function* (world, slow, followers, random) {
+    const { schedule, witness } = world
+    const until = (ms: number, condition: () => boolean) => {
+      const dueMs = schedule.now + ms
+      return () => condition() || schedule.now >= dueMs
+    }
+    const commitMs = random.between(110, 250)
+    slow.disk.behavior.commitMs = commitMs
+    yield until(6_000, () => followers.some(({ leads }) => leads) && !slow.leads)
+    if (slow.leads) throw new Failure('liveness', `${slow.name} keeps leading with a slow disk`)
+    if (rotates) {
+      // The peers need a moment to learn of the slow disk.
+      yield until(2_000, () => false)
+      yield until(4_000, () => !slow.leads)
+      const leaders = new Set<Machine | undefined>()
+      yield until(6_000, () => leaders.add(leaderOf(world)).has(slow))
+      if (leaders.has(slow)) throw new Failure('liveness', `${slow.name} leads again with a slow disk`)
+      if (followers.every((follower) => leaders.has(follower))) witness.record('rotation skipped a slow disk')
+    } else {
+      witness.record('leader with a slow disk handed off')
+      const leader = followers.find(({ leads }) => leads)
+      for (const { disk } of followers) disk.behavior.commitMs = commitMs
+      yield until(6_000, () => leader?.leads !== true)
+      if (leader?.leads !== true) throw new Failure('liveness', 'the leadership moved between equally slow disks')
+      witness.record('leader stayed while all disks were slow')
+    }
+    // Strike only once, because members avoid a disk for longer than the run lasts.
+    yield () => false
+  })
+}
+
 /** Yields the conditions to wait for between the stages. */
 type Stages = Generator<() => boolean, void>
 

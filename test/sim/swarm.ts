@@ -20,7 +20,13 @@ import {
   NEEDED_AFTER_ABSENCE,
   REMOVED_WHILE_ABSENT,
 } from './rare-faults.ts'
-import { DAMAGE_WITH_GAPS, ELECTED_BELOW_FLOOR, RECENT_SLOTS_MAX, WATCH_AT_FLOOR } from './staged-faults.ts'
+import {
+  DAMAGE_WITH_GAPS,
+  ELECTED_BELOW_FLOOR,
+  RECENT_SLOTS_MAX,
+  slowLeaderDisk,
+  WATCH_AT_FLOOR,
+} from './staged-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherOptions } from './watcher.ts'
 
@@ -219,6 +225,29 @@ function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS,
         // Only checkpoints write rows that can be damaged. But a tombstone that they write can outlast the floor.
         store: { ...store, ...(isChecked ? FREQUENT_CHECKPOINTS : RARE_CHECKPOINTS) },
         watches: { ...watches, keyBytesMax: 1_000, quietTicksMax: 5 },
+      }
+    },
+  }
+}
+
+/** A scenario in which the leader's disk becomes slow, and the timeouts are too long to replace that leader. */
+export function withSlowLeaderDisk(swarm: Swarm, rotates: boolean): Swarm {
+  const timing = { heartbeatTicks: 5, suspectTicksMin: 100, suspectTicksMax: 200, resendTicks: 20 }
+  return {
+    ...withoutFaults(swarm),
+    stormMs: 20_000,
+    // Under more load, the slow member would lag, and rotation would skip it for that reason.
+    clients: 2,
+    workload: membersWorkload,
+    clientOptions: { ...swarm.clientOptions, thinkMs: 1_000, patienceMs: 1_000, lanes: 1 },
+    commitMs: 1,
+    faults: [{ fault: slowLeaderDisk(rotates), everyMs: 500 }],
+    machine: (drawn) => {
+      const { core, store, ...options } = swarm.machine(drawn)
+      return {
+        ...options,
+        core: { ...core, ...timing, rotateTicks: rotates ? 60 : 0, extensionsMax: 0 },
+        store: { ...store, ...RARE_CHECKPOINTS, segmentBytes: 1_000_000, firstSegmentBytes: 1_000_000 },
       }
     },
   }

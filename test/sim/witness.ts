@@ -192,6 +192,9 @@ export const WITNESSES = [
   'corrupt node rebuilt',
   'lost log tail detected by the sync mark',
   'backup skipped a damaged row',
+  'leader with a slow disk handed off',
+  'rotation skipped a slow disk',
+  'leader stayed while all disks were slow',
 ] as const
 
 /**

@@ -188,6 +188,7 @@ function createOpenStorage(
       receive: (bytes) => ReceivedDataFile.create(path, bytes, () => (file.isBeingReplaced = true)),
     },
     isSlow: () => files.isSlow,
+    syncMs: () => files.syncMs,
     measure: () => {
       if (!isDataFileInPlace() && !isDeleted()) throw filesMovedError(path)
       return { ...fileSizes(), ...diskSpaceAt(path) }

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { DiskSync } from './disk-sync.ts'
+import { DiskSync, RecentSyncs } from './disk-sync.ts'
 
 const FILE = { descriptor: 7, second: 8 }
 
@@ -132,4 +132,15 @@ describe('when a background sync hangs for 100 ms', () => {
     stuck.respond(new Error('EIO'))
     expect(events).toEqual(['done', 'Error: EIO'])
   })
+})
+
+it('the recent sync time ignores outliers, follows a lasting change, and expires', () => {
+  const syncs = new RecentSyncs()
+  const after = (count: number, ms: number): number => {
+    for (let n = 0; n < count; n += 1) syncs.add(ms, 0)
+    return syncs.medianMs(0)
+  }
+  expect([after(4, 1), after(1_000, 1), after(4, 600), after(1, 600), syncs.medianMs(60_000)]).toEqual([
+    0, 1, 1, 600, 0,
+  ])
 })

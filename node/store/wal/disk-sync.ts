@@ -21,6 +21,25 @@ const BACKGROUND_SYNC_TIMEOUT_MS = 100
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
+/** The number of recent syncs from which `RecentSyncs` takes the median, and their maximum age in ms. */
+const RECENT_SYNCS = 9
+const RECENT_MS = 60_000
+
+/** Tracks the current speed of a disk. A median over a fixed time would be dominated by the syncs before a slowdown. */
+export class RecentSyncs {
+  readonly #syncs: { readonly ms: number; readonly atMs: number }[] = []
+
+  add(ms: number, atMs: number): void {
+    if (this.#syncs.push({ ms, atMs }) > RECENT_SYNCS) this.#syncs.shift()
+  }
+
+  /** Returns 0 if there were too few recent syncs. */
+  medianMs(nowMs: number): number {
+    const times = this.#syncs.flatMap(({ ms, atMs }) => (nowMs - atMs < RECENT_MS ? ms : [])).sort((a, b) => a - b)
+    return 2 * times.length < RECENT_SYNCS ? 0 : (times[times.length >> 1] ?? 0)
+  }
+}
+
 /**
  * Two descriptors for the same file. When a background sync times out, we retry on the main thread using `second`. The
  * two syncs cannot share a descriptor, because the operating system would report a disk error to only one of them.

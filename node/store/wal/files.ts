@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { diskFullHint, isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
-import { DiskSync, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
+import { DiskSync, RecentSyncs, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
 import { SyncMarkFile } from './sync-mark.ts'
 
@@ -64,6 +64,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   readonly place: string
   readonly #failed: (failure: unknown) => void
   readonly #onSync: OnSync
+  readonly #recentSyncs = new RecentSyncs()
   readonly #sync: DiskSync
   readonly #mark: SyncMarkFile
   /** The segment that is being written to. */
@@ -116,7 +117,9 @@ export class DirectorySegmentFiles implements SegmentFiles {
     }
     const synced = (): void => {
       if (this.#isStopped) return
-      this.#onSync(performance.now() - startedMs)
+      const nowMs = performance.now()
+      this.#recentSyncs.add(nowMs - startedMs, nowMs)
+      this.#onSync(nowMs - startedMs)
       done()
     }
     this.#sync.run(file, mustBlock, synced, fail)
@@ -149,6 +152,10 @@ export class DirectorySegmentFiles implements SegmentFiles {
     } catch (thrown) {
       this.#fail(thrown)
     }
+  }
+
+  get syncMs(): number {
+    return this.#recentSyncs.medianMs(performance.now())
   }
 
   get isSlow(): boolean {
