@@ -41,6 +41,8 @@ export interface NoStatus extends AbsentNode {
   readonly isUnauthenticated?: boolean
   /** The host refused the connection: nothing is listening at this address. */
   readonly isStopped?: boolean
+  /** The request timed out. */
+  readonly isTimeout?: boolean
 }
 
 export interface FetchStatusOptions {
@@ -154,7 +156,7 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
   return metadata?.get(SUBJECT_TRAILER)[0]?.toString() ?? legacySubject('not_allowed', details)
 }
 
-function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRejection' | 'isUnauthenticated' | 'isStopped'> {
+function classifyStatusError(error: ServiceError): Omit<NoStatus, keyof AbsentNode> {
   const { code, details } = error
   // Detect a rejected token by the error's subject. The status code is not enough: a node that is cut off from the
   // cluster rejects unknown tokens with UNAVAILABLE rather than UNAUTHENTICATED.
@@ -163,6 +165,7 @@ function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRejection' 
     isRejection: isAboutAccess || describeTlsError(details) !== undefined,
     isUnauthenticated: code === codes.UNAUTHENTICATED,
     isStopped: /ECONNREFUSED/.test(details),
+    ...(code === codes.DEADLINE_EXCEEDED && { isTimeout: true }),
   }
 }
 

@@ -1,4 +1,5 @@
 import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
+import { SLOW_DISK_MS } from '../../proto/wire/slow-disk.ts'
 import type { ServerStatus } from './fetch-status.ts'
 
 /**
@@ -6,6 +7,8 @@ import type { ServerStatus } from './fetch-status.ts'
  * never silent for this long.
  */
 const RECENT_CONTACT_MS_MAX = 1_000
+/** A node with a slow disk can be silent for this many syncs, because a response takes several turns of its event loop. */
+const SILENT_SYNCS_MAX = 20
 
 /** Finds a member's status in `servers`. Returns undefined if a different node responds at the member's address. */
 export function nodeOf(servers: readonly ServerStatus[], { id, address }: MemberStatus): ServerStatus | undefined {
@@ -18,9 +21,31 @@ export function nodeOf(servers: readonly ServerStatus[], { id, address }: Member
  * other nodes.
  */
 export function isUp(servers: readonly ServerStatus[], member: MemberStatus): boolean {
-  return (
-    isReached(servers, member) || (nodeOf(servers, member)?.reached === false && hasRecentPeerContact(servers, member))
-  )
+  if (nodeOf(servers, member)?.reached !== false) return isReached(servers, member)
+  return hasRecentPeerContact(servers, member) || slowSyncMsOf(servers, member) > 0
+}
+
+/** Whether syncs of this duration can explain why a node has been silent for so long. */
+export function isStalledBySyncs(silentMs: number | undefined, syncMs = 0): boolean {
+  return syncMs >= SLOW_DISK_MS && silentMs !== undefined && silentMs < SILENT_SYNCS_MAX * syncMs
+}
+
+/**
+ * Returns the member's median sync time if it is running with a slow disk, and otherwise 0. Such a member may not
+ * respond in time, so its peers' reports count instead. Versions up to 0.8.0 report only the median of a whole minute.
+ */
+export function slowSyncMsOf(servers: readonly ServerStatus[], member: MemberStatus): number {
+  const node = nodeOf(servers, member)
+  if (node === undefined || (!node.reached && node.isTimeout !== true)) return 0
+  if (node.reached) {
+    const { process, syncMs = process?.syncs?.medianMs ?? 0 } = node.status
+    return syncMs >= SLOW_DISK_MS ? syncMs : 0
+  }
+  const [latest] = servers
+    .flatMap((server) => (server.reached ? server.status.peers : []))
+    .filter(({ address, syncMs }) => address === member.address && syncMs !== undefined)
+    .sort((a, b) => (a.silentMs ?? 0) - (b.silentMs ?? 0))
+  return isStalledBySyncs(latest?.silentMs, latest?.syncMs) ? (latest?.syncMs ?? 0) : 0
 }
 
 /** Whether the member responded to our status request and reported that it belongs to a cluster. */

@@ -198,6 +198,8 @@ export interface NodeStatus {
   readonly peers: readonly PeerStatus[]
   /** The status of the node's process. Null if unavailable, for example when several nodes share a process. */
   readonly process: ProcessStatus | null
+  /** The median duration of the node's latest syncs. Absent if it is unknown. */
+  readonly syncMs?: number
   /** When the audit log last lost lines, in ms since 1970. */
   readonly auditLostMs?: number | undefined
   /** The version of the node's time zone rules, such as `2026e`. */

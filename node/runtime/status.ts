@@ -45,6 +45,7 @@ export async function statusOf(
     areMembersSettled: config !== null && (state?.settledVersion ?? 0) >= config.version,
     change: changeOf(config),
     peers: others.map((other) => ({ address: other.address, ...engine.distanceTo(other.id) })),
+    ...(store.syncMs > 0 && { syncMs: store.syncMs }),
     cluster: config?.cluster ?? '',
     state: hashed,
   }

@@ -106,3 +106,14 @@ it('ignores time zone rules that are unused, or from last year', () => {
   const recent = healthy({ [A]: { zoneRules: `${new Date().getUTCFullYear() - 1}a`, usesCalendars: true } })
   for (const servers of [unused, recent]) expect(findingsOf({ servers, before: servers })).toEqual([])
 })
+
+it('does not blame a slow disk for a node that has exited, or has long been silent', () => {
+  for (const [node, silentMs] of [
+    [{ why: 'refused', isStopped: true }, 3_000],
+    [{ why: 'no answer', isTimeout: true }, 60_000],
+  ] as const) {
+    const peers = [{ address: C, silentMs, roundTripMs: 1, syncMs: 600 }]
+    const servers = healthy({ [A]: { peers }, [B]: { peers }, [C]: node })
+    expect(findingsOf({ servers, before: servers }).map(({ code }) => code)).toEqual(['node-down'])
+  }
+})

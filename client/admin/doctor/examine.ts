@@ -2,11 +2,12 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { DecreeError } from '../../errors.ts'
 import { readSeries } from '../backup/freshness.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
-import { assessHealth } from '../health.ts'
+import { assessHealth, authoritativeStatus } from '../health.ts'
 import { fetchStatusAwaitingLeader, routeToLeader } from '../leader-client.ts'
 import { listIndexesIfSupported } from '../modules/indexes.ts'
 import { sendToLeader } from '../modules/transports.ts'
 import * as callers from './callers.ts'
+import { nodeOf, silenceOf, slowSyncMsOf } from '../presence.ts'
 import * as data from './data.ts'
 import { FINDINGS, type Finding, type Severity } from './finding.ts'
 import * as indexRules from './indexes.ts'
@@ -25,6 +26,10 @@ const RULES: readonly Rule[] = [callers, data, indexRules, machines, membership,
 
 /** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */
 const SAMPLE_INTERVAL_MS = 1_000
+/** The status timeout if a slow disk may have kept a node from responding. */
+const PATIENT_TIMEOUT_MS = 8_000
+/** A node that has answered a peer within this time is not hung. */
+const ALIVE_MS = 2_500
 const INDEXES_TIMEOUT_MS = 2_000
 
 /** The result of checking a cluster for problems. */
@@ -61,8 +66,21 @@ export async function examine(
   }
   if (findingsOf(await viewOf(before)).length === 0) return { ...examinationOf(before, []), ...lag }
   await pause(SAMPLE_INTERVAL_MS)
-  const servers = await fetchStatusAwaitingLeader(access, options)
+  const isStalled = before.every((server) => !server.reached && server.isTimeout === true)
+  const timeoutMs = options.timeoutMs ?? (isStalled ? PATIENT_TIMEOUT_MS : undefined)
+  let servers = await fetchStatusAwaitingLeader(access, { ...options, timeoutMs })
+  if (timeoutMs === undefined && hasUnexplainedTimeout(servers))
+    servers = await fetchStatusAwaitingLeader(access, { ...options, timeoutMs: PATIENT_TIMEOUT_MS })
   return { ...examinationOf(servers, findingsOf(await viewOf(servers))), ...lag }
+}
+
+/** Whether a running member has not responded in time. Peers up to 0.8.0 cannot tell whether its disk is the cause. */
+function hasUnexplainedTimeout(servers: readonly ServerStatus[]): boolean {
+  return (authoritativeStatus(servers)?.members ?? []).some((member) => {
+    const node = nodeOf(servers, member)
+    const isAlive = (silenceOf(servers, member) ?? ALIVE_MS) < ALIVE_MS
+    return node?.reached === false && node.isTimeout === true && isAlive && slowSyncMsOf(servers, member) === 0
+  })
 }
 
 /** Returns undefined without an administrator's token or a working leader. The other checks must still run then. */

@@ -4,7 +4,7 @@ import { callerText } from '../callers.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, sentence } from '../words.ts'
-import { earlierStatus, type Rule, runningMembers } from './view.ts'
+import { earlierStatus, type Rule, runningMembers, slowDisksOf } from './view.ts'
 
 /**
  * The minimum free memory for a node. A heavily loaded node can need this much for queued requests, responses and
@@ -114,15 +114,34 @@ export const expiringCertificates: Rule = (view) =>
     })),
   )
 
+export const constantlySlowDisks: Rule = (view) => {
+  const slow = slowDisksOf(view)
+  if (slow.size === 0) return []
+  const descriptions = Array.from(slow, ([address, ms]) => `${msText(ms)} on ${address}`)
+  return {
+    code: 'disk-slow',
+    nodes: [...slow.keys()],
+    observed: `Disks are slow: a typical write takes ${listText(descriptions)}.`,
+    effect:
+      'A node responds to nothing during such a write, so it can fall behind or appear unreachable. Calls are slow while ' +
+      'it leads, or if a majority needs its vote. A leader hands off if another member has a much faster disk.',
+    remedy:
+      'Find out what else uses the disk of that machine, for example with the command below, and check whether the disk ' +
+      'is throttled or failing. Move the other load or the data directory to another disk.',
+    commands: ['iostat -x 1'],
+  }
+}
+
 /**
  * Reports nodes whose disk syncs are slow enough to trigger an election. A leader sends nothing during a sync, so a
  * slow sync lengthens the gap between heartbeats. If that gap exceeds the `--suspect` timeout, the followers elect a
  * new leader.
  */
 export const slowDisks: Rule = (view) => {
+  const reported = slowDisksOf(view)
   const slow = runningMembers(view).flatMap(({ address, process }) => {
     const { syncs, settings } = process ?? {}
-    if (syncs === undefined || settings === undefined) return []
+    if (syncs === undefined || settings === undefined || reported.has(address)) return []
     const patienceMs = settings.suspectMs - settings.heartbeatMs
     return syncs.longestMs < patienceMs ? [] : [{ address, ...syncs, ...settings, patienceMs }]
   })

@@ -1,17 +1,28 @@
+import type { StatusResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { clientLine } from '../command-lines.ts'
 import type { NoStatus } from '../fetch-status.ts'
 import { highestApplied } from '../health.ts'
 import { changeOf, toleranceText, toleratedFailures } from '../member-list.ts'
-import { hasRecentPeerContact, isDefinitelyDown, isReached, nodeOf, silenceOf } from '../presence.ts'
+import { hasRecentPeerContact, isDefinitelyDown, isReached, isStalledBySyncs, nodeOf, silenceOf } from '../presence.ts'
 import { countText, durationText, listText } from '../words.ts'
-import { earlierStatus, type FindingDraft, isSilent, membersOf, type Rule, runningMembers, type View } from './view.ts'
+import {
+  earlierStatus,
+  type FindingDraft,
+  isSilent,
+  membersOf,
+  type Rule,
+  runningMembers,
+  slowDisksOf,
+  type View,
+} from './view.ts'
 
 /** Reports members that are down or unreachable from this client. */
 export const missingNodes: Rule = (view) => {
   const { servers } = view
   const members = membersOf(view)
+  const slow = slowDisksOf(view)
   return members.flatMap((member) => {
-    if (isReached(servers, member)) return []
+    if (isReached(servers, member) || slow.has(member.address)) return []
     const { address } = member
     const node = nodeOf(servers, member)
     if (node === undefined || node.reached) return [missingDataFinding(address, view)]
@@ -88,9 +99,17 @@ function toleranceOf(view: View): string {
 
 export const cutOffNodes: Rule = (view) => {
   const nodes = runningMembers(view)
+  const slow = slowDisksOf(view)
+  const isStalled = (node: StatusResponse, { address }: StatusResponse): boolean => {
+    const silentMs = node.peers.find((peer) => peer.address === address)?.silentMs
+    return [node.address, address].some((each) => isStalledBySyncs(silentMs, slow.get(each)))
+  }
   const isolated = nodes.flatMap((node) => {
     const peers = nodes.filter(
-      (peer) => isSilent(node, peer) && isSilent(earlierStatus(view, node), earlierStatus(view, peer)),
+      (peer) =>
+        isSilent(node, peer) &&
+        !isStalled(node, peer) &&
+        isSilent(earlierStatus(view, node), earlierStatus(view, peer)),
     )
     return peers.length === 0 ? [] : [{ node: node.address, peers: peers.map(({ address }) => address) }]
   })
@@ -109,13 +128,14 @@ export const cutOffNodes: Rule = (view) => {
 
 /**
  * Reports members that are more than about a second behind the others. Nodes that are joining or leaving are covered by
- * `stuckChange` instead.
+ * `stuckChange` instead, and those with a slow disk by `constantlySlowDisks`.
  */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view
   const leaving = changeOf(servers)?.remove?.id
+  const slow = slowDisksOf(view)
   return runningMembers(view).flatMap(({ id, address, complete }) => {
-    if (complete >= highestApplied(before) || id === leaving) return []
+    if (complete >= highestApplied(before) || id === leaving || slow.has(address)) return []
     const lacking = highestApplied(servers) - complete
     return {
       code: 'node-behind',

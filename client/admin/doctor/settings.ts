@@ -3,7 +3,7 @@ import { msText } from '../../../proto/util/number-text.ts'
 import { areZoneRulesOutdated } from '../../../proto/util/zone-rules.ts'
 import { clientLine, serverLine } from '../command-lines.ts'
 import { listText } from '../words.ts'
-import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.ts'
+import { addressesOf, groupAddresses, type Rule, runningMembers, slowDisksOf } from './view.ts'
 
 /**
  * The settings that should be the same on all nodes. `textOf` formats a node's value, or returns undefined if the
@@ -51,8 +51,10 @@ export const differingSettings: Rule = (view) => {
 export const shortSuspectTimeout: Rule = (view) =>
   runningMembers(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
-    const far = peers.filter(({ roundTripMs }) => (roundTripMs ?? 0) >= suspectMs)
-    if (far.length === 0) return []
+    // A slow disk at either end inflates the round trip.
+    const slow = slowDisksOf(view)
+    const far = peers.filter((peer) => (peer.roundTripMs ?? 0) >= suspectMs && !slow.has(peer.address))
+    if (far.length === 0 || slow.has(address)) return []
     const longestMs = Math.max(...far.map(({ roundTripMs }) => roundTripMs ?? 0))
     return {
       code: 'suspect-short',

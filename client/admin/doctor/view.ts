@@ -3,7 +3,7 @@ import type { Series } from '../backup/freshness.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
 import type { StoredIndex } from '../modules/indexes.ts'
-import { isReached } from '../presence.ts'
+import { isReached, slowSyncMsOf } from '../presence.ts'
 import type { Finding } from './finding.ts'
 
 /** The observed state of a cluster. Some findings need two samples to distinguish faults from transient conditions. */
@@ -55,6 +55,12 @@ export function isSilent(node: StatusResponse | undefined, peer: StatusResponse 
   if (peer?.process === undefined) return false
   const seen = node?.peers.find(({ address }) => address === peer.address)
   return seen !== undefined && (seen.silentMs ?? Number.POSITIVE_INFINITY) > SILENT_MS_MIN
+}
+
+/** Returns the median sync time of each running member whose disk is slow, by address. */
+export function slowDisksOf(view: View): ReadonlyMap<string, number> {
+  const times = membersOf(view).map((member) => [member.address, slowSyncMsOf(view.servers, member)] as const)
+  return new Map(times.filter(([, ms]) => ms > 0))
 }
 
 /** Groups node addresses by the result of `keyOf`. */

@@ -88,6 +88,34 @@ export const MACHINE_CASES = {
   ],
   'disk-slow': [
     {
+      // The leader is too slow to respond, even to its peers.
+      servers: healthy({
+        [A]: { why: 'no answer within 2000 ms', isTimeout: true },
+        [B]: { peers: [{ address: A, silentMs: 2_500, roundTripMs: 700, syncMs: 600 }] },
+        [C]: { peers: [{ address: A, silentMs: 2_600, roundTripMs: 700, syncMs: 1 }] },
+      }),
+      fragments: [`a typical write takes 600 ms on ${A}.`],
+      nodes: [A],
+      commands: ['iostat -x 1'],
+    },
+    {
+      servers: healthy({ [C]: { syncMs: 100 } }),
+      fragments: [`a typical write takes 100 ms on ${C}.`],
+      nodes: [C],
+    },
+    {
+      // A follower that runs 0.8.0 reports only its own statistics.
+      servers: healthy({
+        [B]: {
+          complete: 900,
+          peers: [{ address: A, silentMs: 2_500, roundTripMs: 700 }],
+          process: { syncs: { count: 90, medianMs: 600, longestMs: 700 } },
+        },
+      }),
+      fragments: [`a typical write takes 600 ms on ${B}.`],
+      nodes: [B],
+    },
+    {
       servers: healthy({ [B]: { process: { syncs: { count: 9, medianMs: 2.345, longestMs: 100 } } } }),
       fragments: [
         `a write took up to 100 ms on ${B} (median 2.3 ms).`,

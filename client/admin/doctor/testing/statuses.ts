@@ -14,6 +14,7 @@ interface UnreachableNode {
   readonly why: string
   readonly isRejection?: boolean
   readonly isStopped?: boolean
+  readonly isTimeout?: boolean
 }
 
 /** Returns the statuses of a healthy three-node cluster. `changes` contains per-node overrides, keyed by address. */
