@@ -81,7 +81,8 @@ function add(
   if (name.split('.').length !== 2 || !name.split('.').every(isName))
     return invalid('the name of the index is invalid.')
   if (known?.state === 'removing') return report({ faults: 1 })
-  if (known !== undefined) return report({}, known.name === name ? [] : [catalogWith(layers, { ...known, name })])
+  if (known !== undefined)
+    return { ...report({}, known.name === name ? [] : [catalogWith(layers, { ...known, name })]), needsSpace: false }
   try {
     parseDefinition(text)
   } catch (error) {

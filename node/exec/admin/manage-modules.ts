@@ -143,7 +143,8 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
     type: 'change',
     writes: [[summaryKey, summary], [wholeKey, whole], ...marker],
     value: [summary],
-    needsSpace: true,
+    // A new version may be the fix for whatever has filled the store. It replaces the old one, so the growth is bounded.
+    needsSpace: current === null,
   }
 }
 

@@ -148,10 +148,11 @@ describe('deployment', () => {
     expect(await deploy(READ_ONLY_BANK)).toMatchObject(COMMITTED)
   })
 
-  it('is rejected while the disk is full, unlike a removal', async () => {
+  it('replaces or removes a module while the disk is full, but adds none', async () => {
     await deploy()
     leader.executor.shortage = 'the disk is full'
-    expect(await deploy(READ_ONLY_BANK)).toMatchObject({ code: 'overloaded' })
+    expect(await deploy({ ...BANK, name: 'more' })).toMatchObject({ code: 'overloaded' })
+    expect(await deploy(READ_ONLY_BANK)).toMatchObject(COMMITTED)
     expect(await remove()).toMatchObject(COMMITTED)
   })
 
