@@ -1,6 +1,8 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { AdminClient, type CompactResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { sizeText } from '../../../proto/util/size.ts'
-import type { ClusterAccess, FetchStatusOptions } from '../../admin/fetch-status.ts'
+import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../../admin/fetch-status.ts'
+import { highestApplied } from '../../admin/health.ts'
 import {
   AdminRejection,
   type AdminRpc,
@@ -16,8 +18,9 @@ import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { type Progress, runAndReport, showWaiting } from '../command-result.ts'
 import { addressOf, clusterOf, type Define, type Streams, timeoutOf } from '../shared-options.ts'
 
-/** How long a node may take to catch up after its compaction, in ms. */
+/** How long a node may take to catch up before or after its compaction, in ms. */
 const CATCH_UP_MS_MAX = 600_000
+const POLL_MS = 500
 
 export function addCompactCommand(define: Define, streams: Streams): void {
   const description = 'shrinks the data files and removes deleted values from them, one node at a time'
@@ -35,8 +38,11 @@ export function addCompactCommand(define: Define, streams: Streams): void {
       if (unknown !== undefined) throw invalid(`${unknown} is not a member; the members are ${listText(members)}`)
       // The leader comes last, so that the leadership moves only once.
       const order = [...members.filter((address) => address !== leader.address), leader.address]
+      const chosen = order.filter((each) => wanted.length === 0 || wanted.includes(each))
       const nodes: object[] = []
-      for (const address of order.filter((each) => wanted.length === 0 || wanted.includes(each))) {
+      const compact = async (address: string): Promise<void> => {
+        // A lagging node would copy values that the others have already deleted.
+        await waitUntilCaughtUp(access, address, options, progress)
         // A smaller cluster cannot spare any node.
         if (members.length > 2) await waitUntilSpare(access, address, options, nodes.length > 0, progress)
         const compacting = compactNode(access, address === leader.address ? route.address : address)
@@ -44,10 +50,51 @@ export function addCompactCommand(define: Define, streams: Streams): void {
         nodes.push({ address, bytesBefore, bytesAfter })
         if (!given.json)
           streams.stdout.write(`${address}: ${sizeText(bytesBefore)} before, ${sizeText(bytesAfter)} now\n`)
+        await waitUntilCaughtUp(access, address, options, progress)
+      }
+      for (const address of chosen) {
+        await compact(address).catch((error: unknown) => {
+          if (!(error instanceof DecreeError) || nodes.length === chosen.length) throw error
+          const status = statusAt(servers, address)
+          const why =
+            error.code === 'version_mismatch' && status !== undefined
+              ? `${address} runs version ${status.version}, which cannot compact its data file. Upgrade it first`
+              : error.message.replace(/\.$/, '')
+          const { code, outcome, subject } = error
+          const message = `${why}. Not compacted: ${listText(chosen.slice(nodes.length))}.`
+          throw new DecreeError(code, message, { outcome, subject, cause: error })
+        })
       }
       return { text: `compacted ${countText(nodes.length, 'node')}`, fields: { nodes } }
     })
   })
+}
+
+function statusAt(servers: readonly ServerStatus[], address: string) {
+  return servers.flatMap((server) => (server.reached && server.status.address === address ? server.status : []))[0]
+}
+
+/** Waits until a member has all decrees that any node had at the previous check. A busy cluster is always a bit ahead. */
+export async function waitUntilCaughtUp(
+  access: ClusterAccess,
+  address: string,
+  options: FetchStatusOptions,
+  progress: Pick<Progress, 'show'>,
+): Promise<void> {
+  const untilMs = performance.now() + CATCH_UP_MS_MAX
+  for (let before: readonly ServerStatus[] | undefined; performance.now() < untilMs; ) {
+    const servers = await fetchStatusAwaitingLeader(access, options)
+    const status = statusAt(servers, address)
+    if (status !== undefined && status.complete >= highestApplied(before ?? servers)) return
+    const node = servers.find((server) => server.address === address)
+    // A node that is catching up can be too busy to respond in time.
+    if (status === undefined && node?.reached === false && node.isTimeout !== true)
+      throw new DecreeError('unreachable', `${address} cannot be reached: ${node.why}`)
+    progress.show(`waiting for ${address} to ${status === undefined ? 'respond' : 'catch up'}`)
+    before = servers
+    await pause(POLL_MS, undefined, { signal: access.signal })
+  }
+  throw new DecreeError('unreachable', `${address} has not caught up with the other members`)
 }
 
 /** Waits until the other members form a majority, because a node can fall behind during its compaction. */
