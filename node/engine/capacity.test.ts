@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import type { Usage } from '../store/index.ts'
 import { CAPACITY, Capacity } from './capacity.ts'
 
@@ -214,4 +214,15 @@ describe('a node', () => {
     node.recordPeerShortage('b', null)
     expect(node.shortage).toBeNull()
   })
+})
+
+it('measures ten times a second on a nearly full disk, even if the data file has many free pages', () => {
+  let count = 0
+  const log = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const node = new Capacity({ address: 'a:1', log }, (_, done) => {
+    count += 1
+    done({ usedBytes: GiB, reusableBytes: 9 * GiB, fileBytes: 10 * GiB, freeBytes: 300 * MiB, diskBytes: 11 * GiB })
+  })
+  for (let tick = 0; tick < 100; tick += 1) node.tick()
+  expect(count).toBe(10)
 })

@@ -127,7 +127,9 @@ export class Capacity {
       const room = spaceLimitOf(usage, this.#options.maxBytes)
       const fill = fillOf(usage, room)
       this.#isMeasuring = false
-      this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
+      // Large values may not fit into the file's free pages, so the disk can fill up while many of them remain.
+      const spareBytes = Math.min(room.bytes - usage.usedBytes, usage.freeBytes)
+      this.#measureTicks = spareBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
       // Deleted rows count towards `maxBytes` until the next checkpoint. To avoid a false alarm about that limit, force
       // a checkpoint and repeat the measurement.
