@@ -1,10 +1,11 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { openLmdbStore, type Store } from '../index.ts'
 import { marks, merge } from '../testing/conformance.ts'
 import { COPY_DIRECTORY, DATA_FILE } from './compaction.ts'
+import { PageFile } from './pages.ts'
 import { LmdbTables } from './tables.ts'
 
 const KEYS = 2_000
@@ -115,6 +116,47 @@ it('compaction does not drop a row that it cannot read', async () => {
     flag: 'r+',
   })
   await expect(store.compact(NEVER)).rejects.toThrow('a row in the table entries is damaged')
+})
+
+it('compaction ignores an old version of a row in a free page, even if its checksum is the current one', async () => {
+  const value = 'current value'
+  const livePosition = (): number => {
+    const descriptor = openSync(path(), 'r')
+    onTestFinished(() => closeSync(descriptor))
+    for (const row of new PageFile(descriptor, 4_096).rows('entries'))
+      if (Buffer.from(row.value).includes(value)) return row.position
+    throw new Error('the row is not in the file')
+  }
+  const pageOf = (position: number) => Math.floor(position / 4_096)
+  await write({ row: value })
+  // Each write moves the row's page. Of several matching rows, the last one in the file would win.
+  for (let moves = 0; ; moves += 1) {
+    expect(moves).toBeLessThan(50)
+    store.checkpointer.overlay.forgetDecrees()
+    await write({ 'row neighbour': String(moves) }).then(() => store.measure(true))
+    if (pageOf(readFileSync(path()).lastIndexOf(value)) > pageOf(livePosition())) break
+  }
+  // Adding the CRC's polynomial changes the value, but not its checksum.
+  const bytes = readFileSync(path())
+  const stale = bytes.subarray(bytes.lastIndexOf(value))
+  for (const [n, bits] of [0x41, 0x06, 0x71, 0xdb, 0x01].entries()) stale.writeUInt8(stale.readUInt8(n) ^ bits, n)
+  writeFileSync(path(), bytes, { flag: 'r+' })
+
+  await store.compact(NEVER)
+  await reopen()
+  expect(store.view.get('row')?.value).toBe(value)
+})
+
+it('a measurement does not wait for a compaction', async () => {
+  const finished: string[] = []
+  let measuring: Promise<unknown> | undefined
+  duringCopy(() => {
+    const writing = write({ late: 'x' })
+    measuring = Promise.all([writing, store.measure(true).then(() => finished.push('measurement'))])
+  })
+  await store.compact(NEVER).then(() => finished.push('compaction'))
+  await measuring
+  expect(finished).toEqual(['measurement', 'compaction'])
 })
 
 it.each(['fails', 'is cancelled', 'is interrupted by closing'])(
