@@ -18,14 +18,24 @@ export interface ProgramNode extends Node {
   readonly body: Block
 }
 
-/** A module: the `module name;` header followed by declarations of types, keys, indexes and programs. */
+/** A module: the `module name;` header followed by declarations of constants, types, keys, indexes and programs. */
 export interface ModuleNode extends Node {
   readonly type: 'module'
   readonly name: string
+  /** Absent if the module has none. */
+  readonly constants?: readonly ConstDeclaration[]
   readonly types: readonly TypeDeclaration[]
   readonly keys: readonly KeyDeclaration[]
   readonly indexes: readonly IndexDeclaration[]
   readonly programs: readonly DeclarationNode[]
+}
+
+/** A constant, `const name = value;`. */
+export interface ConstDeclaration extends Node {
+  readonly name: string
+  readonly value: Expression
+  /** The token index of the semicolon. */
+  readonly end: number
 }
 
 /** A named type, `type name = definition;`. */
@@ -89,7 +99,7 @@ export type TypeNode =
   | BuiltInType
   | { readonly kind: 'list' | 'map' | 'optional'; readonly of: TypeNode }
   | { readonly kind: 'record'; readonly fields: readonly FieldNode[]; readonly base?: Variable }
-  | { readonly kind: 'union'; readonly members: readonly Literal[] }
+  | { readonly kind: 'union'; readonly members: readonly Literal[]; readonly hasLeadingBar?: true }
   | { readonly kind: 'named'; readonly name: string; readonly at: number }
 
 interface BuiltInType {
@@ -116,6 +126,8 @@ export interface Field extends Node {
 export interface Declaration extends Omit<DeclarationNode, 'parameters' | 'result'> {
   readonly parameters: readonly Field[]
   readonly result: Type | null
+  /** The body as it was written. In `body`, each constant is replaced by its value. */
+  readonly writtenBody: Block
   /** The variables that have a declared type. The type applies throughout the program. */
   readonly variables: ReadonlyMap<string, Type>
 }
@@ -143,7 +155,7 @@ export interface IndexColumn extends Field {
 
 export type Block = readonly Statement[]
 
-export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Break | EndStatement
+export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Try | Break | EndStatement
 
 /** A `get k;` statement, which adds the key's value to the transaction result that the client receives. */
 export interface GetStatement extends Node {
@@ -215,6 +227,19 @@ export interface For extends Node {
   readonly names: readonly [string] | readonly [string, string]
   readonly each: Expression
   readonly body: Block
+}
+
+/**
+ * `try { body } catch name { handler }`. If the body aborts, its writes and assignments are undone, and the handler runs
+ * with the abort's value in the variable `name`.
+ */
+export interface Try extends Node {
+  readonly type: 'try'
+  readonly body: Block
+  readonly name: string
+  /** The token index of `name`. */
+  readonly nameAt: number
+  readonly handler: Block
 }
 
 /** Leaves the innermost loop, or continues with its next iteration. */

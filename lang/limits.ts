@@ -133,6 +133,8 @@ export const costs = {
   skipped: 2,
   /** The cost of each field that `columns` or `groups` yields. */
   column: 3,
+  /** The cost of catching an abort. Each write that is undone costs one more `step`. */
+  caught: 25,
   /** The number of bytes that can be built, written or compared for one cost unit. */
   bytesPerUnit: 64,
   /** Reading this many bytes of a stored value costs one unit. */

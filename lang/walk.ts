@@ -12,10 +12,12 @@ export function flatten(nodes: readonly (TreeNode | null)[], into: TreeNode[] = 
   return into
 }
 
-/** The variables that assignments and `for` statements set. */
+/** The variables that assignments, `for` and `catch` set. */
 export function assignedNames(body: readonly Statement[]): ReadonlySet<string> {
   return new Set(
-    flatten(body).flatMap((node) => (node.type === 'for' ? node.names : node.type === 'assignment' ? [node.name] : [])),
+    flatten(body).flatMap((node) =>
+      node.type === 'for' ? node.names : node.type === 'assignment' || node.type === 'try' ? [node.name] : [],
+    ),
   )
 }
 
@@ -41,6 +43,8 @@ export function childrenOf(node: TreeNode): readonly (TreeNode | null)[] {
       return [...node.branches.flatMap(({ condition, body }) => [condition, ...body]), ...node.otherwise]
     case 'for':
       return [node.each, ...node.body]
+    case 'try':
+      return [...node.body, ...node.handler]
     case 'return':
     case 'abort':
       return [node.value]

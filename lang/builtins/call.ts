@@ -1,4 +1,4 @@
-import { exceeded, TokenError } from '../errors.ts'
+import { exceeded, type LanguageErrorCode, TokenError } from '../errors.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
@@ -146,6 +146,10 @@ export class BuiltinCall {
     return this.#fault('overflow', sentence)
   }
 
+  divisionByZero(sentence: string): TokenError {
+    return this.#fault('division_by_zero', sentence)
+  }
+
   checkBytes(bytes: number): void {
     if (bytes <= limits.valueBytesMax) return
     throw exceeded('valueBytesMax', `${this.#signature}: a value of ${bytes} bytes`, bytes, this.#at)
@@ -164,7 +168,7 @@ export class BuiltinCall {
     throw exceeded('valueNestingMax', what, levels, this.#at)
   }
 
-  #fault(code: 'type_error' | 'invalid_argument' | 'invalid_key' | 'overflow', sentence: string): TokenError {
+  #fault(code: LanguageErrorCode, sentence: string): TokenError {
     return new TokenError(code, `${this.#signature}: ${sentence}`, this.#at)
   }
 }

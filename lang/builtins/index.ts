@@ -8,6 +8,7 @@ import { keyFunctions } from './keys.ts'
 import { log } from './log.ts'
 import { numbers } from './numbers.ts'
 import { sequences } from './sequences.ts'
+import { shares } from './shares.ts'
 import { sorting } from './sorting.ts'
 import { strings } from './strings.ts'
 import { timeAndIds } from './time-and-ids.ts'
@@ -16,6 +17,6 @@ import { timeAndIds } from './time-and-ids.ts'
 export const builtins: ReadonlyMap<string, Builtin> = new Map(
   [entries, keyFunctions, sequences, conversions, numbers, strings, collections, sorting, hashing, jsonText, timeAndIds]
     .flat()
-    .concat(log)
+    .concat(shares, log)
     .map((builtin) => [builtin.name, builtin]),
 )

@@ -161,7 +161,7 @@ function floatToInt(float: number, call: BuiltinCall): bigint {
  * Returns the integer, or throws `overflow` if it does not fit in 64 bits. `written` is the number to show in the error
  * message.
  */
-function checkIntRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
+export function checkIntRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
   const int = toInt(integer)
   if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)
   return int

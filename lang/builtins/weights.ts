@@ -39,6 +39,8 @@ export const weights = {
   zoneOffset: 1_024,
   /** The cost of processing a float's exact decimal digits, e.g. to round it to two places. */
   decimal: 1_536,
+  /** The cost of computing one part of `allocate`, excluding the sort. */
+  share: 192,
   /** The fixed cost of a SHA-256 hash, excluding the per-byte cost of its input. */
   hash: 768,
   /** The cost of parsing one JSON value. */

@@ -169,7 +169,9 @@ class Checker {
     this.#block(body)
     const { variables, parameters } = this.#facts
     for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassignedError(name, at)
-    return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints: lint(body, this.#module) }
+    // The lint rules for literals, such as a condition that is always true, do not apply to constants.
+    const lints = lint(this.#module?.declaration.writtenBody ?? body, this.#module)
+    return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints }
   }
 
   #block(block: Block): void {
@@ -219,6 +221,10 @@ class Checker {
         this.#block(statement.body)
         this.#loops -= 1
         return
+      case 'try':
+        this.#block(statement.body)
+        this.#declareVariable(statement.name)
+        return this.#block(statement.handler)
       case 'break':
       case 'continue':
         if (this.#loops > 0) return

@@ -1,8 +1,10 @@
-import type { Assignment, Block, EndStatement, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
+import type { Assignment, Block, EndStatement, Expression, For, If, Put, Scan, Statement, Try } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import { calledIndex } from '../indexes/definition.ts'
+import { costs } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { isKeep, type Lifetime, ttlOf } from '../runtime/ttl.ts'
+import { assignedNames } from '../walk.ts'
 import { compileAssignment } from './assignment.ts'
 import { ABORTED, compileResult } from './calls.ts'
 import { checkedValue, mayBeDeclared } from './declared-keys.ts'
@@ -70,6 +72,8 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
       return compileIf(statement, scope)
     case 'for':
       return compileFor(statement, scope)
+    case 'try':
+      return compileTry(statement, scope)
     case 'break':
     case 'continue': {
       const flow = statement.type === 'break' ? BREAK : CONTINUE
@@ -98,6 +102,7 @@ function compileReturnOrAbort({ type, value, at }: EndStatement, scope: Scope): 
   }
   return (frame) => {
     frame.step(at)
+    frame.nullJoins?.begin()
     frame.end(evaluate(frame), type === 'abort', at)
     if (frame.isStrict) throw ABORTED
     return END
@@ -196,6 +201,41 @@ function compileIf(statement: If, scope: Scope): Perform {
       if (condition(frame)) return perform(frame)
     }
     return otherwise(frame)
+  }
+}
+
+function compileTry({ body, name, handler, at }: Try, scope: Scope): Perform {
+  const [perform, handle] = [compileBlock(body, scope), compileBlock(handler, scope)]
+  const slots = Array.from(assignedNames(body), (assigned) => slotOf(assigned, scope))
+  const reasonSlot = slotOf(name, scope)
+  /** Returns undefined if the body aborts. */
+  const attempt = (frame: Frame): Flow | undefined => {
+    try {
+      const flow = perform(frame)
+      return frame.hasAborted ? undefined : flow
+    } catch (error) {
+      if (error !== ABORTED) throw error
+      return undefined
+    }
+  }
+  return (frame) => {
+    frame.step(at, costs.step * (1 + slots.length))
+    const { variables, owned, nullJoins } = frame
+    const saved = slots.map((slot) => ({ slot, value: variables[slot], isAffected: nullJoins?.has(slot) === true }))
+    // A saved value must not be updated in place.
+    for (const slot of slots) if (owned[slot] !== undefined) owned[slot] = undefined
+    const flow = frame.transaction.withSavepoint(() => attempt(frame))
+    if (flow !== undefined) return flow
+    // An abort in a called program leaves that program's variables in the frame.
+    frame.variables = variables
+    frame.owned = owned
+    for (const { slot, value, isAffected } of saved) {
+      variables[slot] = value
+      nullJoins?.recordAssignment(slot, isAffected)
+    }
+    variables[reasonSlot] = frame.catchAbort(at)
+    nullJoins?.recordAssignment(reasonSlot, nullJoins.isAffected)
+    return handle(frame)
   }
 }
 

@@ -25,7 +25,8 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
  * Formats the expected tokens for an error message, summarizing groups of tokens with names such as `an expression`.
  */
 export function describeExpected(expected: ReadonlySet<string>): string {
-  if (expected.has('"program"')) return expected.has('"export"') ? 'a program, a type, a key or an index' : '"program"'
+  if (expected.has('"program"'))
+    return expected.has('"export"') ? 'a program, a type, a key, an index or a constant' : '"program"'
   const left = new Set(expected)
   const names: string[] = []
   groups ??= GROUPS.map(([name, rule, text]) => {

@@ -1,9 +1,9 @@
 /** The releases that have checked modules, oldest first. See "Rules and releases" in docs/internals/language.md. */
-export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const
+export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const
 
 export type Release = (typeof RELEASES)[number]
 
-export const LATEST: Release = '0.8.0'
+export const LATEST: Release = '0.9.0'
 
 export function isBefore(release: Release, other: Release): boolean {
   return RELEASES.indexOf(release) < RELEASES.indexOf(other)
@@ -45,6 +45,8 @@ export const RULES = {
   'large-limit': { severity: 'warning', since: '0.6.0' },
   'optional-column': { severity: 'warning', since: '0.7.0' },
   'calendar-argument': { severity: 'error', since: '0.8.0' },
+  'unused-result': { severity: 'warning', since: '0.9.0' },
+  'nothing-to-catch': { severity: 'warning', since: '0.9.0' },
 } as const
 
 export type Rule = keyof typeof RULES

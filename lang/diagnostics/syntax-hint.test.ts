@@ -39,7 +39,7 @@ test.each([
 test.each([
   [
     '^put "a" 1;',
-    'expected a program, a type, a key or an index, found "put"; in a module, statements belong inside a program',
+    'expected a program, a type, a key, an index or a constant, found "put"; in a module, statements belong inside a program',
   ],
   ['program f(page: int) { x = page y ^= 1; }', 'the previous statement needs a semicolon'],
   ['^module n;', 'only one module'],

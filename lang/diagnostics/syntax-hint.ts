@@ -27,6 +27,7 @@ export function statementHint(word: string, isInModule: boolean): string {
   if (['elif', 'elsif', 'elseif'].includes(word)) return 'write else if'
   if (['begin', 'commit'].includes(lower)) return 'every program is already one transaction'
   if (word === 'throw' || word === 'raise') return 'write abort value'
+  if (word === 'try' || word === 'catch' || word === 'finally') return TRY
   if (word === 'print') return 'write log(value)'
   if (word === 'while') return 'the only loop is for x in list { ... }'
   if (word === 'expires') return UNUSED_VALUE
@@ -55,6 +56,7 @@ const ASSIGNMENT = '"="'
 const UNUSED_VALUE = 'assign or return the value'
 const INDEX = 'an index is declared outside programs, as in unique index byEmail of user(email);'
 const PAGE = 'page takes an index or a declared key, as in page user() after cursor limit 50'
+const TRY = 'write try { ... } catch reason { ... }'
 const CONDITIONAL = 'a conditional is written condition ? a : b'
 const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 
@@ -66,6 +68,7 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
   // Modules.
   [DECLARATION, /export @ type /, 'all types are exported; write type Name = ...;'],
   [ANYWHERE, / type (\w+) (?:@ extends |= \{ @ \. \. \. )(\w+) /, 'write type $1 = $2 & {field: T};'],
+  [DECLARATION, /export @ const /, 'all constants are exported; leave out "export"'],
   [DECLARATION, /export @ key /, 'all keys are exported; leave out "export"'],
   [
     ANYWHERE,
@@ -130,6 +133,8 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
   ['":"', /[{,] \S+ @ [=,}] /, 'a field is written name: value'],
 
   // Statements.
+  ['"catch"', /\} @ /, TRY],
+  ['a name', /\} catch @ /, TRY],
   [OPERAND, / put (\S+ @ [=,:] (?="")|\S+ @ [=,])/, 'write put key value, with nothing between them'],
   [ANYWHERE, /[;{}] (put|get|delete) \w+ @ [:/] /, 'a literal key needs quotes'],
   [

@@ -51,7 +51,7 @@ describe('an invalid number is quoted in the message and reported at its first d
   test.each([
     ['x = 1a;', `1a is not a valid number: ${general}`],
     ['x = 0x1F;', `0x1F is not a valid number: ${general}`],
-    ['x = 1_000;', `1_000 is not a valid number: ${general}`],
+    ['x = 1__000;', '1__000 is not a valid number: an underscore must be between two digits'],
     ['x = 1.5x;', `1.5x is not a valid number: ${general}`],
     ['x = 1e+;', `1e is not a valid number: ${general}`],
     ['x = 1.5e;', `1.5e is not a valid number: ${general}`],

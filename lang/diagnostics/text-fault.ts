@@ -58,7 +58,9 @@ export function invalidNumber(written: string, at: number): SourceTextError {
     ? 'it begins with 0'
     : TIME.test(written)
       ? 'a duration is a whole number with ms, s, m, h or d, such as 90m'
-      : 'a number consists of digits, with a decimal point or an exponent for a float'
+      : written.includes('_')
+        ? 'an underscore must be between two digits'
+        : 'a number consists of digits, with a decimal point or an exponent for a float'
   return syntaxError(`${abbreviate(written)} is not a valid number: ${reason}`, at)
 }
 
@@ -82,6 +84,6 @@ const INVISIBLE = /\p{Cf}/u
 const LETTER = /[\p{L}\p{M}\p{N}]/u
 const MARK = /\p{M}/u
 const VISIBLE = /[\p{L}\p{N}\p{P}\p{S}]/u
-const PADDED = /^0\d/
-const TIME = /^[\d.]+(ms|[smhdwy])/i
+const PADDED = /^0_?\d/
+const TIME = /^[\d._]+(ms|[smhdwy])/i
 const ESCAPES = '\\" \\\' \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four digits'

@@ -21,7 +21,7 @@ export function declarationsOf(text: string) {
   })
 }
 
-/** Returns the types, keys and indexes that the words mention, directly or indirectly. */
+/** Returns the constants, types, keys and indexes that the words mention, directly or indirectly. */
 export function borrow<T extends DeclarationText>(offered: readonly T[], words: readonly string[]): readonly T[] {
   const mentioned = new Set(words)
   const borrowed: T[] = []

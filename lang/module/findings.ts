@@ -44,10 +44,11 @@ export function findingsOf(
 ): Findings {
   const suppressions = source.suppressions()
   const written = new Set<string>()
+  const calendar = programs.flatMap((program) => checkCalendarArguments(program, literals, source))
   const all = [
     ...checkTypes(programs, literals, observe, LATEST, written),
     ...checkIndexes([...module.indexes.values()], programs),
-    ...programs.flatMap((program) => checkCalendarArguments(program, literals, source)),
+    ...calendar,
   ]
   const found = [...suppressions.filter(all), ...suppressions.mistakes]
   const dated = found
@@ -60,6 +61,7 @@ export function findingsOf(
     undated = undated.filter(({ since }) => !isBefore(release, since))
     if (undated.length === 0) break
     const reported = new Set(checkTypes(programs, literals, undefined, release).map(({ at }) => at))
+    if (!isBefore(release, RULES['calendar-argument'].since)) for (const { at } of calendar) reported.add(at)
     for (const finding of undated) if (!reported.has(finding.at)) finding.since = later
     later = release
   }

@@ -12,6 +12,7 @@ import { comparePositions } from '../source.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
+import { type ConstantValue, constantValue } from './constants.ts'
 import { fileEnds } from './files.ts'
 import { type Findings, findingsOf, growthWarningsOf, type ModuleFinding } from './findings.ts'
 import { type ModulePart, outline } from './outline.ts'
@@ -30,6 +31,7 @@ export interface Module extends Findings {
   /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
   readonly growthWarnings: readonly ModuleFinding[]
   readonly syntax: SyntaxLevel['feature']
+  readonly constants: readonly { readonly name: string; readonly doc: string; readonly value: ConstantValue }[]
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly keys: readonly (DeclaredKey & { readonly doc: string })[]
@@ -47,7 +49,7 @@ export interface ExportedProgram extends Signature {
   /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
   /**
-   * The module's source, stripped down to this program, its helpers, and their keys, indexes and types. Each remaining token has
+   * The module's source, stripped down to this program, its helpers, and their constants, keys, indexes and types. Each remaining token has
    * the same line and column as in the original source.
    */
   readonly text: string
@@ -70,7 +72,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
     const exported = checkExports(module, programs)
     const lints = programs.flatMap(({ facts }) => facts.lints)
     const notes = notesOf(text, lints, literals)
-    const level = syntaxLevelOf(module)
+    const level = syntaxLevelOf(module, source)
     // An editor shows all errors alike, so it can skip the checks that date them.
     const first = isEditing ? LATEST : level.release
     const { findings, ...checked } = findingsOf(module, first, programs, source, literals, observe)
@@ -85,6 +87,11 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
       ...checked,
       growthWarnings: growthWarningsOf(programs, source, literals),
       syntax: level.feature,
+      constants: Array.from(module.constants.values(), (constant) => ({
+        name: constant.name,
+        doc: source.docBefore(constant.at),
+        value: constantValue(constant, literals),
+      })),
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,
         doc: source.docBefore(at),
@@ -122,9 +129,10 @@ function extract(
   const indexes = new Set(needed.flatMap(({ facts }) => [...facts.readIndexes]))
   for (const index of unique) if (keys.has(index.key)) indexes.add(index)
   const types = module.typesUsedBy([...keys, ...needed.map(({ declaration }) => declaration)])
+  const constants = module.constantsUsedBy(needed.map(({ declaration }) => declaration))
   const ranges = [
     HEADER,
-    ...[...types, ...keys, ...indexes].map(({ at, end }): TokenRange => [at, end]),
+    ...[...constants, ...types, ...keys, ...indexes].map(({ at, end }): TokenRange => [at, end]),
     ...needed.map((program) => rangeOf(program.declaration, program === entry)),
   ].sort(([a], [b]) => a - b)
   const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)

@@ -1,13 +1,13 @@
 import type { Declaration, Expression } from '../ast.ts'
 import type { Value } from '../value.ts'
-import { assignedNames, flatten } from '../walk.ts'
+import { assignedNames, childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 import type { ResolvedModule } from './resolve.ts'
 import { HEADER, type ModuleSource } from './source.ts'
 
 /** The header or a declaration of a module. It does not depend on the length or content of the other parts. */
 export interface ModulePart {
-  /** `module`, `type NAME`, `key NAME`, `index NAME` or `program NAME`. */
+  /** `module`, `const NAME`, `type NAME`, `key NAME`, `index NAME` or `program NAME`. */
   readonly id: string
   /** The ids of the parts that this part refers to directly. */
   readonly uses: readonly string[]
@@ -15,7 +15,7 @@ export interface ModulePart {
   readonly marker: string
   /** The source since the end of the previous part in the file, with whitespace in place of comments. */
   readonly text: string
-  /** The strings in `abort "…"` and `abort {code: "…"}`. Null stands for a code that is computed at run time. */
+  /** The strings in `abort "…"` and `abort {code: "…"}`. Null stands for a code that is computed at run time. Omits the codes that are always caught. */
   readonly abortCodes: readonly (string | null)[]
 }
 
@@ -33,20 +33,48 @@ export function outline(
     ...source.continueWith([at, end], at - 1),
     abortCodes: [],
   })
+  const escaping = escapingPrograms(programs)
   return [
     part('module', { at: HEADER[0], end: HEADER[1] }),
+    ...Array.from(module.constants.values(), (constant) => part(`const ${constant.name}`, constant)),
     ...Array.from(module.types.keys(), (type) => part(`type ${type.name}`, type)),
     ...Array.from(module.keys.values(), (key) => part(`key ${key.name}`, key)),
     ...Array.from(module.indexes.values(), (index) => part(`index ${index.name}`, index, [`key ${index.key.name}`])),
     ...programs.map(({ declaration, facts, callees }) => ({
       ...part(`program ${declaration.name}`, declaration, [
+        ...module.constantsUsedBy([declaration]).map(({ name }) => `const ${name}`),
         ...Array.from(facts.builtKeys, ({ name }) => `key ${name}`),
         ...Array.from(facts.readIndexes, ({ name }) => `index ${name}`),
         ...Array.from(callees.keys(), (name) => `program ${name}`),
       ]),
-      abortCodes: abortCodesOf(declaration, literals),
+      abortCodes: escaping.has(declaration) ? abortCodesOf(declaration, literals) : [],
     })),
   ].sort((a, b) => a.at - b.at)
+}
+
+/** Returns all programs except the helpers whose aborts are caught at every call. */
+function escapingPrograms(programs: readonly CheckedProgram[]): ReadonlySet<Declaration> {
+  const called = new Set(programs.flatMap(({ callees }) => [...callees.values()]))
+  const found = new Set(programs.filter((program) => program.declaration.isExported || !called.has(program)))
+  for (const { declaration, callees } of found)
+    for (const node of uncaught(declaration.body)) {
+      const callee = node.type === 'call' && callees.get(node.name)
+      if (callee) found.add(callee)
+    }
+  return new Set(Array.from(found, ({ declaration }) => declaration))
+}
+
+/** Like `flatten`, but omits the body of each `try`. If its handler aborts with the same reason, the body replaces that abort. */
+function uncaught(nodes: readonly (TreeNode | null)[]): readonly TreeNode[] {
+  return nodes.flatMap((node) => {
+    if (node?.type !== 'try') return node === null ? [] : [node, ...uncaught(childrenOf(node))]
+    const handler = uncaught(node.handler)
+    if (assignedNames(node.handler).has(node.name)) return handler
+    const others = handler.filter(
+      (each) => each.type !== 'abort' || each.value?.type !== 'variable' || each.value.name !== node.name,
+    )
+    return others.length < handler.length ? [...uncaught(node.body), ...others] : handler
+  })
 }
 
 function abortCodesOf({ body, parameters, variables }: Declaration, literals: readonly Value[]): (string | null)[] {
@@ -71,5 +99,7 @@ function abortCodesOf({ body, parameters, variables }: Declaration, literals: re
       }
     }
   }
-  return [...new Set(flatten(body).flatMap((node) => (node.type === 'abort' && node.value ? codesIn(node.value) : [])))]
+  return [
+    ...new Set(uncaught(body).flatMap((node) => (node.type === 'abort' && node.value ? codesIn(node.value) : []))),
+  ]
 }

@@ -1,4 +1,5 @@
 import type {
+  ConstDeclaration,
   Declaration,
   DeclarationNode,
   DeclaredIndex,
@@ -20,6 +21,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { flatten } from '../walk.ts'
+import { constantValue, inlineConstants } from './constants.ts'
 import { resolveIndex } from './resolve-index.ts'
 import { formatType } from './signature.ts'
 
@@ -41,11 +43,16 @@ export class ResolvedModule {
   readonly types = new Map<TypeDeclaration, Type>()
   /** The right-hand side of each type declaration, by name. */
   readonly definitions = new Map<string, Type>()
+  readonly constants: ReadonlyMap<string, ConstDeclaration>
   readonly keys: ReadonlyMap<string, DeclaredKey>
   readonly indexes: ReadonlyMap<string, DeclaredIndex>
   readonly programs: readonly Declaration[]
   /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
+  /** Whether a union begins with `|`. */
+  hasLeadingBar = false
+  /** The constants that each program uses, by its token index. */
+  readonly #usedConstants = new Map<number, ReadonlySet<ConstDeclaration>>()
   readonly #literals: readonly Value[]
   readonly #declared: ReadonlyMap<string, TypeDeclaration>
   /** The named types that each declaration mentions, by its token index. */
@@ -57,10 +64,16 @@ export class ResolvedModule {
   #inherited = 0
 
   /** Throws a TokenError if a type is invalid. */
-  constructor({ name, at, types, keys, indexes, programs }: ModuleNode, literals: readonly Value[]) {
+  constructor({ name, at, constants = [], types, keys, indexes, programs }: ModuleNode, literals: readonly Value[]) {
     this.name = name
     this.at = at
     this.#literals = literals
+    checkDistinct(constants, 'constant')
+    for (const constant of constants) {
+      checkName(constant)
+      constantValue(constant, literals)
+    }
+    this.constants = new Map(constants.map((constant) => [constant.name, constant]))
     checkDistinct(types, 'type')
     this.#declared = new Map(types.map((type) => [type.name, type]))
     for (const type of types) this.#named(type, 0)
@@ -85,6 +98,10 @@ export class ResolvedModule {
     const found = new Set(users.flatMap(({ at }) => this.typesMentionedAt(at)))
     for (const { at } of found) for (const type of this.typesMentionedAt(at)) found.add(type)
     return [...found]
+  }
+
+  constantsUsedBy(programs: readonly Named[]): readonly ConstDeclaration[] {
+    return [...new Set(programs.flatMap(({ at }) => [...(this.#usedConstants.get(at) ?? [])]))]
   }
 
   #key(node: KeyDeclaration): DeclaredKey {
@@ -126,22 +143,22 @@ export class ResolvedModule {
     const result = node.result && this.#type(node.result, 0)
     const variables = this.#variables(node)
     this.#open.pop()
-    return { ...node, parameters, result, variables }
+    const { body, used } = inlineConstants(node, this.constants)
+    this.#usedConstants.set(node.at, used)
+    return { ...node, body, writtenBody: node.body, parameters, result, variables }
   }
 
   #variables({ body, parameters }: DeclarationNode): Declaration['variables'] {
     const nodes = flatten(body)
     const loopNames = nodes.flatMap((node) => (node.type === 'for' ? node.names : []))
     const taken = new Set([...parameters.map(({ name }) => name), ...loopNames])
+    const reasons = new Set(nodes.flatMap((node) => (node.type === 'try' ? node.name : [])))
     const variables = new Map<string, Type>()
     for (const node of nodes) {
       if (node.type !== 'assignment' || node.declared === undefined) continue
       const { name, at } = node
-      if (taken.has(name))
-        throw syntaxError(
-          `${abbreviate(name)} is a parameter or a loop variable; declare the type on a new variable`,
-          at,
-        )
+      const role = taken.has(name) ? 'a parameter or a loop variable' : reasons.has(name) && 'the variable of a catch'
+      if (role) throw syntaxError(`${abbreviate(name)} is ${role}; declare the type on a new variable`, at)
       const [type, earlier] = [this.#type(node.declared, 0), variables.get(name)]
       if (earlier !== undefined && formatType(earlier) !== formatType(type))
         throw syntaxError(`${abbreviate(name)} already has the type ${abbreviate(formatType(earlier))}`, at)
@@ -175,6 +192,7 @@ export class ResolvedModule {
       case 'named':
         return this.#reference(node, depth)
       case 'union': {
+        if (node.hasLeadingBar) this.hasLeadingBar = true
         const members = node.members.map((literal) => ({ name: this.#text(literal), at: literal.at }))
         checkDistinct(members, 'string')
         return { kind: 'union', values: members.map(({ name }) => name) }

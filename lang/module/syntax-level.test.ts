@@ -18,3 +18,14 @@ test("an index's feature follows from the fields of its definition", () => {
   expect(featureOf(plain.replace(/}$/, ',"count":0}'))).toBe('counts')
   expect(featureOf('{')).toBe('indexes')
 })
+
+test.each([
+  'const A = 1;',
+  'type T = | "a";',
+  'program f() { return 1_000; }',
+  'program f() { return allocate(1, [1]); }',
+  'program f() { return mulDiv(1, 1, 1, "up"); }',
+  'program f() { try { abort 1; } catch _ {} }',
+])('%s needs upgraded nodes', (declaration) => {
+  expect(compileModule(`module m; ${declaration}`).syntax).toBe('savepoints')
+})

@@ -4,6 +4,7 @@ export const DECLARATIONS = [
   { kind: 'type', modifier: null, afterName: '=' },
   { kind: 'key', modifier: null, afterName: '(' },
   { kind: 'index', modifier: 'unique', afterName: 'of' },
+  { kind: 'const', modifier: null, afterName: '=' },
 ] as const
 
 /** The words that can begin a declaration. They are not reserved. */
@@ -31,13 +32,17 @@ export function splitDeclarations(
   beginsLine: (at: number) => boolean = () => false,
 ): readonly DeclarationRange[] {
   const heads: Omit<DeclarationRange, 'end'>[] = [{ kind: 'other', start: 0, hasModifier: false, nameAt: -1 }]
+  let depth = 0
   for (let start = 1; start < tokens.length; start += 1) {
+    depth += Number(tokens[start - 1] === '{') - Number(tokens[start - 1] === '}')
     if (tokens[start - 1] !== ';' && tokens[start - 1] !== '}' && !beginsLine(start)) continue
     const [first, second = '', third] = tokens.slice(start, start + 3)
     const found = DECLARATIONS.find(({ kind, modifier, afterName }) =>
       first === modifier ? second === kind : first === kind && /^\w+$/.test(second) && third === afterName,
     )
-    if (found === undefined) continue
+    // `const x = …` inside a program is a common mistake, which must be reported there.
+    if (found === undefined || (found.kind === 'const' && depth > 0 && !beginsLine(start))) continue
+    depth = 0
     const hasModifier = first !== found.kind
     heads.push({ kind: found.kind, start, hasModifier, nameAt: start + (hasModifier ? 2 : 1) })
     if (hasModifier) start += 1

@@ -55,9 +55,11 @@ export function parseIncrementally(
   const types = parts.flatMap((part) => part.types)
   const keys = parts.flatMap((part) => part.keys)
   const indexes = parts.flatMap((part) => part.indexes)
+  const constants = parts.flatMap((part) => part.constants ?? [])
+  const programs = parts.flatMap((part) => part.programs)
   return {
     type: 'tree',
-    tree: { ...(parts[0] as ModuleNode), types, keys, indexes, programs: parts.flatMap((part) => part.programs) },
+    tree: { ...(parts[0] as ModuleNode), types, keys, indexes, programs, ...(constants.length > 0 && { constants }) },
   }
 }
 

@@ -63,3 +63,10 @@ export function digitsEnd(text: string, start: number): number {
   while (isDigit(text.charCodeAt(at))) at += 1
   return at
 }
+
+/** Like `digitsEnd`, but allows one underscore between two digits. */
+export function groupedDigitsEnd(text: string, start: number): number {
+  let at = digitsEnd(text, start)
+  while (text[at] === '_' && isDigit(text.charCodeAt(at + 1))) at = digitsEnd(text, at + 1)
+  return at
+}

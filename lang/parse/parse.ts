@@ -102,7 +102,7 @@ export function startRule([first, second = '']: readonly string[]): StartRule {
 
 function endsWithBlock(statements: Block): boolean {
   const type = statements.at(-1)?.type
-  return type === 'if' || type === 'for'
+  return type === 'if' || type === 'for' || type === 'try'
 }
 
 const shapeBuilder = new TreeBuilder(shapeGrammar)

@@ -89,7 +89,7 @@ describe('the scanner and the grammar', () => {
     }
     const words = Object.keys(grammar.rules).filter(
       (rule) =>
-        !/^(module|export|program|string|type|key|unique|index|of|count|sum)Word$/.test(rule) &&
+        !/^(module|export|program|string|type|key|unique|index|of|count|sum|const)Word$/.test(rule) &&
         /^[a-z]+Word$/.test(rule),
     )
     const free = words.filter((rule) => !NOT_RESERVED.includes(rule)).map((rule) => rule.slice(0, -'Word'.length))
@@ -98,18 +98,31 @@ describe('the scanner and the grammar', () => {
     expect(all.sort()).toEqual([...languageWords].sort())
   })
 
-  test.each(['0', '7', '12', '1.5', '0.5', '10e3', '1E-3', '1.25e+10', '9223372036854775807', '9223372036854775808'])(
-    'treat %s as one number',
+  test.each([
+    '0',
+    '7',
+    '12',
+    '1.5',
+    '0.5',
+    '10e3',
+    '1E-3',
+    '1.25e+10',
+    '1_000',
+    '1_0.0_1',
+    '9223372036854775807',
+    '9223372036854775808',
+  ])('treat %s as one number', (text) => {
+    expect(scan(text).tokens).toBe(1)
+    expect(grammar.match(text, 'number').succeeded() || grammar.match(text, 'lowest').succeeded()).toBe(true)
+  })
+
+  test.each(['01', '1a', '1e', '1_', '1__0', '0_1', '1_.5', '1e1_0', '0x10', '1.5e', '1.5x', '00'])(
+    'reject %s',
     (text) => {
-      expect(scan(text).tokens).toBe(1)
-      expect(grammar.match(text, 'number').succeeded() || grammar.match(text, 'lowest').succeeded()).toBe(true)
+      expect(scannerAccepts(text)).toBe(false)
+      expect(grammar.match(text, 'number').succeeded()).toBe(false)
     },
   )
-
-  test.each(['01', '1a', '1e', '1_000', '0x10', '1.5e', '1.5x', '00'])('reject %s', (text) => {
-    expect(scannerAccepts(text)).toBe(false)
-    expect(grammar.match(text, 'number').succeeded()).toBe(false)
-  })
 })
 
 describe('a shape', () => {
@@ -223,7 +236,7 @@ test.each([
 })
 
 const NOT_RESERVED = [
-  'continueWord',
+  ...['continueWord', 'tryWord', 'catchWord'],
   ...['pageWord', 'groupsWord', 'columnsWord', 'offsetWord'],
   ...['fromWord', 'toWord', 'afterWord', 'reverseWord', 'limitWord', 'ttlWord', 'expiresWord', 'breakWord'],
   'readWord',

@@ -11,7 +11,15 @@ import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { hasLineEnd, lineEnd } from '../source.ts'
 import { isModule } from './header.ts'
-import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescapeString, wordEnd } from './literal-text.ts'
+import {
+  escapeEnd,
+  exponentEnd,
+  groupedDigitsEnd,
+  isDigit,
+  isWordStart,
+  unescapeString,
+  wordEnd,
+} from './literal-text.ts'
 import { Nesting } from './nesting.ts'
 import { MARKS, ShapeWriter } from './shape-writer.ts'
 
@@ -198,18 +206,18 @@ class Scanner {
 
   #number(start: number): number {
     const text = this.#text
-    let end = digitsEnd(text, start)
+    let end = groupedDigitsEnd(text, start)
+    const isPadded = text.charCodeAt(start) === ZERO && end > start + 1
     let isFloat = false
     if (text.charCodeAt(end) === POINT && isDigit(text.charCodeAt(end + 1))) {
       isFloat = true
-      end = digitsEnd(text, end + 1)
+      end = groupedDigitsEnd(text, end + 1)
     }
     const exponent = exponentEnd(text, end)
     if (exponent > end) {
       isFloat = true
       end = exponent
     }
-    const isPadded = text.charCodeAt(start) === ZERO && isDigit(text.charCodeAt(start + 1))
     const next = wordEnd(text, end)
     const unitMs = next === end ? 1n : isFloat ? undefined : UNITS_MS.get(text.slice(end, next))
     if (isPadded || unitMs === undefined) throw invalidNumber(text.slice(start, next), start)
@@ -220,7 +228,7 @@ class Scanner {
   }
 
   #float(written: string, start: number, end: number): void {
-    const value = Number(written)
+    const value = Number(withoutSeparators(written))
     if (!Number.isFinite(value)) {
       throw new SourceTextError(
         { code: 'overflow', message: `${abbreviate(written)} is beyond the range of float` },
@@ -231,7 +239,7 @@ class Scanner {
   }
 
   #int(written: string, unitMs: bigint, start: number, end: number): void {
-    const value = BigInt(written) * unitMs
+    const value = BigInt(withoutSeparators(written)) * unitMs
     const hasUnit = start + written.length < end
     if (value > INT_MIN_MAGNITUDE || (hasUnit && value === INT_MIN_MAGNITUDE)) {
       const advice = hasUnit ? ' of milliseconds' : '; add .0 to make it a float'
@@ -367,6 +375,10 @@ function firstMultilineString(text: string): number | undefined {
     },
   })
   return found
+}
+
+function withoutSeparators(number: string): string {
+  return number.includes('_') ? number.replaceAll('_', '') : number
 }
 
 const codeOf = (character: string): number => character.charCodeAt(0)

@@ -1,6 +1,6 @@
 /**
  * For each token, and for the end of the text, returns the index of the first token of its statement. Accepts unfinished
- * code. A block's statements are separate from the `if`, `else`, `for` or signature that precedes the block. The closing
+ * code. A block's statements are separate from the `if`, `else`, `for`, `try`, `catch` or signature that precedes the block. The closing
  * brace of a program belongs to the signature, and that of any other block stands alone.
  */
 export function statementStarts(tokens: readonly string[]): readonly number[] {
@@ -12,9 +12,11 @@ export function statementStarts(tokens: readonly string[]): readonly number[] {
   for (const [at, token] of tokens.entries()) {
     // A brace begins a block if the statement needs one, and no operand is expected.
     const previous = tokens[at - 1] ?? ''
+    // `try` and `catch` can also be variables.
+    const isTryOrCatch = tokens[start] === (at === start + 1 ? 'try' : 'catch') && at <= start + 2
     const isBlock =
       token === '{' &&
-      (isSignature(start) || ['if', 'else', 'for'].includes(tokens[start] ?? '')) &&
+      (isSignature(start) || isTryOrCatch || ['if', 'else', 'for'].includes(tokens[start] ?? '')) &&
       (previous === '?' ? isSignature(start) : /[\w)\]}"']$/.test(previous) && previous !== 'in' && previous !== 'if')
     if (token === '{') heads.push(isBlock ? start : undefined)
     const head = token === '}' ? heads.pop() : undefined

@@ -6,6 +6,7 @@ import type {
   Break,
   Choice,
   Comparison,
+  ConstDeclaration,
   DeclarationNode,
   Expression,
   FieldNode,
@@ -61,6 +62,7 @@ const semantics = baseGrammar.createSemantics()
 type Built =
   | Tree
   | DeclarationNode
+  | ConstDeclaration
   | TypeDeclaration
   | KeyDeclaration
   | IndexDeclaration
@@ -83,9 +85,12 @@ semantics.addOperation<Built>('tree', {
     const all = (rule: string) =>
       Object.freeze(children.filter((node) => node.ctorName === rule).map((node) => node.tree()))
     const [types, keys, programs] = [all('TypeDeclaration'), all('KeyDeclaration'), all('Declaration')]
-    const indexes = all('IndexDeclaration')
-    return Object.freeze({ type: 'module', name: name.sourceString, types, keys, indexes, programs, at: 0 })
+    const [indexes, constants] = [all('IndexDeclaration'), all('ConstDeclaration')]
+    const declarations = { types, keys, indexes, programs, ...(constants.length > 0 && { constants }) }
+    return Object.freeze({ type: 'module', name: name.sourceString, ...declarations, at: 0 })
   },
+  ConstDeclaration: (word, name, _sign, value, end) =>
+    Object.freeze({ name: name.sourceString, value: value.tree(), at: tokenOf(word), end: tokenOf(end) }),
   TypeDeclaration: (word, name, _sign, type, end) =>
     Object.freeze({ name: name.sourceString, definition: type.tree(), at: tokenOf(word), end: tokenOf(end) }),
   KeyDeclaration: (word, name, _open, parts, _comma, _close, value, end) =>
@@ -126,6 +131,8 @@ semantics.addOperation<Built>('tree', {
   RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as TypeNode,
   RequiredType_named: (name) => Object.freeze({ kind: 'named', name: name.sourceString, at: tokenOf(name) }),
   RequiredType_union: (members) => Object.freeze({ kind: 'union', members: members.asIteration().tree() }),
+  RequiredType_barred: (_bar, members) =>
+    Object.freeze({ kind: 'union', members: members.asIteration().tree(), hasLeadingBar: true }),
   RequiredType_list: (_open, type, _close) => Object.freeze({ kind: 'list', of: type.tree() }),
   RequiredType_map: (_begin, _open, _key, _close, _colon, type, _end) =>
     Object.freeze({ kind: 'map', of: type.tree() }),
@@ -141,6 +148,15 @@ semantics.addOperation<Built>('tree', {
   Statement_delete: (word, key, _end) => Object.freeze({ type: 'delete', key: key.tree(), at: tokenOf(word) }),
   Statement_for: (word, names, _in, each, body) =>
     Object.freeze({ type: 'for', names: names.tree(), each: each.tree(), body: body.tree(), at: tokenOf(word) }),
+  Statement_try: (word, body, _catch, name, handler) =>
+    Object.freeze({
+      type: 'try',
+      body: body.tree(),
+      name: name.sourceString,
+      nameAt: tokenOf(name),
+      handler: handler.tree(),
+      at: tokenOf(word),
+    }),
   Statement_break: (word, _end) => Object.freeze({ type: word.sourceString as Break['type'], at: tokenOf(word) }),
   Statement_return: (word, value, _end) => Object.freeze({ type: 'return', value: optional(value), at: tokenOf(word) }),
   Statement_abort: (word, value, _end) => Object.freeze({ type: 'abort', value: value.tree(), at: tokenOf(word) }),

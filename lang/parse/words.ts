@@ -46,9 +46,11 @@ export const languageWords: ReadonlySet<string> = new Set([
   ...reservedWords,
   ...scanWords,
   'break',
+  'catch',
   'continue',
   'expires',
   'page',
+  'try',
   'ttl',
 ])
 

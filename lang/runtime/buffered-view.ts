@@ -41,6 +41,8 @@ export class BufferedView {
    * from `writes`.
    */
   #writtenKeys: OwnKeys | undefined = undefined
+  /** Reverses each change since the outermost open savepoint, oldest first. Undefined outside `try`. */
+  undoLog: (() => void)[] | undefined = undefined
 
   constructor(view: ProgramView, account: CostAccount, options: RunOptions, defers: boolean) {
     this.view = view
@@ -95,8 +97,25 @@ export class BufferedView {
     if (this.patchBytes > limits.patchBytesMax) {
       throw exceeded('patchBytesMax', `writing ${this.patchBytes} bytes`, this.patchBytes, at)
     }
+    this.#logWrite(key)
     this.writes.set(key, written)
     if (isNew) this.#writtenKeys?.add(key)
+  }
+
+  /** Drops the transaction's write to the key, and returns whether there was one. */
+  removeWrite(key: string): boolean {
+    this.#logWrite(key)
+    return this.writes.delete(key)
+  }
+
+  #logWrite(key: string): void {
+    if (this.undoLog === undefined) return
+    const old = this.writes.get(key)
+    this.undoLog.push(() => {
+      if (old === undefined) return void this.writes.delete(key)
+      if (!this.writes.has(key)) this.#writtenKeys?.add(key)
+      this.writes.set(key, old)
+    })
   }
 
   /**

@@ -5,7 +5,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { costs, GROWTH_ADVICE, limits, PAGING_RECIPE } from '../limits.ts'
 import { valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
-import { type Spend, tooDeep } from '../value-operations.ts'
+import { type Spend, spendBytes, tooDeep } from '../value-operations.ts'
 import type { CostAccount } from './buffered-view.ts'
 import { NullJoins } from './null-joins.ts'
 import type { ProgramView, RunOptions } from './run.ts'
@@ -114,6 +114,15 @@ export class Frame implements CallContext, CostAccount {
     this.value = value
     this.hasAborted = hasAborted
     if (hasAborted) this.at = at
+  }
+
+  /** Cancels an abort, and returns its value. Charges for the value's size, which `end` has measured. */
+  catchAbort(at: number): Value {
+    const { value, resultBytes } = this
+    this.end(null, false, at)
+    this.step(at, costs.caught)
+    spendBytes(resultBytes, this.spend)
+    return value
   }
 
   /** Adds `units` to the cost. `at` is the index of the current source token, which is used to locate errors. */

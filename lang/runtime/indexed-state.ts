@@ -55,9 +55,11 @@ export class IndexedState {
     if (known === undefined) {
       known = { before: assumed === null ? undefined : { value: assumed, version: 0, revision: 0 }, isRead: false }
       buffer.keys.set(entry, known)
+      // The assumption holds only together with the write, which replaces a lost row.
+      buffer.undoLog?.push(() => buffer.keys.delete(entry))
     }
     buffer.addWrite(entry, value === null ? DELETED : { value, version: 0 }, bytes, buffer.account.at)
-    if (!isSecret && value === (known.before?.value ?? null)) buffer.writes.delete(entry)
+    if (!isSecret && value === (known.before?.value ?? null)) buffer.removeWrite(entry)
   }
 
   /**
@@ -98,9 +100,13 @@ export class IndexedState {
   }
 
   reportGap(gap: IndexGap): void {
-    this.gaps ??= []
-    const isKnown = this.gaps.some(({ cause, index }) => cause === gap.cause && index.text === gap.index.text)
-    if (!isKnown && this.gaps.length < GAPS_MAX) this.gaps.push(gap)
+    const { gaps } = this
+    const isKnown = gaps?.some(({ cause, index }) => cause === gap.cause && index.text === gap.index.text)
+    if (isKnown || gaps?.length === GAPS_MAX) return
+    this.gaps = [...(gaps ?? []), gap]
+    this.#buffer.undoLog?.push(() => {
+      this.gaps = gaps
+    })
   }
 }
 

@@ -24,6 +24,10 @@ export class NullJoins {
     if (typeof sum === 'string' && (left === null || right === null)) this.isAffected = true
   }
 
+  has(slot: number): boolean {
+    return this.#variables.has(slot)
+  }
+
   recordRead(slot: number): void {
     if (this.#variables.has(slot)) this.isAffected = true
   }

@@ -66,6 +66,25 @@ export class Transaction {
   }
 
   /**
+   * Calls `act`, and undoes its writes if it returns undefined. Its reads remain, because they have decided the outcome.
+   * If `act` throws, the transaction must be abandoned.
+   */
+  withSavepoint<T>(act: () => T | undefined): T | undefined {
+    const buffer = this.#buffer
+    const { undoLog: outer, patchBytes } = buffer
+    const log = outer ?? []
+    const { length } = log
+    buffer.undoLog = log
+    const result = act()
+    buffer.undoLog = outer
+    if (result !== undefined) return result
+    this.#account.charge(costs.step * (log.length - length))
+    for (const undo of log.splice(length).reverse()) undo()
+    buffer.patchBytes = patchBytes
+    return undefined
+  }
+
+  /**
    * Returns the key's current value, taking this transaction's writes into account. Also adds the key to the read set.
    * The read set always holds the value that the key had before the transaction.
    */
@@ -245,7 +264,10 @@ export class Transaction {
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.#isCascadeSpent) {
         // The cascading delete is too large, so leave the remaining keys to later transactions. This works only if the
         // owner is already in the store. If this transaction created the owner, we must delete all of its keys now.
-        if (this.#buffer.lookUp(owner).before !== undefined) return void this.#buffer.deferred.add(owner)
+        if (this.#buffer.lookUp(owner).before !== undefined) {
+          this.#buffer.undoLog?.push(() => this.#buffer.deferred?.delete(owner))
+          return void this.#buffer.deferred.add(owner)
+        }
       }
       this.#write(key, null, at, null)
     }
@@ -277,7 +299,7 @@ export class Transaction {
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
     if (value === null && replaced === undefined) {
-      if (this.#buffer.writes.delete(key)) this.#options.onDiscarded?.(key)
+      if (this.#buffer.removeWrite(key)) this.#options.onDiscarded?.(key)
       return
     }
     const bytes = valueBytes(value, limits.valueBytesMax)

@@ -19,7 +19,7 @@ describe('a completion', () => {
 test.each([
   ['mod|', ['module']],
   ['call |', []],
-  ['module m; /* a */ |', ['export', 'program', 'type', 'key', 'unique', 'index']],
+  ['module m; /* a */ |', ['export', 'program', 'type', 'key', 'unique', 'index', 'const']],
   ['module m; unique |', ['index']],
   ['module m; index i |', ['of']],
   ['module m; index i of |; key k("k"): int;', ['k(']],

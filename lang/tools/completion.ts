@@ -115,7 +115,11 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
 
   const current = outline?.programs.at(-1)
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
-  const names = namesOf(text, scope, current && [...current.parameters, ...current.variables])
+  const names = namesOf(
+    text,
+    scope,
+    current && [...current.parameters, ...current.variables, ...(whole?.constants ?? [])],
+  )
   // Recursion is not allowed, so the current program is left out.
   const others = whole?.programs.filter(({ name }) => name !== current?.name) ?? []
   const programs = others.map(({ name }): Candidate => ({ text: `${name}(`, kind: 'program' }))
@@ -190,7 +194,20 @@ function calls(names: readonly string[] = []): readonly Candidate[] {
   return names.map((name) => ({ text: `${name}(`, kind: 'function' }))
 }
 
-const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'else')
+const STATEMENTS = words(
+  'get',
+  'put',
+  'delete',
+  'if',
+  'for',
+  'break',
+  'continue',
+  'return',
+  'abort',
+  'else',
+  'try',
+  'catch',
+)
 const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'scan', 'true', 'false', 'null')
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const MODULE_CLAUSES = ['groups', 'columns', 'offset']

@@ -9,6 +9,7 @@ import type {
   Path,
   Statement,
   Step,
+  Try,
   Type,
 } from '../ast.ts'
 import { hasZone, ZONED_WEIGHT_MAX } from '../builtins/weights.ts'
@@ -17,6 +18,7 @@ import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { costs, limits } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
+import { assignedNames } from '../walk.ts'
 
 /**
  * What the cost of a program depends on, apart from its text.
@@ -88,6 +90,7 @@ interface Callee extends CostEstimate {
   /** The cost of creating the callee's variables. */
   readonly setup: number
   readonly canAbort: boolean
+  readonly writes: number
 }
 
 /** The cost range of an expression or a sequence of statements. */
@@ -127,6 +130,8 @@ class Estimator {
   #hasAbort = false
   /** How many of the calls analyzed so far can abort the transaction. */
   #abortingCalls = 0
+  /** The number of writes analyzed so far, including those of callees. */
+  #writes = 0
   /** Whether the program has a `get` whose key is not a literal. */
   hasNonLiteralGets = false
 
@@ -165,7 +170,12 @@ class Estimator {
     // The calling program may already have accessed any key, which would make a write to that key cheaper.
     this.#touch(null)
     const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
-    return { ...this.entry(declaration), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
+    return {
+      ...this.entry(declaration),
+      setup,
+      writes: this.#writes,
+      canAbort: this.#hasAbort || this.#abortingCalls > 0,
+    }
   }
 
   #block(block: Block): Cost {
@@ -219,6 +229,8 @@ class Estimator {
         )
       case 'for':
         return this.#for(statement)
+      case 'try':
+        return this.#try(statement)
       case 'return':
       case 'abort': {
         this.#hasAbort ||= statement.type === 'abort'
@@ -262,6 +274,19 @@ class Estimator {
     const { least } = sumCosts(costs.step, this.#expression(each))
     const { ends = NEVER } = this.#conditionally(() => this.#block(body))
     return { least, most: Number.POSITIVE_INFINITY, ends: least + costs.step + ends }
+  }
+
+  /** The body may abort at its start or at its end. */
+  #try({ body, handler }: Try): Cost {
+    this.#reasons.add('values')
+    const writes = this.#writes
+    const completed = this.#conditionally(() => this.#block(body))
+    const aborted = sumCosts(costs.caught, { least: 0, most: completed.most + costs.step * (this.#writes - writes) })
+    const handled = this.#conditionally(() => this.#block(handler))
+    return inSequence(
+      sumCosts(costs.step * (1 + assignedNames(body).size)),
+      either(completed, inSequence(aborted, handled)),
+    )
   }
 
   #expression(expression: Expression): Cost {
@@ -356,6 +381,7 @@ class Estimator {
     if (callee === undefined)
       return sumCosts(0, cost, this.#keyChecks(name === 'entry' || this.#module?.keys.has(name) ? args.length : 0))
     for (const reason of callee.dependsOn) this.#reasons.add(reason)
+    this.#writes += callee.writes
     if (callee.canAbort) this.#abortingCalls += 1
     // Assume that the callee may have accessed any key.
     this.#touch(null)
@@ -445,6 +471,7 @@ class Estimator {
    */
   #write(key: Expression): Cost {
     this.#reasons.add('values')
+    this.#writes += 1
     const name = this.#nameOf(key)
     const isSurelyTouched = name !== null && this.#certainAccesses.has(`touch ${name}`)
     const isLiteral = key.type === 'literal' && name !== null

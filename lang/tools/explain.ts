@@ -106,7 +106,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
   const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
-  const { findings, errors } = findingsOf(module, syntaxLevelOf(module).release, checked, source, literals)
+  const { findings, errors } = findingsOf(module, syntaxLevelOf(module, source).release, checked, source, literals)
   const costs = new ModuleCosts(checked, literals)
   const indexesOf = (entries: readonly CheckedProgram[]) => {
     const read = entries.flatMap((entry) => withCallees(entry)).flatMap(({ facts }) => [...facts.readIndexes])

@@ -63,8 +63,12 @@ export function typeLayout(type: TypeNode, layouts: ExpressionLayouts): Layout {
       return [typeLayout(type.of, layouts), '?']
     case 'record':
       return fieldsLayout(type.base ? `${type.base.name} & {` : '{', type.fields, '}', layouts)
-    case 'union':
-      return group(indent(type.members.map((member, index) => [index === 0 ? '' : [line, '| '], layouts.of(member)])))
+    case 'union': {
+      const start = type.hasLeadingBar ? [softline, '| '] : ''
+      return group(
+        indent(type.members.map((member, index) => [index === 0 ? start : [line, '| '], layouts.of(member)])),
+      )
+    }
     case 'named':
       return type.name
     default:

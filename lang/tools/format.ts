@@ -1,5 +1,6 @@
 import type {
   Block,
+  ConstDeclaration,
   DeclarationNode,
   For,
   If,
@@ -7,6 +8,7 @@ import type {
   KeyDeclaration,
   Statement,
   Tree,
+  Try,
   TypeDeclaration,
 } from '../ast.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
@@ -76,6 +78,7 @@ function placeholder({ written, kind }: WrittenLiteral): string {
 /** A syntax element that starts on a new line in the formatted output. */
 type Part = Statement | Header | (DeclarationNode & { readonly type: 'declaration' }) | TypePart
 type TypePart =
+  | (ConstDeclaration & { readonly type: 'const' })
   | (TypeDeclaration & { readonly type: 'type' })
   | (KeyDeclaration & { readonly type: 'key' })
   | (IndexDeclaration & { readonly type: 'index' })
@@ -92,16 +95,19 @@ function header(text: string): Header {
 }
 
 function isTypePart({ type }: Part): boolean {
-  return type === 'type' || type === 'key' || type === 'index'
+  return type === 'const' || type === 'type' || type === 'key' || type === 'index'
 }
 
 function partsOf(tree: Tree): readonly Part[] {
   if (tree.type === 'program') return tree.body
+  const constants = (tree.constants ?? []).map((constant): Part => ({ ...constant, type: 'const' }))
   const types = tree.types.map((type): Part => ({ ...type, type: 'type' }))
   const keys = tree.keys.map((key): Part => ({ ...key, type: 'key' }))
   const indexes = tree.indexes.map((index): Part => ({ ...index, type: 'index' }))
   const programs = tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))
-  return [header(`module ${tree.name}`), ...types, ...keys, ...indexes, ...programs].sort((a, b) => a.at - b.at)
+  return [header(`module ${tree.name}`), ...constants, ...types, ...keys, ...indexes, ...programs].sort(
+    (a, b) => a.at - b.at,
+  )
 }
 
 /** A formatted statement or comment, which takes up one or more complete output lines. */
@@ -179,6 +185,7 @@ class Formatter {
     if (part.type === 'declaration') return this.#declaration(part)
     if (part.type === 'if') return this.#if(part, level)
     if (part.type === 'for') return this.#for(part, level)
+    if (part.type === 'try') return this.#try(part, level)
     const end = this.#lastTokenOf(part.at)
     if (isTypePart(part) && this.#commentsBetween(part.at, end).length > 0) {
       // Comments in a type describe its fields and must stay beside them, so keep the author's layout.
@@ -229,6 +236,13 @@ class Formatter {
     const open = this.#findOpeningBrace(layouts.last + 1)
     const { end, text } = this.#block(body, open, level, [])
     return { end, text: head + text, inner: this.#commentsBetween(at, open) }
+  }
+
+  #try({ at, body, name, nameAt, handler }: Try, level: number): FormattedStatement {
+    const tried = this.#block(body, at + 1, level, [])
+    const { end, text } = this.#block(handler, nameAt + 1, level, this.#commentsBetween(tried.end, nameAt + 1))
+    const whole = `${INDENT.repeat(level)}try {${tried.text} catch ${name} {${text}`
+    return { end, text: whole, inner: this.#commentsBetween(at, at + 1) }
   }
 
   #if({ branches, otherwise }: If, level: number): FormattedStatement {
@@ -328,8 +342,13 @@ class Formatter {
 }
 
 /** Lays out a statement without its semicolon. */
-function simpleStatementLayout(statement: Exclude<Statement, If | For> | TypePart, layouts: ExpressionLayouts): Layout {
+function simpleStatementLayout(
+  statement: Exclude<Statement, If | For | Try> | TypePart,
+  layouts: ExpressionLayouts,
+): Layout {
   switch (statement.type) {
+    case 'const':
+      return [`const ${statement.name} =`, layouts.value(statement.value)]
     case 'type':
       return [`type ${statement.name} = `, typeLayout(statement.definition, layouts)]
     case 'key':

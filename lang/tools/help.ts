@@ -13,6 +13,7 @@ export const CONSTRUCTS: readonly (readonly [form: string, meaning: string])[] =
   ['continue;', 'skips to the next iteration of the loop'],
   ['return value;', 'commits the writes and returns a value'],
   ['abort value;', 'ends the program; nothing is written'],
+  ['try { … } catch name { … }', 'if the first block aborts, undoes it and runs the second'],
   ['[value for x in list if …]', 'maps and filters a list, a map or a scan'],
   ['x in list', 'whether a list, a map or a string contains x'],
   ['exists key', 'whether the key exists'],
@@ -25,6 +26,7 @@ export const CONSTRUCTS: readonly (readonly [form: string, meaning: string])[] =
   ['scan … reverse', 'in descending key order'],
   ['module name;', 'begins a module of typed programs'],
   ['export program name(…) { … }', 'declares a program of a module; without export, a helper'],
+  ['const name = value;', 'declares a constant of a module'],
   ['call name.name', 'runs a program of a deployed module'],
 ]
 

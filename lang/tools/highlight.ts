@@ -147,6 +147,8 @@ class Spans implements ScanListener {
     if (word === 'expires' && this.#isExpiresOperator(next)) return 'keyword'
     if (word === 'page' && this.#isPageOperator(next, end)) return 'keyword'
     if (JUMPS.has(word) && BEFORE_STATEMENT.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
+    if (word === 'try' && BEFORE_STATEMENT.has(this.#previous) && next === '{') return 'keyword'
+    if (word === 'catch' && this.#previous === '}' && /^\w/.test(next) && !reservedWords.has(next)) return 'keyword'
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
     // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
     // space before the parenthesis.
@@ -211,6 +213,7 @@ function styleInDeclaration(
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
   if (place === 'top') return declarationWords.includes(word) ? 'keyword' : 'name'
+  if (place === 'const') return constantWords.has(word) ? 'constant' : 'name'
   if (place === 'of') return word === 'of' ? 'keyword' : 'name'
   if (place === 'index') return word === indexClause ? 'keyword' : next === '(' ? 'function' : 'name'
   return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'

@@ -76,7 +76,7 @@ export function renderLayout(layout: Layout, level: number, columnsMax: number):
         parts.push(current.flat)
         column += current.flat.length
       } else {
-        parts.push(current.broken, '\n', INDENT.repeat(inner))
+        parts.push((parts.pop() ?? '').trimEnd(), current.broken, '\n', INDENT.repeat(inner))
         column = inner * INDENT.length
       }
     } else if (current.type === 'indent') {

@@ -17,6 +17,7 @@ interface OutlinedProgram {
 /** Tracks a module's declarations one token at a time. Unlike the parser, it accepts incomplete and invalid source. */
 export class Outline {
   readonly programs: OutlinedProgram[] = []
+  readonly constants: string[] = []
   /** The named types. */
   readonly types: string[] = []
   /** The names of the declared keys. */
@@ -27,8 +28,9 @@ export class Outline {
    * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
    * after the keyword `program`, `key` or `index`. `type` is the rest of a type or key declaration, and `variable` is the
    * type of a variable. `of` follows the name of an index, and `index` is the rest of its declaration.
+   * `const` is the rest of a constant's declaration.
    */
-  place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'variable' | 'of' | 'index' = 'header'
+  place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'const' | 'variable' | 'of' | 'index' = 'header'
   /** The open brackets, outermost first. A block is recorded as `;`, to tell it from a map. */
   #brackets = ''
   #previous = ''
@@ -71,14 +73,16 @@ export class Outline {
         break
       case 'top':
         this.#isExported = this.#previous === 'export'
-        if (DECLARATIONS.some(({ kind }) => kind === token)) this.place = token === 'type' ? 'type' : 'name'
+        if (DECLARATIONS.some(({ kind }) => kind === token))
+          this.place = token === 'type' || token === 'const' ? token : 'name'
         break
       case 'of':
         this.#indexLists = 0
         this.place = token === ';' ? 'top' : 'index'
         break
       case 'type':
-        if (token === '=') this.types.push(this.#previous)
+      case 'const':
+        if (token === '=') (this.place === 'type' ? this.types : this.constants).push(this.#previous)
         if (token === ';') this.place = 'top'
         break
       case 'variable':

@@ -28,7 +28,7 @@ export interface SelectedModule {
   readonly declarations: readonly (DeclarationText & { readonly text: string })[]
 }
 
-const STATEMENT_WORDS = ['put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'log']
+const STATEMENT_WORDS = ['put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'try', 'log']
 
 /**
  * Returns the name from an error about an unknown function in bare statements, because a module may declare it as a key

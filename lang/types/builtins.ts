@@ -1,5 +1,6 @@
 import type { CallExpression } from '../ast.ts'
 import type { Builtin } from '../builtins/builtin.ts'
+import { ROUNDINGS, UNKNOWN_ROUNDING } from '../builtins/shares.ts'
 import { memoize } from '../lru.ts'
 import {
   ABSENT,
@@ -49,6 +50,9 @@ export function callBuiltin(
   const [first = NEVER] = args
   if (['float', 'round', 'ceil'].includes(call.name) && caseOf(first, 'int')?.hazard !== undefined)
     operations.report(call.at, `the argument of ${call.name} ${INT_DIVISION}`)
+  const roundings = call.name === 'mulDiv' ? caseOf(args[3] ?? NEVER, 'string')?.values : undefined
+  if ([...(roundings ?? [])].some((rounding) => !ROUNDINGS.has(rounding)))
+    operations.report(call.args[3]?.at ?? call.at, UNKNOWN_ROUNDING)
   const hazard = call.name === 'join' ? caseOf(first, 'list')?.hazard : undefined
   if (hazard !== undefined)
     operations.report(

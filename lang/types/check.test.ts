@@ -141,7 +141,7 @@ it('reports every mistake with its position', () => {
 it('accepts values of type any in every built-in function', () => {
   const calls = [...builtins.values()]
     .filter(({ name }) => name !== 'log')
-    .map(({ name, arity }) => `${name}(${Array(Math.min(arity[1], 3)).fill('x')})`)
+    .map(({ name, arity }) => `${name}(${Array(Math.min(arity[1], 4)).fill('x')})`)
   expect(findingsOf(`x = get "k"; log(x); return [${calls}];`)).toEqual([])
 })
 

@@ -1,4 +1,4 @@
-import type { Assignment, Block, Declaration, EndStatement, Expression, For, If, Put, Statement } from '../ast.ts'
+import type { Assignment, Block, Declaration, EndStatement, Expression, For, If, Put, Statement, Try } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { type Finding, LATEST } from '../diagnostics/rules.ts'
 import { exceeded } from '../errors.ts'
@@ -129,6 +129,7 @@ class ProgramCheck {
     for (; !this.#isStable; this.#passes += 1) {
       this.#isStable = true
       this.#operations.findings.clear()
+      this.#expressions.takeAborts(0)
       const scope = new Scope(this.#relations)
       for (const { name, type, at } of parameters) {
         scope.set(name, fromDeclared(type))
@@ -148,7 +149,10 @@ class ProgramCheck {
     )
     const declared = declaration.result === null ? ANY : fromDeclared(declaration.result)
     const result = withKeysOf(this.#result, declared)
-    return { declaration, guarantees: guarantees ?? null, result, writes: this.#expressions.writes }
+    const { writes } = this.#expressions
+    const reason = this.#expressions.takeAborts(0)
+    const needsUse = writes.size === 0 && computesResult(declaration, reason !== undefined)
+    return { declaration, guarantees: guarantees ?? null, result, writes, reason, needsUse }
   }
 
   #reportAlwaysNull(at: number): void {
@@ -189,8 +193,9 @@ class ProgramCheck {
     const expressions = this.#expressions
     switch (node.type) {
       case 'getStatement':
+        return void expressions.infer(node.get, scope)
       case 'callStatement':
-        return void expressions.infer(node.type === 'getStatement' ? node.get : node.call, scope)
+        return expressions.callStatement(node.call, scope)
       case 'put':
         return this.#put(node, scope)
       case 'delete': {
@@ -211,6 +216,8 @@ class ProgramCheck {
         return this.#if(node, scope)
       case 'for':
         return this.#for(node, scope)
+      case 'try':
+        return this.#try(node, scope)
       case 'break':
       case 'continue': {
         const iteration = this.#iterations.at(-1)
@@ -255,6 +262,7 @@ class ProgramCheck {
   #end({ type, value, at }: EndStatement, scope: Scope): void {
     const { result, parameters, end, isExported } = this.#declaration
     const given = value === null ? NULL : this.#expressions.infer(value, scope)
+    if (type === 'abort') this.#expressions.aborted(given, scope)
     if (type === 'return' && result !== null) {
       if (value !== null) this.#expressions.checkFit(value, result, 'the result')
       else if (scope.isReachable && this.#relations.misfit(NULL, result) !== undefined)
@@ -370,6 +378,25 @@ class ProgramCheck {
     scope.apply(scope.either([...ends, this.#block(otherwise, rest).since(scope)]))
   }
 
+  /** An abort undoes the body's writes and assignments, so the handler starts with what was known before the body. */
+  #try({ body, name, nameAt, handler, at }: Try, scope: Scope): void {
+    const expressions = this.#expressions
+    const first = expressions.aborts.length
+    const completed = this.#block(body, scope.branch()).since(scope)
+    const reason = expressions.takeAborts(first)?.()
+    if (reason === undefined && scope.isReachable)
+      this.#operations.report(
+        at,
+        'nothing in this block can abort, and errors such as duplicate cannot be caught',
+        'nothing-to-catch',
+      )
+    const caught = scope.branch()
+    caught.set(name, reason ?? NEVER)
+    expressions.facts.assigned(name, [], ANY, caught)
+    this.#operations.observe?.(nameAt, caught.get(name))
+    scope.apply(scope.either([completed, this.#block(handler, caught).since(scope)]))
+  }
+
   #for(loop: For, scope: Scope): void {
     const source = this.#expressions.infer(loop.each, scope)
     const carried = this.#carried(loop)
@@ -396,6 +423,23 @@ class ProgramCheck {
     }
     scope.apply(scope.either([NO_CHANGES, carried, ...iteration.break]))
   }
+}
+
+/**
+ * Whether a program returns a value, and is not meant to validate its arguments. A program that can abort, or that takes
+ * `any`, counts as a validation unless it returns a changed argument.
+ */
+function computesResult({ parameters, body }: Declaration, canAbort: boolean): boolean {
+  const results = flatten(body).flatMap((node) => (node.type === 'return' && node.value) || [])
+  if (!canAbort && parameters.every(({ type }) => type.kind !== 'any')) return results.length > 0
+  const assigned = assignedNames(body)
+  const isParameter = (node?: Expression) =>
+    node?.type === 'variable' && parameters.some(({ name }) => name === node.name)
+  return results.some((node) =>
+    node.type === 'variable'
+      ? isParameter(node) && assigned.has(node.name)
+      : node.type === 'call' && node.name === 'merge' && isParameter(node.args[0]),
+  )
 }
 
 /** Lets a key keep its declaration in a variable or result of the type `string`. */

@@ -59,7 +59,14 @@ export interface Summary {
   readonly result: Inferred
   /** The kinds of writes in the program and its callees. */
   readonly writes: ReadonlySet<Write>
+  /** The type of the values with which the program can abort. Undefined if it cannot abort. */
+  readonly reason: Reason | undefined
+  /** Whether a call is pointless unless its result is used. */
+  readonly needsUse: boolean
 }
+
+/** Computes the type of an abort's value. Only `catch` asks for it, so other modules spend no steps on it. */
+export type Reason = () => Inferred
 
 /** What is known if a condition is true, and if it is false. */
 type Outcomes = readonly [ifTrue: Changes, ifFalse: Changes]
@@ -76,6 +83,8 @@ export class Expressions {
   /** The variables that the program reads. */
   readonly reads = new Set<string>()
   readonly writes = new Set<Write>()
+  /** The aborts so far that no `catch` has handled. */
+  readonly aborts: Reason[] = []
   readonly #keys: CheckedProgram['keys']
   readonly #indexes: CheckedProgram['indexes']
   readonly #operations: Operations
@@ -124,6 +133,29 @@ export class Expressions {
     if (this.#keys.size > 0) this.#relations.spend(1)
     this.writes.add(statement)
     this.facts.written(statement, scope)
+  }
+
+  aborted(value: Inferred, scope: Scope): void {
+    if (scope.isReachable) this.aborts.push(() => value)
+  }
+
+  /** Removes the aborts from the index `first` onwards, and combines them. Returns undefined if there are none. */
+  takeAborts(first: number): Reason | undefined {
+    const reasons = this.aborts.splice(first)
+    let joined: Inferred | undefined
+    if (reasons.length === 0) return undefined
+    return () => {
+      joined ??= this.#relations.joinAll(reasons.map((reason) => reason()))
+      return joined
+    }
+  }
+
+  /** Checks a call whose result is dropped. */
+  callStatement(node: CallExpression, scope: Scope): void {
+    this.infer(node, scope)
+    if (!this.#callees.get(node.name)?.needsUse) return
+    const sentence = `the result of ${node.name} is not used; the program writes nothing, and changes only copies of its arguments, so assign or store the result`
+    this.#operations.report(node.at, sentence, 'unused-result')
   }
 
   #observe(at: number, type: Inferred): void {
@@ -232,7 +264,7 @@ export class Expressions {
         return type
       }
       case 'abort':
-        this.infer(node.value, scope)
+        this.aborted(this.infer(node.value, scope), scope)
         return NEVER
       case 'path':
         return this.#path(node, scope)
@@ -357,7 +389,7 @@ export class Expressions {
       if (node.name === 'entry') return this.#orNull(node, this.#storedAt(args[0] ?? ANY, entryOf), scope)
       return node.name === 'caller' && !this.#relations.isBefore('0.4.0') ? this.#orNull(node, result, scope) : result
     }
-    const { declaration, guarantees, result, writes } = callee
+    const { declaration, guarantees, result, writes, reason } = callee
     const learned = node.args.map((arg, index): Changes => {
       const parameter = declaration.parameters[index]
       const guarantee = guarantees?.[index] ?? ANY
@@ -372,6 +404,7 @@ export class Expressions {
       const isGuarded = caseOf(type, 'null') && guarantee !== ANY && !caseOf(guarantee, 'null')
       return isGuarded ? (this.#assume(arg, NOT_NULL, scope) ?? NO_CHANGES) : NO_CHANGES
     })
+    if (reason !== undefined && scope.isReachable) this.aborts.push(reason)
     for (const changes of guarantees === null ? [null] : learned) scope.apply(changes)
     for (const statement of writes) this.written(statement, scope)
     return guarantees === null ? NEVER : result

@@ -32,6 +32,7 @@ const FEATURE_PREFIXES: Readonly<Record<string, string>> = {
   indexes: 'indexed ',
   counts: 'counted ',
   calendars: 'dated ',
+  savepoints: 'saved ',
 }
 
 /** Names our connections, so that `findOutdated` can recognize older versions. Version 0.2.0 uses the name `decree`. */

@@ -55,12 +55,21 @@ export const FEATURES = {
   },
   /** Let the epochs expire, and mistake a restore that skips few revisions for a write. The formats are unchanged. */
   epochs: { level: 10, entries: 10, disk: 14, postgres: 7, name: 'epochs' },
+  /** Fail every call of a stored program that uses this syntax. */
+  savepoints: {
+    level: 11,
+    entries: 11,
+    disk: 15,
+    postgres: 8,
+    marker: '\0module savepoints',
+    name: 'try, constants and the other syntax of 0.9.0',
+  },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.epochs
+export const LATEST = FEATURES.savepoints
 
 const NAMES = Object.keys(FEATURES) as FeatureName[]
 

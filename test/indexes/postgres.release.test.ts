@@ -173,6 +173,18 @@ it('a running server of 0.4.0 prevents a deployment, and cannot start after it',
   await expect(old.died).rejects.toThrow(/exit status 1.*format/s)
 })
 
+it('a running server of 0.8.0 prevents the deployment of a module with try', async () => {
+  const [[address = ''], url] = [await freeAddresses(1), server.url('savepoints')]
+  server.query('CREATE DATABASE savepoints')
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store: url }))
+  old.start(address, { server: unpackServer('0.8.0', old.directory) })
+  await using outdated = await connect({ servers: address })
+  await outdated.put('a', 1, PATIENT)
+  await using db = await connectPostgres(url)
+  const source = 'module m; export program f() { try { abort 1; } catch _ {} }'
+  await expect(db.modules.deploy(source)).rejects.toThrow('runs a version without try')
+})
+
 it('the first index locks out a running server of 0.4.0 that cannot be recognized, as behind a pooler', async () => {
   const [address = ''] = await freeAddresses(1)
   server.query('CREATE DATABASE pooled')

@@ -60,10 +60,11 @@ function singleTokenKind(text: string): TokenKind | undefined {
 /** Whether a literal's value is unrepresentable. The grammar accepts such literals, but the scanner rejects them. */
 function isUnrepresentable(text: string): boolean {
   if (/^\$?["']/.test(text)) return hasLoneSurrogate(text)
+  const number = text.replaceAll('_', '')
   // Durations such as `5ms` need no range check, because these tests never generate one that is out of range.
-  if (/^\d+[a-z]+$/.test(text)) return false
-  if (/^\d+$/.test(text)) return BigInt(text) > 2n ** 63n
-  return /^\d/.test(text) && !Number.isFinite(Number(text))
+  if (/^\d+[a-z]+$/.test(number)) return false
+  if (/^\d+$/.test(number)) return BigInt(number) > 2n ** 63n
+  return /^\d/.test(text) && !Number.isFinite(Number(number))
 }
 
 /** Whether an escape in the string denotes a lone surrogate. */

@@ -235,6 +235,12 @@ class Layout {
           at,
         })
       }
+      case 'try': {
+        const [at, body] = [this.#emit('try'), this.#braced(statement.body)]
+        const nameAt = this.#emit('catch') + 1
+        this.#emit(statement.name)
+        return { ...statement, body, nameAt, handler: this.#braced(statement.handler), at }
+      }
       case 'for': {
         const at = this.tokens.length
         const each = this.#loopHead(statement)

@@ -39,10 +39,10 @@ const RELEASES = [
     newer: ['groups', 'columns', 'offset', 'count'],
     words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep', 'continue', 'page'],
   },
-  // The grammar of 0.6.0 to 0.8.0. No keyword is newer yet, so `newer` contains likely candidates.
+  // The grammar of 0.6.0 to 0.8.0. `import` is only a likely candidate for a newer keyword.
   {
     file: '6.ohm',
-    newer: ['import', 'const'],
+    newer: ['import', 'const', 'try', 'catch'],
     words: [
       'after',
       'limit',

@@ -1,6 +1,7 @@
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { FEATURES } from '../../../proto/wire/features.ts'
 import { deploymentOf, MODULE_LIMITS } from '../../../proto/wire/modules.ts'
 import { packModule } from '../../../proto/wire/packed-module.ts'
 import { descriptionOf } from './description.ts'
@@ -17,6 +18,11 @@ export function storedFormOf(module: Module, source: string): { request: DeployM
   const isLarge =
     programs.length > exportsMax || Buffer.byteLength(source) > sourceBytesMax || sizeOf(plain) > storedBytesMax
   const stored = isLarge ? packModule(plain) : plain
-  const request = deploymentOf(stored, isLarge ? 'calendars' : module.syntax, module.indexes.map(definitionOf))
+  const isOlder = FEATURES[module.syntax ?? 'base'].level < FEATURES.calendars.level
+  const request = deploymentOf(
+    stored,
+    isLarge && isOlder ? 'calendars' : module.syntax,
+    module.indexes.map(definitionOf),
+  )
   return { request, bytes: sizeOf(stored) }
 }

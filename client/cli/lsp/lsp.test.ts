@@ -56,7 +56,7 @@ it.each([
   ['get se^', ['seat']],
   ['x = lat^', ['later']],
   ['x: Se^', ['Seat']],
-  ['return al^', ['all']],
+  ['return al^', ['allocate', 'all']],
   ['// p.^', []],
   ['x = "p.^";', []],
   ['x = 1.^', []],
@@ -206,6 +206,20 @@ it('renames a variable in a plain program', () => {
 it('keeps the name of a field when it renames the variable in {n}', () => {
   const source = new Source('n = 1; return [{n}, n];')
   expect(rename(source, source.tokens.at(-3)!, 'm').map(({ newText }) => newText)).toEqual(['m', 'n: m', 'm'])
+})
+
+it('finds, describes and renames a constant and the variable of a catch', () => {
+  const source = new Source(
+    'module m; const FEE = 3; export program f() { try { abort {FEE: FEE}; } catch why { return why.FEE; } }',
+  )
+  const placeOf = (text: string) => source.placeAt(source.text.indexOf(text))!
+  const [constant, reason] = [placeOf('FEE}'), placeOf('why.')]
+  expect([constant, reason].map((place) => findDefinition(source, place))).toEqual([
+    placeOf('FEE =').token,
+    placeOf('why {').token,
+  ])
+  expect([constant, reason].map((place) => describeName(source, place)?.detail)).toEqual(['const FEE = 3;', 'why: map'])
+  expect([constant, reason].map(({ token }) => rename(source, token, 'other').length)).toEqual([2, 2])
 })
 
 it('checks and completes a plain program', () => {

@@ -24,7 +24,7 @@ export function rename(source: Source, token: Token, name: string): readonly (To
   const at = source.tokens.indexOf(token)
   const { meaning, tokens, short } = occurrencesOf(source, at)
   if (meaning === undefined)
-    throw new Rejection('only programs, keys, indexes, types, parameters and variables can be renamed')
+    throw new Rejection('only programs, keys, indexes, types, constants, parameters and variables can be renamed')
   if (meaning.startsWith('field'))
     throw new Rejection('a field cannot be renamed here, because stored values contain its name')
   if (meaning.startsWith('yielded'))
@@ -67,7 +67,7 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
       found.set(at, record?.kind === 'record' ? record.fields : [])
     })
   const tree = treeOf(parseIncrementally(scan(text).shape))
-  const module: Pick<ModuleNode, 'types' | 'keys' | 'programs'> =
+  const module: Pick<ModuleNode, 'constants' | 'types' | 'keys' | 'programs'> =
     tree.type === 'module' ? tree : { types: [], keys: [], programs: [] }
 
   const addField = (at: number, fields: Fields = []) => {
@@ -83,6 +83,8 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
       addType(field.type)
     }
   }
+  const constants = new Set(module.constants?.map(({ name }) => name))
+  for (const { at, name } of module.constants ?? []) meanings.set(at + 1, `constant ${name}`)
   for (const { at, name, definition } of module.types) {
     meanings.set(at + 1, `type ${name}`)
     addType(definition)
@@ -121,11 +123,13 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
     // The word in `ttl keep` looks like a variable.
     const addVariable = (at: number) => {
       if (bound.has(tokens[at]?.text ?? '')) meanings.set(at, `variable ${scope} ${tokens[at]?.text}`)
+      else if (constants.has(tokens[at]?.text ?? '')) meanings.set(at, `constant ${tokens[at]?.text}`)
     }
     for (const { at } of parameters) addVariable(at)
     for (const type of [result, ...parameters.map((parameter) => parameter.type)]) addType(type)
     for (const node of nodes) {
       if (node.type === 'variable' || node.type === 'assignment') addVariable(node.at)
+      if (node.type === 'try') addVariable(node.nameAt)
       if (node.type === 'assignment') addType(node.declared)
       if (node.type === 'call' && callable.has(node.name)) meanings.set(node.at, `call ${node.name}`)
       const scanned =

@@ -32,7 +32,13 @@ const KINDS = {
   value: CompletionItemKind.EnumMember,
 }
 
-const SYMBOLS = { program: SymbolKind.Function, key: SymbolKind.Key, index: SymbolKind.Array, type: SymbolKind.Struct }
+const SYMBOLS = {
+  program: SymbolKind.Function,
+  key: SymbolKind.Key,
+  index: SymbolKind.Array,
+  type: SymbolKind.Struct,
+  const: SymbolKind.Constant,
+}
 
 /** Serves the Language Server Protocol on standard input and output. The process exits when the editor disconnects. */
 export function serveEditor(): Promise<never> {

@@ -126,12 +126,15 @@ function declarationOf(source: Source, place: Place): Section | undefined {
   const { section, index, token } = place
   if (token === section.name) return section
   if (isCall(place)) return findCallable(source, token.text)
+  const constant = source.sections.find(({ kind, name }) => kind === 'const' && name?.text === token.text)
+  const isLabel = section.tokens[index + 1]?.text === ':' && /^[{,]$/.test(section.tokens[index - 1]?.text ?? '')
+  if (constant !== undefined && index > section.body && !isField(place) && !isLabel) return constant
   const isType = /^[:[=]$/.test(section.tokens[index - 1]?.text ?? '') && (index < section.body || !bindingOf(place))
   return isType ? source.sections.find(({ kind, name }) => kind === 'type' && name?.text === token.text) : undefined
 }
 
 function findCallable({ sections }: Source, called: string): Section | undefined {
-  return sections.find(({ kind, name }) => kind !== 'type' && name?.text === called)
+  return sections.find(({ kind, name }) => kind !== 'type' && kind !== 'const' && name?.text === called)
 }
 
 export function describeCallable(source: Source, name: string): Description | undefined {
@@ -150,13 +153,14 @@ function describeDeclaration(source: Source, section: Section): Description {
   return { detail: source.signatureOf(section), documentation: lines.join('\n') }
 }
 
-/** Finds where a variable is introduced: by the innermost loop around it, or else as a parameter or by an assignment. */
+/** Finds where a variable is introduced: by the innermost loop or `catch` around it, or else as a parameter or by an assignment. */
 function bindingOf({ section: { tokens, body }, index, token }: Place): Token | undefined {
   if (!isName(token)) return undefined
   const word = (at: number) => tokens[at]?.text ?? ';'
   const uses = tokens.flatMap(({ text }, at) => (text === token.text && !isDot(tokens[at - 1]) ? [at] : []))
   const around = openBrackets(tokens, index)
   const loop = uses.findLast((at) => {
+    if (word(at - 1) === 'catch' && word(at + 1) === '{') return at === index || around.includes(at + 1)
     if (word(at - 1) !== 'for' && !(word(at - 1) === ',' && word(at - 3) === 'for')) return false
     const bracket = openBrackets(tokens, at).at(-1) ?? -1
     const scope = word(bracket) === '[' ? bracket : tokens.findIndex(({ text }, next) => next > at && text === '{')

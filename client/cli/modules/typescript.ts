@@ -76,7 +76,7 @@ export function isCurrentForOtherRelease(text: string, { parts }: Module): boole
  * different declarations therefore merge without a conflict. The exception is a prefix that covers several keys.
  */
 export function typeScriptOf(
-  { name, doc, types, keys, indexes, programs, parts, carriesUniqueIndexes }: Module,
+  { name, doc, constants, types, keys, indexes, programs, parts, carriesUniqueIndexes }: Module,
   { int }: TypeScriptOptions = {},
 ): string {
   const functionName = RESERVED_EXPORTS.includes(name) ? `${name}_` : name
@@ -99,6 +99,9 @@ export function typeScriptOf(
     ...types
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((each) => `${docComment(each.doc)}export type ${typeName(each.name)} = ${typeOf(each.type, context)}`),
+    ...(constants.length > 0
+      ? [`export const ${name}Constants = {\n${indent(constants.map(constantProperty).join('\n\n'))}\n} as const`]
+      : []),
     ...keys.flatMap((key) => keyFunctions(key, keys, name, context)),
     `${docComment(clientDoc.trimStart())}export function ${name}Client($db: Pick<decree.Database, 'call'>, $options?: decree.ModuleOptions) {
   const $calls = ${functionName}($db, $options)
@@ -119,6 +122,13 @@ ${parts.map(partProperty).join('\n')}
 }`,
   ]
   return `${sections.join('\n\n')}\n`
+}
+
+/** An int is a bigint only if a number cannot hold it, as in results. */
+function constantProperty({ name, doc, value }: Module['constants'][number]): string {
+  const suffix = typeof value === 'bigint' && !Number.isSafeInteger(Number(value)) ? 'n' : ''
+  const property = name === '__proto__' ? `['${name}']` : name
+  return `${docComment(doc)}${property}: ${typeof value === 'string' ? quote(value) : value}${suffix},`
 }
 
 /** The functions that build a declared key and its prefixes. */

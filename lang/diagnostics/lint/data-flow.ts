@@ -71,6 +71,9 @@ export class DataFlow {
       this.#loops.push({ at: statement.at, uses: [] })
       this.#block(statement.body, statement)
       for (const use of this.#loops.pop()?.uses ?? []) use.to = this.#position
+    } else if (statement.type === 'try') {
+      this.#block(statement.body)
+      this.#block(statement.handler)
     } else this.#recordReads(statement, statement)
   }
 

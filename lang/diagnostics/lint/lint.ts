@@ -51,6 +51,7 @@ function collectVariables(
   for (const node of nodes) {
     if (node.type === 'assignment')
       assign(node.name, node.operator === '=' && node.steps.length === 0 ? node.value : null)
+    if (node.type === 'try') assign(node.name, null)
     if (node.type === 'path' && node.target.type === 'variable') containers.add(node.target.name)
     if (node.type === 'for' || node.type === 'comprehension') {
       for (const name of node.names) assign(name, null)

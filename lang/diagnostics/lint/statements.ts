@@ -5,6 +5,7 @@ import type { Context } from './rule.ts'
 /** Finds statements that never run, have no effect, or always fail. */
 export function statements(node: TreeNode, context: Context): void {
   if (node.type === 'for') unreachable(node.body, context)
+  if (node.type === 'try') for (const block of [node.body, node.handler]) unreachable(block, context)
   if (node.type === 'if') {
     for (const { body } of node.branches) unreachable(body, context)
     unreachable(node.otherwise, context)

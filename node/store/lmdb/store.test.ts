@@ -144,11 +144,11 @@ describe('a data directory', () => {
     await tamper(
       'state',
       Buffer.from('state'),
-      State.encode({ ...State.decode(new Uint8Array()), format: 15 }).finish(),
+      State.encode({ ...State.decode(new Uint8Array()), format: 16 }).finish(),
     )
     const error = await rejection()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 15.* formats up to 14/)
+    expect(error.message).toMatch(/format 16.* formats up to 15/)
   })
 
   it('is rejected if the state record is corrupt', async () => {
