@@ -98,6 +98,12 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   ),
   mutant('columns names overdue records', READER, ' || this.#state.isExpired(key)', ''),
   mutant('an offset skips too few entries', READER, 'skipped++ < offset', '++skipped < offset'),
+  mutant(
+    'a caught abort keeps its entries',
+    'lang/runtime/buffered-view.ts',
+    'if (this.undoLog === undefined) return',
+    'if (this.undoLog === undefined || key.charCodeAt(0) === 0) return',
+  ),
   {
     name: 'index: a backup receives the intermediate values of a counter',
     changes: [

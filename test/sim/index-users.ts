@@ -43,7 +43,18 @@ export program skip(tag: string, n: int) { return [found.id for _, found in scan
 export program labels() { return [now(), [[c.tags, item(c.name)] for _, c in scan ${list}() columns]]; }
 export program tagged(tag: string) { return [found.id for _, found in scan ${list}(tag)]; }
 export program find(mail: string) { return get byMail(mail); }
-export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }`)
+export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }
+export program attempt(name: string, given: Item, tag: string, holder: string) {
+  put item(name) given;
+  try {
+    delete holder;
+    delete scan ${list}(tag) limit 1;
+    put item(name) merge(given, {id: "discarded", tags: [tag], points: 9}) ttl 10;
+    abort tag;
+  } catch reason {
+    return [found.id for _, found in scan ${list}(reason)];
+  }
+}`)
 
 const COUNTING_STOCK = stockWith(
   'byTag',
@@ -93,11 +104,20 @@ export class IndexUsers {
   readonly #isTimely: boolean
   /** Whether expiry is never paused, so that no read may return an overdue record. */
   readonly #isExpiryBounded: boolean
+  readonly #catchesAborts: boolean
   #leader: Machine | undefined
   #hasWriter = false
   #requests = 0
 
-  constructor(world: World, random: Random, hasCounters: boolean, isTimely: boolean, isExpiryBounded: boolean) {
+  constructor(
+    world: World,
+    random: Random,
+    hasCounters: boolean,
+    isTimely: boolean,
+    isExpiryBounded: boolean,
+    catchesAborts: boolean,
+  ) {
+    this.#catchesAborts = catchesAborts
     this.#stock = hasCounters ? COUNTING_STOCK : PLAIN_STOCK
     this.#indexes = this.#stock.indexes.map((index) => ({
       name: `stock.${index.name}`,
@@ -219,6 +239,14 @@ export class IndexUsers {
       expectEqual(value, [...(this.#stock === PLAIN_STOCK ? [] : totalsOf(tag, items)), idsWith(tag, items)])
     const checkFound = (value: Value, items: readonly Item[]) =>
       expectEqual(value && itemOf('', value).id, items.find((item) => item.mail === mail)?.id ?? null)
+    const checkAttempt = (value: Value, items: readonly Item[]) => {
+      checkTagged(value, items)
+      const saved = items.find(({ key }) => key === `${ITEM_PREFIX}/${name}`)
+      expectEqual([saved?.id, saved?.expiresMs], [itemOf('', given).id, undefined])
+      this.#world.witness.record('indexed writes undone by a caught abort')
+    }
+    if (this.#catchesAborts && random.chance(0.15))
+      return this.#call('attempt', { name, given, tag, holder }, checkAttempt)
     random.pick([
       () => this.#call('save', { name, given }, undefined, caller),
       () => this.#call('lend', { name, given, ms }, undefined, caller),
@@ -325,7 +353,11 @@ export class IndexUsers {
           throw new Failure('indexes', `an error names a key that the token may not read: ${message}`)
         if (code === 'duplicate') return checkDuplicate(message)
         // An owner with all its records and their entries can exceed a tiny batch.
-        if (code === 'limit_exceeded' && (name === 'succeed' || OWNERS.includes(String(parameters.target)))) return
+        if (
+          code === 'limit_exceeded' &&
+          (name === 'succeed' || name === 'attempt' || OWNERS.includes(String(parameters.target)))
+        )
+          return
         if (!EXPECTED_ERRORS.includes(code)) throw new Failure('indexes', `${name} failed with ${code}: ${message}`)
       }
       if (response.type !== 'committed') return

@@ -66,6 +66,8 @@ const MODULES_SHARE = 0.25
 const INDEX_SEED_ENDINGS = [
   1, 3, 11, 12, 20, 23, 32, 38, 39, 40, 49, 50, 61, 64, 68, 70, 73, 81, 83, 88, 90, 91, 93, 94, 96,
 ]
+/** Likewise for the seeds among those whose programs catch aborts. */
+const CATCHING_SEED_ENDINGS = [11, 23, 38, 40, 68, 73, 88, 91, 94]
 /** Likewise for the seeds with live queries. */
 const LIVE_SEED_ENDINGS = [3, 16, 37, 48, 62, 72, 75, 84, 92, 98]
 /** Likewise for the seeds in which reads yield early (see `ReadStreak`). */
@@ -192,6 +194,7 @@ class Run {
           random.stream('counters').chance(0.7),
           isTimely,
           bounds.renewalMs === 0,
+          CATCHING_SEED_ENDINGS.includes(seed % 100),
         )
       : null
     this.#liveUsers = hasLive

@@ -170,6 +170,7 @@ export const WITNESSES = [
   'indexed record deleted in an earlier decree than its owner',
   'indexed record written without read access',
   'index read compared with the records',
+  'indexed writes undone by a caught abort',
   'stored index entry scanned without a lookup',
   'page continued from a cursor',
   'backup with an index restored',
