@@ -34,7 +34,7 @@ export async function benchCostlyCaller(): Promise<string> {
   ]
   for (const each of CASES) {
     const addresses = await freeAddresses(each.nodes)
-    const cluster = new ProcessCluster(addresses)
+    const cluster = new ProcessCluster(addresses, () => ({ prefix: [], options: [] }))
     for (const address of addresses) cluster.start(address)
     lines.push(await measure(addresses, each).finally(() => cluster.stop()))
   }

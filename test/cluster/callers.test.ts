@@ -20,7 +20,8 @@ it('an operator finds a caller that leaks connections, suspends its token, and r
     await admin.modules.deploy(MODULE, PATIENT)
     const expires = new Date(Date.now() + 3_600_000)
     const job = await admin.tokens.add({ name: 'job', call: ['shop.*'], expires }, PATIENT)
-    const command = (...words: string[]) => run(CLIENT, ['--server-ip', address, '--token', secret, ...words])
+    const command = (...words: string[]) =>
+      run(CLIENT, ['--server-ip', address, ...words], { env: { ...process.env, DECREE_TOKEN: secret } })
     const scrape = async (token = '') =>
       (await fetch(`http://${metrics}/metrics`, { headers: { authorization: `Bearer ${token}` } })).text()
     const connectionsOfJob = async () =>
