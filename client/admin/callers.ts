@@ -14,7 +14,8 @@ export function mergeCallers(loads: readonly CallerTotals[]): readonly CallerTot
       merged.set(key, { ...load })
       continue
     }
-    for (const field of ['calls', 'cost', 'failed', 'rejected', 'connections'] as const) first[field] += load[field]
+    for (const field of ['calls', 'cost', 'failed', 'rejected', 'rejectedRecently', 'connections'] as const)
+      first[field] += load[field]
     if (first.problem === '') Object.assign(first, { problem: load.problem, expiresMs: load.expiresMs })
     if (load.rejectedAgoMs !== undefined)
       first.rejectedAgoMs = Math.min(load.rejectedAgoMs, first.rejectedAgoMs ?? load.rejectedAgoMs)

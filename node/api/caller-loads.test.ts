@@ -70,7 +70,8 @@ test('the number of callers is bounded, and unknown tokens displace no other cal
   for (let n = 0; n < 2_000; n += 1) loads.rejected(callerWith(`guess ${n}`))
   expect(loads.status.callers).toMatchObject([{ name: 'app' }, { name: '', problem: 'unknown', rejected: 2_000 }])
   for (let n = 0; n < 2_000; n += 1) loads.rejected(withAddress(ANONYMOUS, `address ${n}`))
-  expect(loads.status.callers.length).toBeLessThanOrEqual(500)
+  expect(loads.status.callers.length).toBeLessThanOrEqual(501)
+  expect(loads.status.callers[0]).toMatchObject({ name: 'app', calls: 1 })
 })
 
 test('lasting overload is reported with its heaviest caller, and logged every ten seconds', () => {
@@ -91,6 +92,23 @@ test('lasting overload is reported with its heaviest caller, and logged every te
   expect(loads.status.overload).toMatchObject({ heaviest: { name: 'job' }, agoMs: 201_000 })
   pass(100_000)
   expect(loads.status.overload).toBeUndefined()
+})
+
+test('scattered rejections are not an overload', () => {
+  const { loads, pass } = setUp()
+  for (let n = 0; n < 10; n += 1) {
+    loads.overloaded(1)
+    pass(1_000)
+    pass(20_000)
+  }
+  expect(loads.status.overload).toBeUndefined()
+})
+
+test('a node that cannot read the tokens does not take them for revoked', () => {
+  const { loads, state } = setUp()
+  loads.responded(callBy(APP), COMMITTED)
+  state.tokens = []
+  expect([loads.isShutOut(APP), loads.status.callers[0]?.problem]).toEqual([false, ''])
 })
 
 test('a token in use is reported before and after its expiry, and a revoked one keeps its name', () => {

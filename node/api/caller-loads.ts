@@ -14,8 +14,15 @@ import { reportedText } from '../exec/monitoring/program-loads.ts'
 import type { Request, Response } from '../exec/requests.ts'
 import { OverloadPeriod } from './overload-period.ts'
 
-/** Bounds the size of the status, and the number of metric labels. The least recently seen callers are dropped. */
-const CALLERS_MAX = 500
+/**
+ * These bound the size of the status, and the number of metric labels. An `Lru` keeps at least half as many, which is more
+ * tokens than a cluster can store.
+ */
+const TOKENS_MAX = 2_000
+const OTHERS_MAX = 500
+/** Rejections count as recent unless they are followed by a longer gap. */
+const REJECTION_GAP_MS = 300_000
+const DATE_MS_MAX = 8.64e15
 /** About twice the number of programs in the largest module. */
 const PROGRAMS_MAX = 2_000
 const TICK_MS = 1_000
@@ -38,7 +45,8 @@ interface Host {
   readonly wallClockMs?: () => number
 }
 
-interface Tally extends Pick<CallerLoad, 'id' | 'kind' | 'name' | 'calls' | 'cost' | 'failed' | 'rejected'> {
+interface Tally
+  extends Pick<CallerLoad, 'id' | 'kind' | 'name' | 'calls' | 'cost' | 'failed' | 'rejected' | 'rejectedRecently'> {
   /** Empty unless the kind is `token`. */
   readonly hash: string
   certificate?: ClientCertificate
@@ -60,7 +68,9 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   readonly #host: Host
   readonly #nowMs: () => number
   readonly #wallClockMs: () => number
-  readonly #tallies = new Lru<Tally>(CALLERS_MAX)
+  /** By hash. They are separate, so that a crowd of addresses cannot displace them. */
+  readonly #tokens = new Lru<Tally>(TOKENS_MAX)
+  readonly #others = new Lru<Tally>(OTHERS_MAX)
   readonly #overload: OverloadPeriod
   #lastId = 0
   #tickedAtMs: number
@@ -118,8 +128,9 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   isShutOut(caller: Caller): boolean {
     if (caller.hash === '') return false
     const token = this.#host.tokens()?.of(caller)
-    const { name } = this.#tallyOf(caller)
-    return token === undefined ? name !== '' : !isValid(token, this.#wallClockMs)
+    // The tally keeps the token's name, by which a later revocation is recognized.
+    const tally = this.#tallyOf(caller)
+    return token === undefined ? this.#isRevoked(tally) : !isValid(token, this.#wallClockMs)
   }
 
   /** Call this at least once per second. */
@@ -128,8 +139,8 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     if (nowMs - this.#tickedAtMs < TICK_MS) return
     this.#tickedAtMs = nowMs
     this.#overload.tick(nowMs)
-    for (const tally of this.#tallies.values()) {
-      tally.recentCost *= DECAY
+    for (const tally of this.#all) {
+      tally.recentCost = Math.floor(tally.recentCost * DECAY)
       tally.programLead *= DECAY
     }
     if (nowMs - this.#checkedAtMs < CHECK_CREDENTIALS_MS) return
@@ -142,8 +153,20 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   #reject(tally: Tally): void {
+    const nowMs = this.#nowMs()
+    if (nowMs - (tally.rejectedAtMs ?? nowMs) > REJECTION_GAP_MS) tally.rejectedRecently = 0
     tally.rejected += 1
-    tally.rejectedAtMs = this.#nowMs()
+    tally.rejectedRecently += 1
+    tally.rejectedAtMs = nowMs
+  }
+
+  get #all(): Tally[] {
+    return [...this.#tokens.values(), ...this.#others.values()]
+  }
+
+  /** Call this for a token that is not in the list. A node that is damaged or still copying data has no list. */
+  #isRevoked({ name }: Tally): boolean {
+    return name !== '' && (this.#host.tokens()?.all.length ?? 0) > 0
   }
 
   /** All unknown tokens share one tally, so that they cannot displace the other callers. */
@@ -153,7 +176,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       return this.#use(address) ?? this.#add(address, 'address', address)
     }
     const { hash } = caller
-    const known = this.#use(hash)
+    const known = this.#use(hash, this.#tokens)
     if (known !== undefined) return known
     const token = this.#host.tokens()?.of(caller)
     if (token !== undefined) return this.#add(hash, 'token', token.name, hash)
@@ -165,8 +188,8 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     return this.#use(key) ?? Object.assign(this.#add(key, 'certificate', certificate.name), { certificate })
   }
 
-  #use(key: string): Tally | undefined {
-    const tally = this.#tallies.get(key)
+  #use(key: string, among = this.#others): Tally | undefined {
+    const tally = among.get(key)
     if (tally !== undefined) tally.usedAtMs = this.#tickedAtMs
     return tally
   }
@@ -174,8 +197,9 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   #add(key: string, kind: string, name: string, hash = ''): Tally {
     const counts = { calls: 0, cost: 0, failed: 0, rejected: 0, recentCost: 0, programLead: 0, loggedRejected: 0 }
     const times = { usedAtMs: this.#tickedAtMs, rejectedAtMs: undefined, loggedAtMs: Number.NEGATIVE_INFINITY }
-    const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, ...counts, ...times }
-    this.#tallies.add(key, tally, 1)
+    const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, rejectedRecently: 0, ...counts, ...times }
+    const among = hash === '' ? this.#others : this.#tokens
+    among.add(key, tally, 1)
     return tally
   }
 
@@ -186,7 +210,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       if (certificate && this.#isExpiring(certificate)) tallies.add(this.#tallyOfCertificate(certificate))
       for (const tally of tallies) connections.set(tally, (connections.get(tally) ?? 0) + 1)
     }
-    return Array.from(this.#tallies.values(), (tally) => [tally, this.#describe(tally, connections.get(tally))])
+    return this.#all.map((tally) => [tally, this.#describe(tally, connections.get(tally))])
   }
 
   #describe(tally: Tally, connections = 0): CallerLoad {
@@ -196,12 +220,14 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     const isUsed = token ? this.#nowMs() - tally.usedAtMs < UNUSED_MS : connections > 0
     let problem = ''
     if (kind === 'address') problem = rejected > 0 ? 'missing' : ''
-    else if (credential === undefined) problem = name !== '' ? 'revoked' : rejected > 0 ? 'unknown' : ''
+    else if (credential === undefined)
+      problem = this.#isRevoked(tally) ? 'revoked' : rejected > 0 && name === '' ? 'unknown' : ''
     else if (token?.isSuspended) problem = 'suspended'
     else if (!isValid(credential, this.#wallClockMs)) problem = 'expired'
     else if (isUsed && this.#isExpiring(credential)) problem = 'expiring'
     return {
       ...{ id, kind, name, calls, cost, failed, rejected, connections, problem },
+      rejectedRecently: tally.rejectedRecently,
       label: hash && idOfToken({ hash }),
       program: program ? reportedText(program) : program === null ? '(range reads)' : '',
       expiresMs: credential?.expiresMs ?? undefined,
@@ -216,7 +242,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   #findHeaviest() {
-    const all = [...this.#tallies.values()]
+    const all = this.#all
     const total = all.reduce((sum, { recentCost }) => sum + recentCost, 0)
     const [heaviest] = all.sort((a, b) => b.recentCost - a.recentCost)
     if (heaviest === undefined || total === 0) return undefined
@@ -234,7 +260,10 @@ export class CallerLoads implements LoadObserver, ClientObserver {
         : rejected > loggedRejected && (loggedRejected === 0 || nowMs - loggedAtMs >= REJECTED_LOG_MS),
     )
     for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
-      const fields = { [kind]: name || undefined, expires: expiresMs && new Date(expiresMs).toISOString() }
+      const fields = {
+        [kind]: name || undefined,
+        expires: expiresMs && new Date(Math.min(expiresMs, DATE_MS_MAX)).toISOString(),
+      }
       if (problem === 'expiring') this.#host.warn(fields, 'the credentials of a client expire soon')
       else
         this.#host.warn(

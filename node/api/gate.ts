@@ -165,7 +165,8 @@ export class Gate {
 
   #rejectCaller(call: TrackedCall, gatekeeper: Gatekeeper): void {
     const { caller } = call
-    if (gatekeeper.isDamaged !== true) this.#onRejected(caller)
+    // The etcd port and the console ask for the status without a token, to find out whether they need one.
+    if (gatekeeper.isDamaged !== true && (caller.hash !== '' || call.isStream)) this.#onRejected(caller)
     call.reject(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
   }
 

@@ -3,7 +3,7 @@ import type { Overload } from '../../proto/gen/decree/v1/store.ts'
 /** Clients retry rejected calls, so overload is reported only if calls have failed in this many different ticks. */
 const TICKS_MIN = 3
 /** A failure after a longer gap begins a new period. */
-const GAP_MS = 60_000
+const GAP_MS = 5_000
 const KEPT_MS = 300_000
 const LOG_INTERVAL_MS = 10_000
 
@@ -15,6 +15,9 @@ export class OverloadPeriod {
   readonly #findCause: () => Cause | undefined
   readonly #warn: (fields: object, message: string) => void
   #period = newPeriod()
+  /** The latest period that was long enough. */
+  #reported = this.#period
+  #loggedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(findCause: () => Cause | undefined, warn: (fields: object, message: string) => void) {
     this.#findCause = findCause
@@ -35,9 +38,10 @@ export class OverloadPeriod {
       period.ticks += 1
       period.cause = this.#findCause()
       period.hasNews = false
+      if (period.ticks >= TICKS_MIN) this.#reported = period
     }
-    const { ticks, failed, logged, loggedAtMs, cause } = period
-    if (ticks < TICKS_MIN || failed === logged || nowMs - loggedAtMs < LOG_INTERVAL_MS) return
+    const { ticks, failed, logged, cause } = period
+    if (ticks < TICKS_MIN || failed === logged || nowMs - this.#loggedAtMs < LOG_INTERVAL_MS) return
     const heaviest = cause?.heaviest && {
       [cause.heaviest.kind]: cause.heaviest.name,
       program: cause.programName,
@@ -45,11 +49,11 @@ export class OverloadPeriod {
     }
     this.#warn({ count: failed - logged, ...heaviest }, 'calls failed because this server is overloaded')
     period.logged = failed
-    period.loggedAtMs = nowMs
+    this.#loggedAtMs = nowMs
   }
 
   status(nowMs: number): Overload | undefined {
-    const { ticks, failed, failedAtMs, cause } = this.#period
+    const { ticks, failed, failedAtMs, cause } = this.#reported
     const agoMs = nowMs - failedAtMs
     if (ticks < TICKS_MIN || agoMs >= KEPT_MS) return undefined
     return { failed, agoMs, heaviest: cause?.heaviest, share: cause?.share ?? 0 }
@@ -57,7 +61,6 @@ export class OverloadPeriod {
 }
 
 function newPeriod() {
-  const never = Number.NEGATIVE_INFINITY
   const cause = undefined as Cause | undefined
-  return { failed: 0, logged: 0, ticks: 0, hasNews: false, failedAtMs: never, loggedAtMs: never, cause }
+  return { failed: 0, logged: 0, ticks: 0, hasNews: false, failedAtMs: Number.NEGATIVE_INFINITY, cause }
 }

@@ -114,7 +114,9 @@ export class SecureListener {
     const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
     const name = String(subject?.CN ?? '').slice(0, NAME_LENGTH_MAX)
     const trust = hasCertificate ? { ...trustOf(secured), name, createdMs: Date.parse(valid_from) } : null
-    if (!isAdmitted && trust !== null && trust.expiresMs > 0 && trust.expiresMs <= Date.now()) this.#onExpired(trust)
+    const isExpired = trust !== null && trust.expiresMs <= Date.now()
+    if (isExpired && this.#protection.identity.trusts({ ...trust, expiresMs: Number.POSITIVE_INFINITY }))
+      this.#onExpired(trust)
     if (!isAdmitted) return this.#reject(secured, describeAuthFailure(secured))
     const tcpSocket = this.#sockets.get(connectionKey(secured)) ?? secured
     this.#remoteCertificates.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })

@@ -3,7 +3,6 @@ import { nextTurn } from '../../proto/util/timers.ts'
 import {
   failed,
   type HeldResponse,
-  isCostly,
   type LoadObserver,
   type QueueCapacity,
   RETRY_RESPONSE,
@@ -105,8 +104,7 @@ export function openLane(
         const next = queue.removeFirst(nowMs)
         if (next === undefined) break
         works.push(next)
-        const { turns = 1 } = next
-        if (isCostly(turns)) costlyTurns += turns
+        costlyTurns += (next.turns ?? 1) - 1
       }
       const tasks = waiting
       waiting = []

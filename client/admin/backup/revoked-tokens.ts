@@ -13,7 +13,7 @@ type Token = { readonly name: string; readonly hash: string }
 
 /**
  * Returns a warning if `backup`, which was opened from `path`, contains access tokens that the latest state in its
- * directory lacks. A file outside a directory of backups has no later state to compare with.
+ * directory lacks or has suspended. A file outside a directory of backups has no later state to compare with.
  */
 export async function warnOfRevokedTokens(path: string, backup: BackupFile): Promise<string | undefined> {
   const isDirectory = (await stat(path)).isDirectory()
@@ -25,14 +25,25 @@ export async function warnOfRevokedTokens(path: string, backup: BackupFile): Pro
       { prefix: ACCESS_KEY },
       ({ origin }) => origin.cluster === backup.head.cluster,
     )
-    const valid = new Set((await tokensIn(latest).finally(latest.close)).map(({ hash }) => hash))
-    const names = tokens.filter(({ hash }) => !valid.has(hash)).map(({ name }) => quoted(name))
-    if (names.length === 0) return undefined
-    return `the backup contains access tokens that were revoked later: ${listText(names)}; check \`token list\`, and revoke them again`
+    const later = new Map((await tokensIn(latest).finally(latest.close)).map((token) => [token.hash, token]))
+    const revoked = tokens.filter(({ hash }) => !later.has(hash))
+    const suspended = tokens.filter((token) => !('suspended' in token) && 'suspended' in (later.get(token.hash) ?? {}))
+    return (
+      [warningOf(revoked, 'revoked', 'revoke'), warningOf(suspended, 'suspended', 'suspend')].flat().join('; ') ||
+      undefined
+    )
   } catch (error) {
     if (!(error instanceof DecreeError)) throw error
     return `check \`token list\` for access tokens that were revoked later, because ${error.message.split('\n')[0]}`
   }
+}
+
+function warningOf(tokens: readonly Token[], state: string, command: string): string[] {
+  if (tokens.length === 0) return []
+  const names = listText(tokens.map(({ name }) => quoted(name)))
+  return [
+    `the backup contains access tokens that were ${state} later: ${names}; check \`token list\`, and ${command} them again`,
+  ]
 }
 
 async function tokensIn(backup: BackupFile): Promise<readonly Token[]> {

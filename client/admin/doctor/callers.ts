@@ -27,10 +27,11 @@ export const overload: Rule = (view) => {
     : `${address} was overloaded until ${durationText(agoMs)} ago, and rejected ${failed} or let them time out.`
   const program = heaviest?.program ? `, mostly with ${heaviest.program}` : ''
   const cause = heaviest && sentence(`${callerText(heaviest)} caused ${Math.round(100 * share)}% of the cost${program}`)
-  const token = heaviest?.kind === 'token' && share >= SHARE_MIN ? heaviest.name : ''
+  // Suspending the only caller would help nobody.
+  const token = heaviest?.kind === 'token' && share >= SHARE_MIN && share < 1 ? heaviest.name : ''
   const action = token
     ? 'Stop that caller or reduce its concurrency. To shut it out until `token resume`:'
-    : 'Stop the heaviest callers, or reduce their concurrency. `top` shows the callers to an administrator.'
+    : 'Reduce the load of the heaviest callers, or make their programs cheaper. `top` shows the callers to an administrator.'
   return {
     code: isOngoing ? 'overloaded' : 'was-overloaded',
     nodes: [address],
@@ -74,8 +75,10 @@ const REASONS: Readonly<Record<string, string>> = {
 
 export const rejectedCredentials: Rule = (view) => {
   const callers = callersOf(view.servers).filter(
-    ({ problem, rejected, rejectedAgoMs = REJECTIONS_KEPT_MS }) =>
-      problem in REASONS && rejectedAgoMs < REJECTIONS_KEPT_MS && (problem === 'expired' || rejected >= REJECTIONS_MIN),
+    ({ problem, rejectedRecently, rejectedAgoMs = REJECTIONS_KEPT_MS }) =>
+      problem in REASONS &&
+      rejectedAgoMs < REJECTIONS_KEPT_MS &&
+      (problem === 'expired' || rejectedRecently >= REJECTIONS_MIN),
   )
   if (callers.length === 0) return []
   const expired = callers
@@ -85,8 +88,8 @@ export const rejectedCredentials: Rule = (view) => {
     code: 'credential-rejected',
     nodes: [],
     observed: linesOf(callers, (caller) => {
-      const { rejected, rejectedAgoMs = 0, problem } = caller
-      const times = `${countText(rejected, 'time')}, last ${durationText(rejectedAgoMs)} ago`
+      const { rejectedRecently, rejectedAgoMs = 0, problem } = caller
+      const times = `${countText(rejectedRecently, 'time')}, last ${durationText(rejectedAgoMs)} ago`
       return `${callerText(caller)} was rejected ${times}${REASONS[problem]}`
     }),
     effect: 'These clients cannot use the cluster.',

@@ -57,7 +57,15 @@ interface Deferred {
   readonly key: string
   readonly turns: number
   readonly dueRound: number
+  /** The value of `#totalTurns` when the key was deferred. */
+  readonly sinceTurns: number
 }
+
+/**
+ * The oldest deferred lane waits for at most this many times its cost. With hundreds of busy lanes, its equal share would
+ * be so small that a single costly request would time out.
+ */
+const WAIT_FACTOR_MAX = 16
 
 /**
  * Gives each key a lane, and serves the lanes in turn, one request at a time. As in deficit round robin, a request that
@@ -75,6 +83,11 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
   readonly #ring = new Fifo<string>()
   /** Earliest first. A deferred lane is served early if the ring is empty. */
   #deferred: Deferred[] = []
+  /** The same entries, oldest first. */
+  readonly #byAge = new Set<Deferred>()
+  /** The cost of all served requests, and its value when a lane was last served because of its age. */
+  #totalTurns = 0
+  #agedAtTurns = 0
   /** Advances by 1 when as many turns have been served as there are lanes. */
   #round = 0
   /** The cost of the request that was just served, or 0 if the first key of the ring still has its turn. */
@@ -153,7 +166,8 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
       if (!this.#dropIfEmpty(key) && at < inRing) this.#ring.push(key)
       return own
     })
-    this.#deferred = this.#deferred.filter(({ key }) => this.#lanes.has(key))
+    for (const each of this.#deferred) if (!this.#lanes.has(each.key)) this.#byAge.delete(each)
+    this.#deferred = this.#deferred.filter((each) => this.#byAge.has(each))
     this.length -= taken.length
     this.turns -= totalTurns(taken)
     return taken
@@ -178,18 +192,31 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     if (turns === 1) return this.#ring.push(key)
     const dueRound = this.#round + turns
     const at = this.#deferred.findLastIndex((other) => other.dueRound <= dueRound)
-    this.#deferred.splice(at + 1, 0, { key, turns, dueRound })
+    const deferred = { key, turns, dueRound, sinceTurns: this.#totalTurns }
+    this.#deferred.splice(at + 1, 0, deferred)
+    this.#byAge.add(deferred)
   }
 
-  /** Moves the next deferred key to the front of the ring, if the key is due or the ring is empty. */
+  /** Moves the next deferred key to the front of the ring, if the key is due or old, or if the ring is empty. */
   #admitDeferred(turnsMax: number, mayOvertake: boolean): void {
     const isIdle = this.#ring.length === 0
     const isDue = ({ dueRound }: Deferred) => isIdle || (mayOvertake && dueRound <= this.#round)
-    const at = this.#deferred.findIndex((each) => each.turns <= turnsMax || !isDue(each))
-    const next = this.#deferred[at]
-    if (next === undefined || !isDue(next)) return
-    this.#deferred.splice(at, 1)
+    const aged = isIdle || mayOvertake ? this.#takeAged(turnsMax) : undefined
+    const next = aged ?? this.#deferred.find((each) => each.turns <= turnsMax || !isDue(each))
+    if (next === undefined || (next !== aged && !isDue(next))) return
+    this.#deferred.splice(this.#deferred.indexOf(next), 1)
+    this.#byAge.delete(next)
     this.#ring.putBack(next.key)
+  }
+
+  /** The wait restarts for each such lane, so that many old lanes together take no more than one. */
+  #takeAged(turnsMax: number): Deferred | undefined {
+    const [oldest] = this.#byAge
+    if (oldest === undefined || oldest.turns > turnsMax) return undefined
+    const waitedTurns = this.#totalTurns - Math.max(oldest.sinceTurns, this.#agedAtTurns)
+    if (waitedTurns < WAIT_FACTOR_MAX * oldest.turns) return undefined
+    this.#agedAtTurns = this.#totalTurns
+    return oldest
   }
 
   /** Ends the turn of the key that was just served. */
@@ -199,6 +226,7 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     this.#servedTurns = 0
     if (key === undefined) return
     const rounds = turns / this.#lanes.size
+    this.#totalTurns += turns
     if (!this.#dropIfEmpty(key)) this.#enter(key, turns)
     this.#round += rounds
   }

@@ -1,4 +1,5 @@
 import { Lru } from '../../../lang/index.ts'
+import { isOfKind } from '../../codec/session-name.ts'
 import type { Request } from '../requests.ts'
 
 /** The cost units of one turn. Receiving and answering a request takes about as long as a program of this cost. */
@@ -29,19 +30,40 @@ export function tokenOf({ caller }: Request): string {
 export class RequestCosts {
   /** The moving means that exceed one turn. */
   readonly #means = new Lru<{ turns: number }>(BYTES_MAX)
+  /**
+   * A client that puts values into its program's text never repeats a text. For each session whose latest unknown text was
+   * costly, `turns` is the lower of the last two costs.
+   */
+  readonly #unknown = new Lru<{ turns: number; last: number }>(BYTES_MAX)
 
   expectedTurns(request: Request): number {
-    return this.#means.size === 0 ? 1 : (this.#means.get(keyOf(request))?.turns ?? 1)
+    if (this.#means.size === 0) return 1
+    const known = this.#means.get(keyOf(request))
+    if (known !== undefined || request.kind.type !== 'program' || this.#unknown.size === 0) return known?.turns ?? 1
+    return this.#unknown.get(senderOf(request))?.turns ?? 1
   }
 
   record(request: Request, turns: number): void {
     if (turns === 1 && this.#means.size === 0) return
     const key = keyOf(request)
     const mean = this.#means.get(key)
-    if (mean !== undefined) mean.turns = Math.floor((3 * mean.turns + turns) / 4)
-    else if (turns > 1) this.#means.add(key, { turns }, ENTRY_BYTES + key.length)
-    if (mean?.turns === 1) this.#means.delete(key)
+    if (mean !== undefined) {
+      mean.turns = Math.floor((3 * mean.turns + turns) / 4)
+      if (mean.turns === 1) this.#means.delete(key)
+      return
+    }
+    if (turns > 1) this.#means.add(key, { turns }, ENTRY_BYTES + key.length)
+    if (request.kind.type !== 'program' || (turns === 1 && this.#unknown.size === 0)) return
+    const sender = senderOf(request)
+    const last = this.#unknown.get(sender)?.last ?? 1
+    this.#unknown.delete(sender)
+    if (turns > 1) this.#unknown.add(sender, { turns: Math.min(last, turns), last: turns }, ENTRY_BYTES)
   }
+}
+
+/** Requests with an id each have a new session, so they count as one sender. */
+function senderOf(request: Request): string {
+  return `${tokenOf(request)} ${isOfKind('execute', request.session) ? '' : request.session}`
 }
 
 function keyOf(request: Request): string {

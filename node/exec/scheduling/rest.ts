@@ -2,8 +2,8 @@
 const OWED_MS_MAX = 40
 /** A longer run was probably a pause of the process. */
 const RUN_MS_MAX = 250
-/** A token counts as a sender of cheap requests once this much time has passed since its own rest. */
-const COSTLY_MS = 100
+/** After a costly request, its token's cheap requests are ignored for this many times the duration of that request. */
+const COSTLY_FACTOR = 6
 const TOKENS_MAX = 1_000
 
 /**
@@ -18,6 +18,7 @@ export class Rest {
   readonly #costlyUntilMs = new Map<string, number>()
   #owedUntilMs = Number.NEGATIVE_INFINITY
   #runMs = 0
+  #costlyToken = ''
   #cheapToken = ''
   #cheapAtMs = Number.NEGATIVE_INFINITY
 
@@ -27,6 +28,7 @@ export class Rest {
   }
 
   ranCheap(token: string, nowMs: number): void {
+    if (token === this.#costlyToken && nowMs < this.#owedUntilMs) return
     if (nowMs < (this.#costlyUntilMs.get(token) ?? nowMs)) return
     this.#cheapToken = token
     this.#cheapAtMs = nowMs
@@ -35,10 +37,11 @@ export class Rest {
   ranCostly(token: string, startMs: number, tookMs: number): void {
     // A token never waits for its own requests, because that would only waste the leader's time.
     if (token === this.#cheapToken) this.#cheapAtMs = Number.NEGATIVE_INFINITY
+    this.#costlyToken = token
     this.#runMs = Math.min(tookMs, RUN_MS_MAX)
     const owedMs = Math.min(Math.max(0, this.#owedUntilMs - startMs) + 2 * this.#runMs, OWED_MS_MAX)
     this.#owedUntilMs = startMs + Math.max(owedMs, 2 * this.#runMs)
     if (this.#costlyUntilMs.size >= TOKENS_MAX) this.#costlyUntilMs.clear()
-    this.#costlyUntilMs.set(token, this.#owedUntilMs + COSTLY_MS)
+    this.#costlyUntilMs.set(token, startMs + COSTLY_FACTOR * this.#runMs)
   }
 }

@@ -176,6 +176,37 @@ describe('costly requests', () => {
     expect(waiting.ahead(requestOf('j', 1, REPORT))).toBe(35_000)
   })
 
+  test.each([30, 500])('wait for a bounded multiple of their cost beside many sessions of cost %i', (cost) => {
+    const { queue: waiting, push } = queue()
+    waiting.executed(requestOf('j', 1, REPORT), COST, 0, 0)
+    for (let session = 0; session < 300; session += 1) push(`a${session}`, 1)
+    push('j', 1, 1_000, REPORT)
+    let served = 0
+    for (let next = waiting.removeFirst(0); next && next.request.session !== 'j'; next = waiting.removeFirst(0)) {
+      push(next.request.session, 1)
+      waiting.charge(waiting.executed(next.request, cost, 0, 0))
+      served += 1
+    }
+    expect(served).toBeLessThanOrEqual(2_500)
+  })
+
+  test('are recognized even if their text always differs', () => {
+    const { queue: waiting, push } = queue()
+    const report = (day: number) => call(`return scan "order/${day}/";`)
+    for (const day of [1, 2]) waiting.executed(requestOf('j', day, report(day)), COST, 0, 0)
+    push('j', 3, 1_000, report(3))
+    push('a', 1)
+    expect(waiting.turns).toBe(101)
+  })
+
+  test('still rest if the other token has an occasional costly request', () => {
+    const { queue: waiting } = queue()
+    waiting.executed(requestOf('a', 1, { ...REPORT, ...APP }), COST, 0, 1)
+    waiting.executed(requestOf('j', 1, JOB), COST, 10, 20)
+    waiting.executed(requestOf('a', 2, APP), 30, 31, 0)
+    expect(waiting.restsUntilMs).toBe(50)
+  })
+
   test('rest for as long as they ran, but only while another token sends cheap requests', () => {
     const { queue: waiting, push } = queue()
     const ran = (more: Partial<Request>, startMs: number, tookMs: number) =>

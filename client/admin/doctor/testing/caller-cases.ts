@@ -48,9 +48,9 @@ export const CALLER_CASES = {
   'credential-rejected': [
     {
       servers: healthy({
-        [A]: withCallers({ name: 'app', problem: 'expired', rejected: 2, rejectedAgoMs: 400_000 }),
-        [B]: withCallers({ name: 'app', problem: 'expired', rejected: 1, rejectedAgoMs: 3_000 }),
-        [C]: withCallers({ problem: 'unknown', rejected: 1, rejectedAgoMs: 3_000 }),
+        [A]: withCallers({ name: 'app', problem: 'expired', rejectedRecently: 2, rejectedAgoMs: 400_000 }),
+        [B]: withCallers({ name: 'app', problem: 'expired', rejectedRecently: 1, rejectedAgoMs: 3_000 }),
+        [C]: withCallers({ problem: 'unknown', rejectedRecently: 1, rejectedAgoMs: 3_000 }),
       }),
       fragments: [/^The token app was rejected 3 times, last 3 seconds ago, because it has expired\.$/],
       nodes: [],
