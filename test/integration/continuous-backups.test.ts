@@ -184,21 +184,23 @@ it('the writer rejects a second one, and starts over if its files are deleted', 
   await expect(record(directory).done).rejects.toThrow('in use')
 })
 
-it('a full restore warns about tokens that were revoked later', async () => {
+it('a full restore warns about tokens that were revoked or suspended later', async () => {
   const [directory, other] = [newDirectory(), await startWithFrontends()]
   onTestFinished(other.stop)
   const { secret: token } = await other.admin.tokens.add({ name: 'ops', admin: true })
   const { tokens } = administer({ servers: other.address, token })
   await tokens.add({ name: 'leaked', read: [''] })
+  await tokens.add({ name: 'job', read: [''] })
   await using writer = startWriter(other.address, directory, { continuous: true, token })
   await writer.next()
   await tokens.revoke('leaked')
+  await tokens.suspend('job')
   await writer.stop()
   const { path, origin } = (await endOf(directory)).chain
   const restore = async (...args: string[]) =>
     (await runClient(['restore', ...args, '--directory', newDirectory()])).stdout
   expect(await restore(directory, '--at', String(origin.revision))).toContain('revoked later: "leaked";')
-  expect(await restore(path)).toContain('revoked later: "leaked";')
+  expect(await restore(path)).toMatch(/revoked later: "leaked";.* suspended later: "job";/)
   expect(await restore(directory)).toMatch(/^1 entry restored.*\n$/)
 })
 
