@@ -110,6 +110,16 @@ test('runs are limited in number and frequency, and tokens take turns', async ()
   expect(runs).toMatchObject([{ id: 'a1' }])
 })
 
+test('a token with slow runs does not take the places of a token with fast ones', async () => {
+  const { runs, subscribe, answer } = await open({ liveRunsMax: 4 })
+  for (const token of 'ab') for (let n = 1; n <= 6; n += 1) subscribe(`${token}${n}`)
+  answer('value')
+  for (const id of ['b1', 'b2', 'b3', 'b4']) {
+    expect(runs.map((run) => run.id)).toEqual(['a2', 'a3', 'a4', id])
+    answer('value', ['k'], runs.pop())
+  }
+})
+
 test("one token's blocked runs do not stop the queries of another", async () => {
   const { runs, pass, subscribe } = await open({ liveRunsMax: 1 })
   for (const id of ['a1', 'a2', 'b1', 'c1']) subscribe(id)

@@ -8,7 +8,7 @@ import { type ChannelCredentials, Client, type ServiceDefinition, type ServiceEr
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import type { CertificateSubject } from '../../client/cli/certificates/sign.ts'
-import { serveClients } from '../../node/api/index.ts'
+import { CallerLoads, serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
 import { type ListenerTlsOptions, manageConnections, NodeServer } from '../../node/connections/index.ts'
 import { serveForwarded } from '../../node/forward/index.ts'
@@ -44,6 +44,7 @@ describe('a node with TLS', () => {
   let address: string
   let ends: (() => void)[]
   let countClients: () => number
+  let callers: CallerLoads
   const log = { info: vi.fn(), warn: vi.fn() }
 
   beforeAll(async () => {
@@ -73,7 +74,8 @@ describe('a node with TLS', () => {
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
     const onRejected = (_: string, why: string) => void refused.push(why)
-    countClients = manageConnections(server, 100, () => undefined, { ...protection, onRejected })
+    callers = new CallerLoads({ tokens: () => null, warn: log.warn })
+    countClients = manageConnections(server, 100, () => undefined, { ...protection, onRejected }, callers)
     address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends.push(
@@ -128,6 +130,26 @@ describe('a node with TLS', () => {
       }
       expect(refused.splice(0)).toEqual([why])
     }
+  })
+
+  it("reports its own CA's client certificates that expire soon or have expired", async () => {
+    await serve()
+    const issue = (by: TestAuthority, name: string, days: number) =>
+      by.certify(name, { type: 'client', name }, days, Date.now() - 28 * DAY_MS)
+    const clients = [
+      alice,
+      await issue(ours, 'soon', 30),
+      await issue(ours, 'late', 1),
+      await issue(others, 'foreign', 1),
+    ]
+    for (const { cert, key } of clients) {
+      const tls = () => createSecureContext({ ca: read(ours.ca), cert: read(cert), key: read(key) })
+      await call(open(credentialsFor({ tls, token: null })), StoreService.status.path)
+    }
+    expect(callers.status.callers.filter(({ kind }) => kind === 'certificate')).toMatchObject([
+      { name: 'late', problem: 'expired', rejected: 1 },
+      { name: 'soon', problem: 'expiring', connections: 1 },
+    ])
   })
 
   it('requires a certificate from nodes even if client certificates are optional', async () => {

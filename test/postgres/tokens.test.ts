@@ -7,7 +7,7 @@ import { PostgresServer } from '../support/postgres-server.ts'
 
 const DENIED = { code: 'not_allowed' }
 
-test('a server enforces the tokens that another server adds and revokes', async () => {
+test('a server enforces the tokens that another server adds, suspends and revokes', async () => {
   await using postgres = await PostgresServer.start()
   const start = async (myIp: string) => startServer({ myIp, nodeIps: myIp, store: postgres.url(), logLevel: 'silent' })
   await using first = await start(await freeAddress())
@@ -24,6 +24,10 @@ test('a server enforces the tokens that another server adds and revokes', async 
   await expect(db.get('secret')).rejects.toMatchObject(DENIED)
   await expect(db.put('open', 3)).rejects.toMatchObject(DENIED)
   await expect(administer(access).tokens.list()).rejects.toMatchObject(DENIED)
+  await tokens.suspend('app')
+  await expect(db.get('open')).rejects.toMatchObject(DENIED)
+  await tokens.resume('app')
+  expect(await db.get('open')).toBe(1)
   await tokens.revoke('app')
   await expect(db.get('open')).rejects.toMatchObject(DENIED)
 })

@@ -91,7 +91,7 @@ function Callers() {
     (name) => [name, 'number'] as const,
   )
   return (
-    <section class="panel">
+    <section class="panel callers">
       <h2>Callers by cost</h2>
       <Table caption="Callers by cost" columns={[['Token or address'], ['Main program', 'rest'], ...numbers]}>
         {shown.map((caller) => (
