@@ -126,8 +126,6 @@ export interface Field extends Node {
 export interface Declaration extends Omit<DeclarationNode, 'parameters' | 'result'> {
   readonly parameters: readonly Field[]
   readonly result: Type | null
-  /** The body as it was written. In `body`, each constant is replaced by its value. */
-  readonly writtenBody: Block
   /** The variables that have a declared type. The type applies throughout the program. */
   readonly variables: ReadonlyMap<string, Type>
 }
@@ -291,6 +289,8 @@ export interface Constant extends Node {
 export interface Literal extends Node {
   readonly type: 'literal'
   readonly slot: number
+  /** For an inlined constant, the literal's token in the declaration. `at` is then the token of the use. */
+  readonly writtenAt?: number
 }
 
 /**

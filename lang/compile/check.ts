@@ -169,9 +169,7 @@ class Checker {
     this.#block(body)
     const { variables, parameters } = this.#facts
     for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassignedError(name, at)
-    // The lint rules for literals, such as a condition that is always true, do not apply to constants.
-    const lints = lint(this.#module?.declaration.writtenBody ?? body, this.#module)
-    return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints }
+    return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints: lint(body, this.#module) }
   }
 
   #block(block: Block): void {

@@ -28,7 +28,7 @@ export function checkCalendarArguments(
   }
   // A division, as in `elapsed / 1d`, turns a duration into a count.
   const isDuration = (node: TreeNode | null): boolean => {
-    if (node?.type === 'literal') return /^\d[\d_]*[a-z]+$/.test(source.textOf(node.at))
+    if (node?.type === 'literal') return /^\d[\d_]*[a-z]+$/.test(source.textOf(node.writtenAt ?? node.at))
     if (node?.type === 'product' && node.terms.some(({ operator }) => operator === '/')) return false
     return node !== null && ['unary', 'sum', 'product'].includes(node.type) && childrenOf(node).some(isDuration)
   }

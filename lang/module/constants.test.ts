@@ -59,3 +59,17 @@ test('the formatter keeps the leading bar of a union', () => {
     `module m;\n\ntype S = | "a" | "b";\ntype L =\n  | ${a}\n  | ${b};\n`,
   )
 })
+
+test.each([
+  ['9', 'return n * (C / 1000);', 1],
+  ['3600', 'put "a" n ttl C;', 1],
+  ['15m', 'put "a" n ttl C;', 0],
+  ['30d', 'return addDays(now(), C);', 1],
+  ['30', 'return addDays(now(), C);', 0],
+  ['"user/"', 'return get C + n;', 1],
+  ['0', 'return (get "n") ?? C + 1;', 1],
+  ['"user/*"', 'delete scan C;', 1],
+])('the constant %s in {%s} gets the notes of its literal', (value, body, count) => {
+  const { notes, findings } = compileModule(`module m; const C = ${value}; export program f(n: int) { ${body} }`)
+  expect(notes.length + findings.filter(({ rule }) => rule === 'calendar-argument').length).toBe(count)
+})

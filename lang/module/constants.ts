@@ -16,21 +16,27 @@ export function constantValue({ value: node }: ConstDeclaration, literals: reado
   throw new TokenError('syntax_error', 'a constant must be a number, a duration, a string, true or false', node.at)
 }
 
+/** Returns a program's parameters, and each place that sets a variable. */
+export function variablesOf({ parameters, body }: DeclarationNode): readonly { name: string; at: number }[] {
+  const variables = flatten(body).flatMap((node) => {
+    if (node.type === 'assignment' || node.type === 'try') return [node]
+    return 'names' in node ? node.names.map((name) => ({ name, at: node.at })) : []
+  })
+  return [...parameters, ...variables]
+}
+
 /**
  * Replaces each constant in a program with its literal, at the position of the use. The compiler, the checker and the
  * prediction of keys therefore need not know constants. Throws a TokenError if a variable has the name of a constant.
  */
 export function inlineConstants(
-  { parameters, body }: DeclarationNode,
+  program: DeclarationNode,
   constants: ReadonlyMap<string, ConstDeclaration>,
 ): { readonly body: Block; readonly used: ReadonlySet<ConstDeclaration> } {
+  const { body } = program
   const used = new Set<ConstDeclaration>()
   if (constants.size === 0) return { body, used }
-  const variables = flatten(body).flatMap((node) => {
-    if (node.type === 'assignment' || node.type === 'try') return [node]
-    return 'names' in node ? node.names.map((name) => ({ name, at: node.at })) : []
-  })
-  const clash = [...parameters, ...variables].find(({ name }) => constants.has(name))
+  const clash = variablesOf(program).find(({ name }) => constants.has(name))
   if (clash)
     throw new TokenError('syntax_error', `${abbreviate(clash.name)} is a constant; rename the variable`, clash.at)
   const copy = (part: unknown): unknown => {
@@ -42,7 +48,8 @@ export function inlineConstants(
       return Object.fromEntries(Object.entries(part).map(([name, child]) => [name, copy(child)]))
     used.add(constant)
     const [{ value }, { at }] = [constant, node]
-    return value.type === 'unary' ? { ...value, operand: { ...value.operand, at }, at } : { ...value, at }
+    const moved = (literal: Expression) => ({ ...literal, at, writtenAt: literal.at })
+    return value.type === 'unary' ? { ...value, operand: moved(value.operand), at } : moved(value)
   }
   return { body: copy(body) as Block, used }
 }

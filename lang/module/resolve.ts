@@ -145,7 +145,7 @@ export class ResolvedModule {
     this.#open.pop()
     const { body, used } = inlineConstants(node, this.constants)
     this.#usedConstants.set(node.at, used)
-    return { ...node, body, writtenBody: node.body, parameters, result, variables }
+    return { ...node, body, parameters, result, variables }
   }
 
   #variables({ body, parameters }: DeclarationNode): Declaration['variables'] {

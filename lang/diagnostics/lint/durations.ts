@@ -34,7 +34,8 @@ function missingUnit(duration: Expression, needsUnit: (ms: bigint) => boolean, c
       ms *= factor
       if (ms === 0n || ms > Number.MAX_SAFE_INTEGER) return undefined
     }
-    if (!needsUnit(ms) || factors.some(({ at }) => /^[\d_]+[a-z]/.test(source.token(at)))) return undefined
+    if (!needsUnit(ms) || factors.some(({ at, writtenAt }) => /^[\d_]+[a-z]/.test(source.token(writtenAt ?? at))))
+      return undefined
     const advice = isSuspiciousTtl(ms) ? `${ms}s for seconds, or ${ms}ms` : `${ms / 1_000n}s`
     return `a duration without a unit is in milliseconds; write ${advice}`
   })

@@ -29,7 +29,7 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
       const isSentence = scope !== undefined && !keys.has(literal) && text.includes(' ') && !text.includes('${')
       if (isSentence && !text.match(/(?<=\{)\w+/g)?.some((name) => loopNames.has(name))) continue
       const template = intendedTemplate(text, names, keys.has(literal), scope === undefined ? '$' : '')
-      if (template === undefined || source.token(literal.at).startsWith('$')) continue
+      if (template === undefined || source.token(literal.writtenAt ?? literal.at).startsWith('$')) continue
       const code = `$${JSON.stringify(abbreviate(template, TEMPLATE_SHOWN_MAX))}`
       source.report(
         literal.at,
