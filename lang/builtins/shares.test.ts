@@ -65,3 +65,8 @@ test("a module's own program and variable keep their names, and need no upgrade"
     export program f() { allocate = mulDiv(6, 7); const = allocate; return const; }`
   expect([new Memory().run(text).value, compileModule(text).syntax]).toEqual([42n, undefined])
 })
+
+test.each(['allocate', 'mulDiv'])('a variable named %s can still be the key of a put', (name) => {
+  const source = `module m; export program f(${name}: string, id: int) { put ${name}(id) - 1; }`
+  expect(compileModule(source).notes).toEqual([])
+})

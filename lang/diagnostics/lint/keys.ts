@@ -38,7 +38,8 @@ function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
   // This note prevents a deployment, and 0.5.0 had no functions with these names.
-  const isFunction = builtins.has(name) && !['log', 'first', 'addDays', 'addMonths'].includes(name)
+  const isFunction =
+    builtins.has(name) && !['log', 'first', 'addDays', 'addMonths', 'mulDiv', 'allocate'].includes(name)
   if (!isFunction && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return
   const call = `${name}(`
   context.suspect(at, (_, source) => {
