@@ -5,6 +5,7 @@ import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
+import { formatDefinition } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import type { Value } from '../value.ts'
 import { assignedNames, flatten } from '../walk.ts'
@@ -143,7 +144,8 @@ class ProgramCheck {
     this.#reportAlwaysNull(nodes.findLast(({ type }) => type === 'return')?.at ?? end)
     const assigned = assignedNames(body)
     // A helper that takes `any` and can abort may be a guard against null.
-    const ofAny = nodes.some(({ type }) => type === 'abort') ? NOT_NULL : ANY
+    const caught = new Set(flatten(nodes.flatMap((node) => (node.type === 'try' ? node.body : []))))
+    const ofAny = nodes.some((node) => node.type === 'abort' && !caught.has(node)) ? NOT_NULL : ANY
     const guarantees = this.#returned?.map((type, index) =>
       assigned.has(parameters[index]?.name ?? '') ? ANY : type === ANY ? ofAny : type,
     )
@@ -426,21 +428,30 @@ class ProgramCheck {
 }
 
 /**
- * Whether a program returns a value, and is not meant to validate its arguments. A program that can abort, or that takes
- * `any`, counts as a validation unless it returns a changed argument.
+ * Whether a program returns a value, and is not meant to validate its arguments. A program that can abort, takes `any` or
+ * parses an argument counts as a validation, unless it returns a changed argument or a new record of an argument's type.
  */
-function computesResult({ parameters, body }: Declaration, canAbort: boolean): boolean {
-  const results = flatten(body).flatMap((node) => (node.type === 'return' && node.value) || [])
-  if (!canAbort && parameters.every(({ type }) => type.kind !== 'any')) return results.length > 0
+function computesResult({ parameters, body, result }: Declaration, canAbort: boolean): boolean {
+  const nodes = flatten(body)
+  const results = nodes.flatMap((node) => (node.type === 'return' && node.value) || [])
+  const typeOf = (node?: Expression) =>
+    node?.type === 'variable' ? parameters.find(({ name }) => name === node.name)?.type : undefined
+  const parses = nodes.some(
+    (node) => node.type === 'call' && PARSERS.includes(node.name) && typeOf(node.args[0])?.kind === 'string',
+  )
+  if (!canAbort && !parses && parameters.every(({ type }) => type.kind !== 'any')) return results.length > 0
   const assigned = assignedNames(body)
-  const isParameter = (node?: Expression) =>
-    node?.type === 'variable' && parameters.some(({ name }) => name === node.name)
-  return results.some((node) =>
-    node.type === 'variable'
-      ? isParameter(node) && assigned.has(node.name)
-      : node.type === 'call' && node.name === 'merge' && isParameter(node.args[0]),
+  const isUnchanged = (node: Expression) => node.type === 'variable' && typeOf(node) && !assigned.has(node.name)
+  const changed = results.filter((node) => !isUnchanged(node))
+  if (result?.kind === 'record' && parameters.some(({ type }) => formatDefinition(type) === formatDefinition(result)))
+    return changed.length > 0
+  return changed.some((node) =>
+    typeOf(node.type === 'call' && ['merge', 'set'].includes(node.name) ? node.args[0] : node),
   )
 }
+
+/** The functions that fail if a string is malformed. */
+const PARSERS = ['time', 'int', 'float']
 
 /** Lets a key keep its declaration in a variable or result of the type `string`. */
 function withKeysOf(value: Inferred, declared: Inferred): Inferred {

@@ -136,7 +136,12 @@ export class Expressions {
   }
 
   aborted(value: Inferred, scope: Scope): void {
-    if (scope.isReachable) this.aborts.push(() => value)
+    this.#addAbort(() => value, scope)
+  }
+
+  /** A stored condition has already run where it was assigned, so it cannot abort where it is tested. */
+  #addAbort(reason: Reason, scope: Scope): void {
+    if (scope.isReachable && !this.#isInStoredCondition) this.aborts.push(reason)
   }
 
   /** Removes the aborts from the index `first` onwards, and combines them. Returns undefined if there are none. */
@@ -404,7 +409,7 @@ export class Expressions {
       const isGuarded = caseOf(type, 'null') && guarantee !== ANY && !caseOf(guarantee, 'null')
       return isGuarded ? (this.#assume(arg, NOT_NULL, scope) ?? NO_CHANGES) : NO_CHANGES
     })
-    if (reason !== undefined && scope.isReachable) this.aborts.push(reason)
+    if (reason !== undefined) this.#addAbort(reason, scope)
     for (const changes of guarantees === null ? [null] : learned) scope.apply(changes)
     for (const statement of writes) this.written(statement, scope)
     return guarantees === null ? NEVER : result

@@ -19,3 +19,21 @@ test.each([
     export program f(a: A) { helper(a); }`)
   expect([findings.map(({ rule }) => rule), errors.size]).toEqual([isReported ? ['unused-result'] : [], 0])
 })
+
+test.each([
+  ['return {cents: a.cents + 1};', true],
+  ['b = a; b.cents += 1; return b;', true],
+  ['return set(a, "cents", 1);', true],
+  ['b = merge(a, {cents: 1}); return b;', true],
+  ['return a;', false],
+])('dropping a record of the type of a parameter after {%s} is reported: %s', (body, isReported) => {
+  const { findings } = compileModule(`module m; type A = {cents: int};
+    program helper(a: A): A { if a.cents < 0 { abort "negative"; } ${body} }
+    export program f(a: A) { helper(a); }`)
+  expect(findings.map(({ rule }) => rule)).toEqual(isReported ? ['unused-result'] : [])
+})
+
+test('a program that parses its argument is a validation', () => {
+  const source = 'module m; program valid(t: string): int { return time(t); } export program f(t: string) { valid(t); }'
+  expect(compileModule(source).findings).toEqual([])
+})
