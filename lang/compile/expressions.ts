@@ -82,6 +82,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
       const value = compile(expression.value)
       return (frame) => {
         frame.step(at)
+        frame.nullJoins?.begin()
         frame.end(value(frame), true, at)
         throw ABORTED
       }

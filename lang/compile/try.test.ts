@@ -53,6 +53,65 @@ describe('at run time', () => {
     expect(result).toMatchObject({ value: 5n, writes: { size: 0 }, deferred: new Set() })
   })
 
+  test('an undone deletion of an owner does not count towards ownedMax, but its work is bounded', () => {
+    const store = new Memory()
+    store.run('put "o" 1; for i in range(5) { put $"k{i}" i ttl "o"; } put "p" 1; put "q" 1 ttl "p";')
+    const undone = 'try { delete "o"; abort 1; } catch _ {}'
+    const { writes } = store.run(`${undone} delete "p"; put "p" 2;`, {}, { ownedMax: 3 })
+    expect([...writes.keys()].sort()).toEqual(['p', 'q'])
+    for (const ownedMax of [3, 10])
+      expect(() => store.run(`for _ in range(9000) { ${undone} }`, {}, { ownedMax })).toThrow(
+        expect.objectContaining({ code: 'limit_exceeded' }),
+      )
+  })
+
+  test('the cost of an undo does not reveal an indexed field', () => {
+    const indexes = catalogOf(`${HEAD} index byMail of user(mail);`)
+    const store = new Memory()
+    store.run('put key("user", 1) {mail: "a"};', {}, { indexes })
+    const guard = { mayRead: () => false, mayScan: () => false, mayWrite: () => true }
+    const program = compile('try { put key("user", 1) {mail: $guess}; abort 1; } catch _ {}')
+    const [right, wrong] = ['a', 'b'].map((guess) =>
+      program.tryRun(store, new Map([['guess', guess]]), { indexes, guard }),
+    )
+    expect(right?.result?.status).toBe('committed')
+    expect(right?.report?.usage.cost).toBe(wrong?.report?.usage.cost)
+  })
+
+  test.each([
+    ['try { put "s" 1; abort revision "s"; } catch _ {}', ['s']],
+    ['try { put "s" 1; try { abort entry("s"); } catch r { abort r; } } catch _ {}', ['s']],
+    ['try { put "s" 1; abort revision "t"; } catch _ {}', []],
+    ['put "s" 1; try { put "s" 2; abort revision "s"; } catch _ {}', []],
+  ])('a discarded write is reported if its revision was read: %s', (text, expected) => {
+    const keys: string[] = []
+    run(text, { onDiscarded: (key) => keys.push(key) })
+    expect(keys).toEqual(expected)
+  })
+
+  test.each(['; x = scan "t/" limit 1', ' ttl "o"; x = owned("o")'])(
+    'discarded writes do not make later reads more expensive: %s',
+    (rest) => {
+      const cost = (count: number) =>
+        costOf(`put "o" 1; for i in range(${count}) { try { put key("t", i) 1${rest}; abort 1; } catch _ {} }`)
+      expect(cost(40) - cost(30)).toBeGreaterThan(0)
+      expect(cost(40) - cost(30)).toBeLessThanOrEqual(cost(20) - cost(10) + 2)
+    },
+  )
+
+  test('a scan finds a key that is written again after a large undo', () => {
+    const block = 'try { for i in range(99) { put str(i) 1; } abort scan ""; } catch _ {}'
+    expect(run(`put "a" 1; ${block} put "7" 2; return scan "";`).value).toEqual([
+      ['7', 2n],
+      ['a', 1n],
+    ])
+  })
+
+  test('the value of ?? abort is not blamed for an earlier join with null', () => {
+    const text = 'try { put "a" ("x" + get "n"); get (get "n" ?? abort "p/"); } catch p { delete scan p; }'
+    expect(run(text).status).toBe('committed')
+  })
+
   test('errors are not caught', () => {
     const guard = { mayRead: () => true, mayScan: () => true, mayWrite: () => false }
     const source = `${HEAD} unique index byMail of user(mail);`
@@ -97,6 +156,19 @@ describe('the checker', () => {
         `export program f(b: bool): string { ${body.replace(place, 'return get user(1).mail;').replace(/READ|CAUGHT/, '')} }`,
       )
     expect([rules('READ'), rules('CAUGHT')]).toEqual([[], ['type-mismatch']])
+  })
+
+  test('a stored condition does not abort again where it is tested', () => {
+    const body = 'ok = g(n) && n < 0; try { if ok { abort "a"; } } catch r { return r; } return "";'
+    const helper = 'program g(n: int): bool { if n > 5 { abort 1; } return n > 1; }'
+    expect(rulesOf(`${helper} export program f(n: int): string { ${body} }`)).toEqual([])
+  })
+
+  test('a helper guards against null only if its abort can escape', () => {
+    const rules = (handler: string) =>
+      rulesOf(`program need(x: any) { try { if x == null { abort 1; } } catch r { ${handler} } }
+        export program f(n: int?): int { need(n); return n; }`)
+    expect([rules('abort r;'), rules('')]).toEqual([[], ['type-mismatch']])
   })
 
   test('warns about a block that cannot abort', () => {

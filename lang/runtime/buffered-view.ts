@@ -43,6 +43,14 @@ export class BufferedView {
   #writtenKeys: OwnKeys | undefined = undefined
   /** Reverses each change since the outermost open savepoint, oldest first. Undefined outside `try`. */
   undoLog: (() => void)[] | undefined = undefined
+  /**
+   * The number of writes in `undoLog`. Only these are charged, because the other entries can depend on values that the
+   * program may not read.
+   */
+  loggedWrites = 0
+  /** The keys whose uncommitted revision was read inside `try`. */
+  #revealed: Set<string> | undefined = undefined
+  readonly #onDiscarded: RunOptions['onDiscarded']
 
   constructor(view: ProgramView, account: CostAccount, options: RunOptions, defers: boolean) {
     this.view = view
@@ -50,6 +58,7 @@ export class BufferedView {
     this.deferred = defers ? new Set() : undefined
     this.writeLimit = options.writeLimit ?? DEFAULT_WRITE_LIMIT
     this.#guard = options.guard
+    this.#onDiscarded = options.onDiscarded
   }
 
   readonly #spendOnScan: Spend = (units) => this.account.charge(units, READS_TOO_MUCH)
@@ -108,13 +117,26 @@ export class BufferedView {
     return this.writes.delete(key)
   }
 
+  /** Records that the program has read the key's revision. See `RunOptions.onDiscarded`. */
+  revealRevision(key: string): void {
+    if (this.undoLog === undefined || !this.writes.has(key)) return
+    this.#revealed ??= new Set()
+    this.#revealed.add(key)
+  }
+
   #logWrite(key: string): void {
     if (this.undoLog === undefined) return
     const old = this.writes.get(key)
+    this.loggedWrites += 1
     this.undoLog.push(() => {
-      if (old === undefined) return void this.writes.delete(key)
-      if (!this.writes.has(key)) this.#writtenKeys?.add(key)
-      this.writes.set(key, old)
+      if (old === undefined) {
+        this.writes.delete(key)
+        this.#writtenKeys?.delete(key)
+        if (this.#revealed?.delete(key) === true) this.#onDiscarded?.(key)
+      } else {
+        if (!this.writes.has(key)) this.#writtenKeys?.add(key)
+        this.writes.set(key, old)
+      }
     })
   }
 

@@ -1,9 +1,10 @@
 import { compareKeys } from '../value-operations.ts'
 
-/** A set of keys that can be listed in order. Newly added keys are not sorted until `sorted` is called. */
+/** A set of keys that can be listed in order. Changes are not applied until `sorted` is called. */
 export class OwnKeys {
   #sorted: string[]
   #added: string[] = []
+  #deleted: Set<string> | undefined = undefined
 
   constructor(keys: Iterable<string>) {
     this.#sorted = [...keys].sort(compareKeys)
@@ -12,6 +13,12 @@ export class OwnKeys {
   /** Adds a key. Duplicates are ignored. */
   add(key: string): void {
     this.#added.push(key)
+    this.#deleted?.delete(key)
+  }
+
+  delete(key: string): void {
+    this.#deleted ??= new Set()
+    this.#deleted.add(key)
   }
 
   /** Returns all keys, sorted and without duplicates. The next call to `sorted` may modify the returned array. */
@@ -21,7 +28,18 @@ export class OwnKeys {
       this.#sorted = all.filter((key, index) => key !== all[index - 1])
     } else for (const key of this.#added) this.#insert(key)
     this.#added = []
+    if (this.#deleted !== undefined) this.#remove(this.#deleted)
     return this.#sorted
+  }
+
+  #remove(keys: ReadonlySet<string>): void {
+    this.#deleted = undefined
+    if (keys.size > INSERTED_MAX) this.#sorted = this.#sorted.filter((key) => !keys.has(key))
+    else
+      for (const key of keys) {
+        const index = firstIndex(this.#sorted, key)
+        if (this.#sorted[index] === key) this.#sorted.splice(index, 1)
+      }
   }
 
   #insert(key: string): void {

@@ -19,9 +19,15 @@ export class Ownership {
 
   /**
    * Attaches `key` to `owner`, or throws a TokenError if that is not allowed. `entry` is the owner's entry. Call this
-   * before writing `key`.
+   * before writing `key`. Adds the inverse to `undoLog`.
    */
-  add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
+  add(
+    owner: string,
+    entry: Pick<Written, 'value' | 'owner'> | undefined,
+    key: string,
+    at: number,
+    undoLog?: (() => void)[],
+  ): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
     if (entry === undefined || entry.value === null) {
       const advice = DURATION_PATTERN.test(owner) ? `; for a duration, write ttl ${owner}, without quotes` : ''
@@ -35,9 +41,9 @@ export class Ownership {
     for (const _ of this.of(key)) {
       throw new TokenError('invalid_argument', `${owned} owns keys, so it cannot be owned`, at)
     }
-    const given = this.#attached.get(owner)
-    if (given === undefined) this.#attached.set(owner, new Set([key]))
-    else given.add(key)
+    const given = this.#attached.get(owner) ?? new Set()
+    if (!given.has(key)) undoLog?.push(() => given.delete(key))
+    this.#attached.set(owner, given.add(key))
   }
 
   /** Yields the owner's current keys lazily, because the list can be huge. May yield duplicates. */

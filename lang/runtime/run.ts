@@ -125,7 +125,10 @@ export interface RunOptions {
   readonly isExpired?: ((key: string) => boolean) | undefined
   /** Called before the program reads an index without its records, with their prefix. Throws if the program must wait. */
   readonly awaitDeletions?: ((prefix: string) => void) | undefined
-  /** Called when the program deletes a key that it has created itself, so that neither write is recorded. */
+  /**
+   * Called when the program deletes a key that it has created itself, so that neither write is recorded. Also called when
+   * `try` undoes a write whose revision the program has read.
+   */
   readonly onDiscarded?: ((key: string) => void) | undefined
   /** Restricts which keys the program may access. Default: no restrictions. */
   readonly guard?: Guard | undefined

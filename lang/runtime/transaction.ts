@@ -23,6 +23,8 @@ export class Transaction {
   readonly indexes: Catalog
   readonly #buffer: BufferedView
   /** The number of owned keys that cascading deletes have visited so far. */
+  #ownedVisited = 0
+  /** The same, without the deletes that were undone. */
   #ownedDeleted = 0
   readonly #account: CostAccount
   readonly #nowMs: number
@@ -62,7 +64,7 @@ export class Transaction {
 
   /** See `RunUsage`. */
   get isCostElastic(): boolean {
-    return this.#ownedDeleted > 0 && this.#ownedMax !== undefined
+    return this.#ownedVisited > 0 && this.#ownedMax !== undefined
   }
 
   /**
@@ -71,16 +73,19 @@ export class Transaction {
    */
   withSavepoint<T>(act: () => T | undefined): T | undefined {
     const buffer = this.#buffer
-    const { undoLog: outer, patchBytes } = buffer
+    const { undoLog: outer, patchBytes, loggedWrites } = buffer
+    const ownedDeleted = this.#ownedDeleted
     const log = outer ?? []
     const { length } = log
     buffer.undoLog = log
     const result = act()
     buffer.undoLog = outer
     if (result !== undefined) return result
-    this.#account.charge(costs.step * (log.length - length))
+    this.#account.charge(costs.step * (buffer.loggedWrites - loggedWrites))
     for (const undo of log.splice(length).reverse()) undo()
     buffer.patchBytes = patchBytes
+    buffer.loggedWrites = loggedWrites
+    this.#ownedDeleted = ownedDeleted
     return undefined
   }
 
@@ -110,6 +115,7 @@ export class Transaction {
    */
   revision(key: string, at: number): bigint {
     const entry = this.#entry(key, at)
+    this.#buffer.revealRevision(key)
     return entry === undefined || entry.value === null ? 0n : BigInt(this.#revisionOf(entry))
   }
 
@@ -134,6 +140,7 @@ export class Transaction {
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
     if (entry === undefined || entry.value === null) return null
+    this.#buffer.revealRevision(key)
     const { value, version, expiresMs, owner } = entry
     const created = this.#createdOf(entry)
     const properties = new Map<string, Value>()
@@ -246,7 +253,8 @@ export class Transaction {
       // expensive to delete.
       else if (guard !== undefined) checkWrite(guard, lifetime.owner, lifetime.at)
       this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
-      this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
+      const entry = this.#entry(lifetime.owner, lifetime.at)
+      this.#ownership.add(lifetime.owner, entry, key, lifetime.at, this.#buffer.undoLog)
     }
     this.#write(key, value, at, lifetime)
     if (value === null) this.#deleteOwned(key, at)
@@ -256,6 +264,7 @@ export class Transaction {
     let count = 0
     for (const key of this.#ownedBy(owner)) {
       count += 1
+      this.#ownedVisited += 1
       this.#ownedDeleted += 1
       const isBeyondMax = this.#ownedDeleted > (this.#ownedMax ?? Number.POSITIVE_INFINITY)
       if (this.#buffer.deferred === undefined) {
@@ -276,7 +285,7 @@ export class Transaction {
   /** The number of keys does not bound the upkeep of their indexes. */
   get #isCascadeSpent(): boolean {
     const isHeavy = this.#account.cost > this.#account.costMax / 2 || this.#buffer.patchBytes > limits.patchBytesMax / 4
-    return this.#ownedDeleted > CASCADE_KEYS_TOTAL_MAX || (this.#indexedState?.hasWritten === true && isHeavy)
+    return this.#ownedVisited > CASCADE_KEYS_TOTAL_MAX || (this.#indexedState?.hasWritten === true && isHeavy)
   }
 
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
