@@ -53,3 +53,17 @@ test('a failure in a migration with several files has no position in the batch',
   expect((await failure('zero/')).message).toMatch(/: up\.up, in f \(called at b\.decree:1\): .*a\.decree:201/)
   expect(await failure('text/')).toMatchObject({ code: 'type_error', position: undefined })
 })
+
+test.each(['size', 'start', 'last', 'chunk', 'state'])(
+  'a constant cannot hide the variable %s of the batch',
+  async (name) => {
+    const source = `module up; const ${name} = 1; export program up(k: string, v: any) { put k ${name}; }`
+    await expect(compileBatch(source, false)).rejects.toThrow(`cannot use a constant named ${name}`)
+  },
+)
+
+test('a shared constant is not borrowed for a variable of the same name', async () => {
+  const source = 'module up; export program up(k: string, v: int) { fee = v * RATE; put k fee; }'
+  const { text } = await compileBatch(source, false, 'module m; const fee = 1; const RATE = 2;')
+  expect(text.match(/const \w+/g)).toEqual(['const RATE'])
+})

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
+import { borrow, declarationsOf, variableNamesOf } from '../../../lang/module/borrow.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../../../lang/source.ts'
 import { MIGRATION_PROGRAM } from '../../../proto/wire/modules.ts'
 import { invalid } from '../../arguments.ts'
@@ -149,6 +149,7 @@ export async function compileBatch(source: string, isDryRun: boolean, shared?: s
   }
   const { name, text, canWrite } = program
   const isStored = canWrite && !isDryRun
+  checkConstants(text)
   return {
     module: module.name,
     hash: hash('sha256', text),
@@ -180,7 +181,10 @@ async function borrowDeclarations(own: string, shared: string | undefined) {
     throw invalid(`the module with the keys and types does not compile: ${DecreeError.from(error).message}`)
   })
   const declared = convertLanguageErrors(() => declarationsOf(own))
-  const offered = declarationsOf(shared).filter(({ name }) => declared.every((each) => each.name !== name))
+  const variables = variableNamesOf(own)
+  const offered = declarationsOf(shared).filter(
+    ({ kind, name }) => declared.every((each) => each.name !== name) && !(kind === 'const' && variables.has(name)),
+  )
   const mentioned = declared.flatMap(({ words }) => words)
   let whole = own
   const places = borrow(offered, mentioned).map(({ from, to }) => {
@@ -197,6 +201,16 @@ async function borrowDeclarations(own: string, shared: string | undefined) {
     return { message: withPosition(sentence, original), position: original }
   }
   return { whole, locate }
+}
+
+/** Throws if a constant has the name of a variable of the batch. A dry run rejects the same names as a real run. */
+function checkConstants(text: string): void {
+  const constants = declarationsOf(text).filter(({ kind }) => kind === 'const')
+  if (constants.length === 0) return
+  const variables = variableNamesOf(`module batch; ${batchText('convert', true)}`)
+  const clash = constants.find(({ name }) => variables.has(name))
+  if (clash)
+    throw invalid(`a migration cannot use a constant named ${clash.name}; rename it, for example in upper case`)
 }
 
 /** Turns the exported program into a helper. Every token keeps its line and column. */
