@@ -1,5 +1,6 @@
 import { randomInt, randomUUID } from 'node:crypto'
 import { later, setImmediate } from '../../proto/util/timers.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,
@@ -22,7 +23,7 @@ import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
 import { after } from '../shared/event-loop.ts'
-import type { Store } from '../store/index.ts'
+import { type Store, unlessDamaged } from '../store/index.ts'
 import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
 import { LagMonitor, reportsChosen } from './lag.ts'
@@ -139,7 +140,13 @@ export class Node implements ApiHandler {
     this.#zoneRules = new ZoneRules(
       process.versions.tz,
       (warning) => log.warn({}, warning),
-      () => view.features.has('calendars'),
+      // A later format implies the feature, so only its marker shows that a module needs it.
+      () =>
+        view.features.has('calendars') &&
+        unlessDamaged(
+          () => view.get(FEATURES.calendars.marker) !== undefined,
+          () => true,
+        ),
     )
     this.engine = new Engine(
       {
