@@ -5,16 +5,32 @@ import { IDEMPOTENCY, json, object, PROBLEM, RESULT, TIMEOUT } from '../../front
 import { renaming } from './names.ts'
 
 /** Generates an OpenAPI 3.1 document that describes how to call a module's exported programs over HTTP. */
-export function openApiOf({ name, doc, types, indexes, programs }: Module): object {
+export function openApiOf({ name, doc, types, indexes, programs, parts }: Module): object {
   const unique = indexes.filter(({ isUnique }) => isUnique).map((index) => `\`${name}.${index.name}\``)
   const { $id, ...problem } = PROBLEM
-  const schemaName = renaming(types, ['Aborted', $id, ...programs.map(committedName), ...programs.map(requestName)])
+  const aborts = abortSchemas(parts)
+  const ownNames = [...Object.keys(aborts), $id, ...programs.map(committedName), ...programs.map(requestName)]
+  const renamed = renaming(types, ownNames)
+  const mentioned = new Set<string>()
+  const schemaName = (typeName: string) => {
+    mentioned.add(typeName)
+    return renamed(typeName)
+  }
   // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
   // has added a field.
   const [open, closed] = [
     { schemaName, isClosed: false },
     { schemaName, isClosed: true },
   ]
+  const programSchemas = programs.flatMap((program) => [
+    [requestName(program), recordSchema(program.parameters, closed, true)],
+    [committedName(program), committedSchema(program, open)],
+  ])
+  // A type comes after the types that it mentions, so one backward pass finds all that the programs expose.
+  const typeSchemas = types.toReversed().flatMap((each) => {
+    if (!mentioned.has(each.name)) return []
+    return [[renamed(each.name), { ...schemaOf(each.type, open), ...(each.doc !== '' && { description: each.doc }) }]]
+  })
   return {
     openapi: '3.1.0',
     info: { title: name, version: '1', ...(doc !== '' && { description: doc }) },
@@ -25,21 +41,24 @@ export function openApiOf({ name, doc, types, indexes, programs }: Module): obje
     ),
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
-      schemas: {
-        ...Object.fromEntries([
-          ...types.map((each) => [
-            schemaName(each.name),
-            { ...schemaOf(each.type, open), ...(each.doc !== '' && { description: each.doc }) },
-          ]),
-          ...programs.flatMap((program) => [
-            [requestName(program), recordSchema(program.parameters, closed, true)],
-            [committedName(program), committedSchema(program, open)],
-          ]),
-        ]),
-        Aborted: object({ status: literal('aborted'), value: { description: 'The value of `abort`.' } }),
-        [$id]: problem,
-      },
+      schemas: { ...Object.fromEntries([...typeSchemas.toReversed(), ...programSchemas]), ...aborts, [$id]: problem },
     },
+  }
+}
+
+/** Lists the same codes as the generated TypeScript client. */
+function abortSchemas(parts: Module['parts']): object {
+  const found = new Set(parts.flatMap(({ abortCodes }) => abortCodes))
+  const codes = [...found].filter((code) => code !== null)
+  const aborted = (schema: object) =>
+    object({ status: literal('aborted'), value: { ...schema, description: 'The value of `abort`.' } })
+  if (codes.length === 0) return { Aborted: aborted({}) }
+  const listed = { type: 'string', enum: codes }
+  const code = { $ref: reference('AbortCode') }
+  const other = { description: 'A value without a code, or with a code that a later version of the module has added.' }
+  return {
+    Aborted: aborted({ anyOf: [code, object({ code }), other] }),
+    AbortCode: found.has(null) ? { anyOf: [listed, { type: 'string' }] } : listed,
   }
 }
 
