@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { Option } from 'commander'
 import { modulesOf } from '../../admin/modules/transports.ts'
+import { INT_TYPES } from '../modules/typescript.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { finishOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
@@ -27,7 +28,9 @@ export function addDevCommand(define: Define, streams: Streams): void {
     .option('--port <port>', 'the port of the local node, or the next free one (default: 50051)')
     .option('--http <port>', 'the port of the web console, or the next free one (default: 8080)')
     .option('--out <file>', "write the client to this file; {name} stands for the module's name")
-    .addOption(new Option('--int <type>', 'type ints as numbers, as in the types command').choices(['number']))
+    .addOption(
+      new Option('--int <type>', 'type ints as numbers or bigints, as in the types command').choices(INT_TYPES),
+    )
 }
 
 async function develop(files: readonly string[], given: DevOptions, streams: Streams, stop: AbortSignal) {

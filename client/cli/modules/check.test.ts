@@ -89,6 +89,7 @@ test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export p
 
 test.each([
   ['bank.gen.ts', ['--int', 'number'], true],
+  ['bank.gen.ts', ['--int', 'bigint'], true],
   ['bank.json', ['--openapi'], true],
   ['src/{name}.ts', [], false],
 ])('check verifies the output file %s', async (name, flags, isFound) => {

@@ -72,7 +72,7 @@ export function outdatedFiles(file: string, module: Module, outs: readonly strin
     if (text === generate(module, options) || isCurrentForOtherRelease(text, module)) return []
     const flags = [
       options.openapi && '--openapi',
-      options.int && '--int number',
+      options.int && `--int ${options.int}`,
       path !== `${file}${options.openapi ? '.openapi.json' : '.ts'}` && `--out ${path}`,
     ]
     const command = ['decree-client types', ...flags.filter(Boolean), file].join(' ')

@@ -16,6 +16,7 @@ import {
   reportProblems,
 } from './check-file.ts'
 import { generate, type OutputOptions, originOf, outputPath, recommendedPath } from './generated-files.ts'
+import { INT_TYPES } from './typescript.ts'
 
 type TypesOptions = SharedOptions & OutputOptions
 
@@ -25,8 +26,8 @@ export function addTypesCommand(define: Define, streams: Streams): void {
     .option('--openapi', 'write FILE.openapi.json instead, which describes calls of the deployed module over HTTP')
     .option('--out <file>', "write this file instead; {name} stands for the module's name")
     .addOption(
-      new Option('--int <type>', 'type ints as numbers, and throw if a result is outside the safe range')
-        .choices(['number'])
+      new Option('--int <type>', 'type ints as bigints, or as numbers and throw if a result is outside the safe range')
+        .choices(INT_TYPES)
         .conflicts('openapi'),
     )
 }

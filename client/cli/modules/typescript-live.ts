@@ -2,8 +2,9 @@
  * The generated function for a module's live queries. `body` returns its methods. The library's types are spelled out,
  * so that the file still compiles with a library that lacks them.
  */
-export function liveCode(module: string, body: string, checksInts: boolean): string {
-  const result = checksInts ? 'await $safe(program, globalThis.Promise.resolve(result))' : 'result'
+export function liveCode(module: string, body: string, int: 'number' | 'bigint' | undefined): string {
+  const convert = int === 'bigint' ? '$bigints(shape' : '$safe(program'
+  const result = int ? `await ${convert}, globalThis.Promise.resolve(result))` : 'result'
   return `type $LiveOptions = {
   readonly signal?: decree.CallOptions['signal']
   readonly onStatus?: ((status: 'current' | 'stale', reason?: decree.DecreeError) => void) | undefined
@@ -19,7 +20,7 @@ export function ${module}Live(
 ${body}
 }
 
-function $live<T>(program: string, results: $LiveResults): globalThis.AsyncIterable<T> {
+function $live<T>(program: string, results: $LiveResults${int === 'bigint' ? ', shape: $Shape' : ''}): globalThis.AsyncIterable<T> {
   return {
     [globalThis.Symbol.asyncIterator]() {
       const source = results[globalThis.Symbol.asyncIterator]()
