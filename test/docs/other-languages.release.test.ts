@@ -13,7 +13,7 @@ import { connect, PATIENT } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 import { exampleFile, fileIn } from './blocks.ts'
 
-const BANK = fileIn('docs/first-module.md', 'bank.decree')
+const PAYMENTS = fileIn('docs/other-languages.md', 'payments.decree')
 const CENTS = 1_000_000
 
 let nodes: HttpCluster
@@ -120,22 +120,34 @@ it.each(['leader', 'follower'])(
   120_000,
 )
 
+it('transfer.py does not pay again when it is restarted with another token', async () => {
+  await admin.modules.deploy(PAYMENTS, PATIENT)
+  await db.put('account/cy', { cents: 100 })
+  for (const name of ['before', 'after']) {
+    const script = await startScript('transfer.py', { name, call: ['payments.transfer'] })
+    script.input.end('rent cy dee 30\nrent cy dee 31\n')
+    expect(await script.exitStatus).toBe(0)
+    expect(script.lines).toEqual(["committed {'cents': 70}", 'aborted id_reused'])
+  }
+  await db.run('delete scan "account/";')
+})
+
 it('transfer.py runs each transfer once and watch.py keeps up, despite node crashes and redeployments', async () => {
   const { cluster } = nodes
-  await admin.modules.deploy(BANK, PATIENT)
-  await db.call('bank.deposit', { name: 'ann', cents: CENTS })
+  await admin.modules.deploy(PAYMENTS, PATIENT)
+  await db.put('account/ann', { cents: CENTS })
   const watcher = await startScript('watch.py', { name: 'auditor', read: ['account/'] })
   // Run several payers, so that killing a node almost certainly interrupts a transfer that has committed but has not
   // yet been acknowledged.
   const payers = await Promise.all(
-    [1, 2, 3, 4].map((n) => startScript('transfer.py', { name: `checkout-${n}`, call: ['bank.transfer'] })),
+    [1, 2, 3, 4].map((n) => startScript('transfer.py', { name: `checkout-${n}`, call: ['payments.transfer'] })),
   )
   let sent = 0
   for (const { input, output } of payers) {
     const send = () => {
       if (input.writableEnded) return
       sent += 1
-      input.write('ann ben 1\n')
+      input.write(`p${sent} ann ben 1\n`)
     }
     output.on('line', send)
     send()
@@ -151,7 +163,7 @@ it('transfer.py runs each transfer once and watch.py keeps up, despite node cras
     await waitFor(`${address} to be ready to stop`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))
     await progress()
-    await Promise.all([cluster.kill(address), admin.modules.deploy(`// ${address}\n${BANK}`, PATIENT)])
+    await Promise.all([cluster.kill(address), admin.modules.deploy(`// ${address}\n${PAYMENTS}`, PATIENT)])
     await progress()
     cluster.start(address)
   }

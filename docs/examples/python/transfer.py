@@ -20,13 +20,16 @@ def send(node, path, body=None, headers={}):
     raise error(response.read().decode())
 
 def post(nodes, path, data):
-    """Runs a program. All attempts share one key, so it runs only once."""
+    """Runs a program. The attempts of this call share one key, so at most one takes effect."""
     body = json.dumps(data).encode()
     headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
     deadline = time.monotonic() + 60
     for node in itertools.cycle(nodes):
         try:
-            return json.load(send(node, path, body, headers))
+            result = json.load(send(node, path, body, headers))
+            if not result.get("complete", True):
+                raise RuntimeError(f"{path} committed, but its result was too large to be kept")
+            return result
         except NETWORK_ERRORS as error:
             node.close()
             if time.monotonic() > deadline:
@@ -36,6 +39,7 @@ def post(nodes, path, data):
 if __name__ == "__main__":
     nodes = connect()
     for line in sys.stdin:
-        sender, recipient, cents = line.split()
-        result = post(nodes, "/v1/call/bank.transfer", {"from": sender, "to": recipient, "cents": int(cents)})
+        payment, sender, recipient, cents = line.split()
+        data = {"id": payment, "from": sender, "to": recipient, "cents": int(cents)}
+        result = post(nodes, "/v1/call/payments.transfer", data)
         print(result["status"], result["value"], flush=True)
