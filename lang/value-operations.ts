@@ -164,3 +164,8 @@ const SHORT_UNITS = 12
 const BISECTED_UNITS_MIN = 64
 /** Matches code units from U+D800 upwards. For a Latin-1 string, V8 rules out a match in constant time. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/
+
+/** Describes a value in the place of an int. A whole number beyond 64 bits arrives from JSON as a float. */
+export function describeNonInt(value: Value): string {
+  return typeof value === 'number' && Math.abs(value) >= 2 ** 63 ? 'a number beyond 64 bits' : typeName(value)
+}

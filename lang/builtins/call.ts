@@ -2,7 +2,7 @@ import { exceeded, type LanguageErrorCode, TokenError } from '../errors.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
-import { equalValues, isList, isMap, spendBytes, typeName } from '../value-operations.ts'
+import { describeNonInt, equalValues, isList, isMap, spendBytes, typeName } from '../value-operations.ts'
 import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
 import { collisionWeight, entriesWeight, Meter } from './weights.ts'
 
@@ -127,7 +127,8 @@ export class BuiltinCall {
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''
-    return this.typeError(`${parameter} must be ${expected}, not ${typeName(value)}${advice}`)
+    const found = /\bint\b/.test(expected) ? describeNonInt(value) : typeName(value)
+    return this.typeError(`${parameter} must be ${expected}, not ${found}${advice}`)
   }
 
   typeError(sentence: string): TokenError {

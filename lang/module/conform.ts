@@ -8,7 +8,7 @@ import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { interned } from '../text.ts'
 import { Encoded, type Fields, Lazy, opened, type Shape, type Value } from '../value.ts'
-import { compareKeys, isList, isMap, type Spend, typeName } from '../value-operations.ts'
+import { compareKeys, describeNonInt, isList, isMap, type Spend, typeName } from '../value-operations.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
@@ -80,7 +80,8 @@ class TypeCheck {
       )
     }
     if (typeName(value) !== (type.kind === 'record' ? 'map' : type.kind)) {
-      throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
+      const found = type.kind === 'int' ? describeNonInt(value) : typeName(value)
+      throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${found}`)
     }
     if (!(value instanceof Encoded)) return this.#contents(value, type) ?? value
     if (value.checkedType === type && this.#expectation.undeclared === 'keep') return value

@@ -165,6 +165,30 @@ describe('HTTP', () => {
     expect((await add(1, 'c')).body.value).toBe(6)
   })
 
+  it('repeats a read whose result was too large to keep, but never a write', async () => {
+    const large = 'x'.repeat(100_000)
+    const source = (body: string) => `module large;
+      export program read(text: string) { return text; }
+      export program refuse(text: string) { abort text; }
+      export program write(text: string) { ${body} }`
+    await client(admin, 'deploy -', source('put "writes" get "writes" + 1; return text;'))
+    const repeat = async (name: string) => {
+      const headers = { authorization: `Bearer ${admin}`, 'idempotency-key': name }
+      const request = { method: 'POST', url: `/v1/call/large.${name}`, headers, payload: { text: large } } as const
+      await node.http.inject(request)
+      return (await node.http.inject(request)).json()
+    }
+    expect(await repeat('read')).toMatchObject({ status: 'committed', value: large })
+    expect(await repeat('refuse')).toMatchObject({ status: 'aborted', value: large })
+    const lost = { status: 'committed', value: null, complete: false }
+    expect(await repeat('write')).toMatchObject(lost)
+    expect((await http(admin, 'POST /v1/run', { program: 'return get "writes";' })).body.value).toBe(1)
+    // A version that only reads must not hide that the request has committed.
+    expect(await client(admin, 'deploy - --force', source('abort text;'))).toMatchObject({ status: 0 })
+    expect(await repeat('write')).toMatchObject(lost)
+    await client(admin, 'modules remove large --yes')
+  })
+
   it.each([
     ['POST /v1/call/shop.ping', undefined, 200],
     ['POST /v1/call/shop.echo', { code: 'a', extra: [{ $bytes: 'AA==' }] }, 200],
@@ -190,6 +214,17 @@ describe('HTTP', () => {
   it.each([undefined, 'heavy'])('names a rejected argument in `subject` (idempotency key: %s)', async (key) => {
     const { body } = await http(caller, 'POST /v1/call/shop.weigh', { grams: 'many' }, key)
     expect(body).toMatchObject({ code: 'type_error', subject: 'grams' })
+  })
+
+  it.each([
+    ['call/shop.add', '{"n": 10000000000000000000}'],
+    ['call/shop.add', '{"n": -10000000000000000000}'],
+    ['call/shop.add', '{"n": 9223372036854775808}'],
+    ['run', '{"program": "return mulDiv($n, 1, 1, \'up\');", "parameters": {"n": 10000000000000000000}}'],
+  ])('names the range of ints when %s receives %s', async (path, payload) => {
+    const headers = { authorization: `Bearer ${admin}`, 'content-type': 'application/json' }
+    const response = await node.http.inject({ method: 'POST', url: `/v1/${path}`, headers, payload })
+    expect(response.json().detail).toMatch(/64.bit/)
   })
 
   it('does not offer the parameters that change the response of a read in the OpenAPI document', async () => {

@@ -1,10 +1,15 @@
 import { hash } from 'node:crypto'
+import { calledName } from '../../../lang/module/names.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import { Program } from '../../../proto/gen/decree/v1/store.ts'
 import { encodeToSharedBuffer } from '../../../proto/wire/encode.ts'
 import { REQUEST_ID_SUBJECT } from '../../../proto/wire/error-codes.ts'
+import { READ_ONLY_PREFIX } from '../../../proto/wire/modules.ts'
 import { copyError, DecreeError, isCompileError } from '../../errors.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
+import { Deadline } from '../../session/deadline.ts'
+import type { Session } from '../../session/session.ts'
+import { decodeValue } from '../../value.ts'
 import type { PooledSession } from '../shared/session-pool.ts'
 import { HttpError } from './problem.ts'
 
@@ -26,10 +31,40 @@ export async function executeOnce(
   const parameters = program.parameters.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const request = encodeToSharedBuffer((writer) => Program.encode({ text: name, parameters }, writer))
   const fingerprint = hash('sha256', request, 'base64url')
+  const deadline = new Deadline(waiting)
   try {
-    return await session.execute({ $case: 'idempotent', value: { program, id, fingerprint } }, true, waiting)
+    const result = await session.execute({ $case: 'idempotent', value: { program, id, fingerprint } }, true, waiting)
+    const mayBeLost = result.$case === 'committed' ? !result.value.complete : decodeValue(result.value.value) === null
+    return mayBeLost ? await readAgain(session, program, result, deadline) : result
   } catch (error) {
     throw error instanceof DecreeError ? explain(error, program) : error
+  }
+}
+
+/**
+ * Runs a stored program again if it only reads, because its result was too large to be kept. Otherwise returns `kept`.
+ *
+ * We cannot begin with this read. A deployment may have replaced a program that wrote, and only the record shows that
+ * an earlier attempt has committed. For the same reason, the read must not change the status.
+ */
+async function readAgain(
+  session: Session,
+  program: Program,
+  kept: ProgramResult,
+  deadline: Deadline,
+): Promise<ProgramResult> {
+  const name = calledName(program.text)
+  if (name === undefined) return kept
+  try {
+    const read = await session.execute(
+      { ...program, text: `${READ_ONLY_PREFIX}call ${name}` },
+      false,
+      deadline.options(),
+    )
+    return read.$case === kept.$case ? read : kept
+  } catch (error) {
+    if (error instanceof DecreeError) return kept
+    throw error
   }
 }
 
