@@ -171,6 +171,13 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(status).toBe(0)
   })
 
+  test('compares the example ledger with a minimal transfer', async () => {
+    const { status, out } = await start(['ledger', ...SHORT, '--keys', '20', '--callers', '4', '--data-dir', data])
+      .ended
+    expect(out).toMatch(/^example, fee and conversion +[1-9]/m)
+    expect(status).toBe(0)
+  })
+
   test('measures watchers', async () => {
     const args = [...SHORT, '--callers', '4', '--watchers', '5', '--watch-connections', '2', '--data-dir', data]
     const { status, out } = await start(['watch', ...args], { ...process.env, PATH: directory }).ended

@@ -44,6 +44,8 @@ interface Series {
   readonly results: number[]
 }
 
+type Measured = Pick<Series, 'name' | 'results'>
+
 /** Benchmarks the different ways to call a program. Also compares leader handoffs with and without deployed modules. */
 export async function modules(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const deployed = await stage.system('plain', ['--rotate', 'off'])
@@ -143,10 +145,11 @@ async function drive(call: BenchCall, callers: number, keys: number, end: Promis
   return { perSecond: (count * 1_000) / (performance.now() - startMs), slowestMs }
 }
 
-function comparison(title: string, unit: string, series: readonly Series[]): Table {
-  const ratios = ({ results }: Series) =>
+/** Tabulates each series, and its ratio to the first. */
+export function comparison(title: string, unit: string, series: readonly Measured[]): Table {
+  const ratios = ({ results }: Measured) =>
     results.map((result, round) => ratio(result, series[0]?.results[round] ?? null))
-  const columns: readonly Column<Series>[] = [
+  const columns: readonly Column<Measured>[] = [
     [title, ({ name }) => name],
     [unit, ({ results }) => formatSpread(results, 0)],
     ['ratio to the first row', (row) => formatSpread(ratios(row), 2)],
@@ -161,10 +164,10 @@ function formatSpread(values: readonly (number | null)[], digits: number): strin
 }
 
 /** Reverses the order in every other round, so that gradual changes in machine speed affect all series equally. */
-function alternateOrder<T>(series: readonly T[], round: number): readonly T[] {
+export function alternateOrder<T>(series: readonly T[], round: number): readonly T[] {
   return round % 2 === 0 ? series : series.toReversed()
 }
 
-function randomBelow(bound: number): number {
+export function randomBelow(bound: number): number {
   return Math.floor(Math.random() * bound)
 }

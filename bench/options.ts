@@ -56,6 +56,7 @@ const NAMED_MODES = [
   'light',
   'documents',
   'modules',
+  'ledger',
   'scale-out',
   'applications',
 ] as const
@@ -131,6 +132,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   light: LIGHT,
   live: { callers: [32], rounds: 5, warmUp: 15, seconds: 1 },
   modules: MODULES,
+  ledger: { callers: [256], keys: 10_000, rounds: 6, warmUp: 15, seconds: 5 },
   applications: { callers: [32], warmUp: 15, seconds: 5 },
   'scale-out': { callers: [4], warmUp: 3 },
 }
@@ -162,6 +164,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
+        '`npm run bench -- ledger` compares the transfers of the example ledger with a minimal transfer;\n' +
         '`npm run bench -- applications` runs transfers, a workload derived from TPC-C, and pages of records, compared with PostgreSQL;\n' +
         '`npm run bench -- scale-out` compares one and eight applications on CockroachDB;\n' +
         '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.\n' +
@@ -269,7 +272,7 @@ function formatMode(mode: Mode): string {
 
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch' || mode === 'live') return ['put']
-  if (mode === 'idle' || mode === 'modules' || mode === 'scale-out' || mode === 'applications') return []
+  if (['idle', 'modules', 'ledger', 'scale-out', 'applications'].includes(mode)) return []
   if (mode === 'light') return ['rmw']
   if (mode === 'http') return ['read', 'put']
   if (mode === 'documents') return DOCUMENT_WORKLOADS

@@ -10,6 +10,7 @@ import { applications } from './applications/rounds.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
+import { exampleLedger } from './ledger.ts'
 import { LIGHT_LOAD, light } from './light.ts'
 import { live } from './live/rounds.ts'
 import { modules } from './modules.ts'
@@ -36,6 +37,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   light,
   live,
   modules,
+  ledger: exampleLedger,
   applications,
   'scale-out': scaleOut,
 }
@@ -127,6 +129,8 @@ function workloadLine(options: Options): string {
       return 'A queue: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
     case 'oneShots':
       return 'One-shot Execute requests, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
+    case 'ledger':
+      return `Transfers between ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
     case 'modules':
       return `Transfers and reads of two of ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
     case 'scale-out':
