@@ -19,6 +19,8 @@ export interface ClientObserver {
   listClients: () => Iterable<ConnectedClient>
   /** Whether the caller's token was valid, but no longer is. An unknown token may only be too new for this node. */
   isShutOut(caller: Caller): boolean
+  /** Reports an attempt whose token is missing or invalid. */
+  rejected(caller: Caller): void
   /** Reports a connection that was rejected because its certificate has expired. */
   rejectedCertificate(certificate: ClientCertificate): void
 }

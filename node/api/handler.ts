@@ -1,10 +1,9 @@
 import type { LoadStatus, RecentEvents } from '../../proto/gen/decree/v1/store.ts'
 import type { ClusterIdentity } from '../../proto/wire/replaced.ts'
-import type { Gatekeeper } from '../access/index.ts'
+import type { ClientObserver, Gatekeeper } from '../access/index.ts'
 import type { Request, Respond } from '../exec/requests.ts'
 import type { History } from '../history/index.ts'
 import type { WatchService } from '../watch/index.ts'
-import type { CallerLoads } from './caller-loads.ts'
 import { needsHistory, serveRows } from './rows.ts'
 import type { NodeStatus } from './status.ts'
 
@@ -38,7 +37,7 @@ export interface ApiHandler extends ClusterIdentity {
   submit(request: Request, respond: Respond): void
   /** Returns the node's status. Set `hash` to include a hash of the whole state, at the cost of reading every entry. */
   status(hash: boolean): Promise<NodeStatus>
-  readonly callers?: CallerLoads
+  readonly callers?: ClientObserver
   /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
   /**

@@ -8,7 +8,6 @@ export {
   serveAdmin,
   tokensResponse,
 } from './admin.ts'
-export { CallerLoads } from './caller-loads.ts'
 export { Gate } from './gate.ts'
 export type { ApiHandler, Membership, RequestForwarder } from './handler.ts'
 export { serveHealth } from './health.ts'

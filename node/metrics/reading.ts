@@ -2,9 +2,11 @@ import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ANONYMOUS } from '../access/index.ts'
 import type { ApiHandler, LoadStatus, NodeStatus } from '../api/index.ts'
+import type { CallerLoads } from '../exec/index.ts'
 
 /** What the exporter reads from a node on each scrape. */
-export interface ReadableNode extends Pick<ApiHandler, 'watches' | 'callers' | 'gatekeeper'> {
+export interface ReadableNode extends Pick<ApiHandler, 'watches' | 'gatekeeper'> {
+  readonly callers?: Pick<CallerLoads, 'programs'>
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
   /** See `ProgramFailures.totals`. */

@@ -22,7 +22,6 @@ import {
 import {
   type AdminHandler,
   type ApiHandler,
-  CallerLoads,
   CallTimes,
   modulesResponse,
   type NodeStatus,
@@ -33,6 +32,7 @@ import type { CompleteRestore } from '../codec/lineage.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import {
   type AuditedWrite,
+  CallerLoads,
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
   type HeldResponse,

@@ -5,7 +5,6 @@ import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,
   type ApiHandler,
-  CallerLoads,
   CallTimes,
   type LoadStatus,
   type Membership,
@@ -18,7 +17,7 @@ import type { NodeId } from '../core/index.ts'
 import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
 import type { Request, Respond } from '../exec/index.ts'
-import { failed, loadTimeZones, ZoneRules } from '../exec/index.ts'
+import { CallerLoads, failed, loadTimeZones, ZoneRules } from '../exec/index.ts'
 import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'

@@ -1,4 +1,4 @@
-import type { Overload } from '../../proto/gen/decree/v1/store.ts'
+import type { Overload } from '../../../proto/gen/decree/v1/store.ts'
 
 /** Clients retry rejected calls, so overload is reported only if calls have failed in this many different ticks. */
 const TICKS_MIN = 3

@@ -1,6 +1,6 @@
-import { Lru, type Program } from '../../lang/index.ts'
-import type { CallerLoad, LoadStatus } from '../../proto/gen/decree/v1/store.ts'
-import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
+import { Lru, type Program } from '../../../lang/index.ts'
+import type { CallerLoad, LoadStatus } from '../../../proto/gen/decree/v1/store.ts'
+import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import {
   type Caller,
   type ClientCertificate,
@@ -8,11 +8,11 @@ import {
   idOfToken,
   isValid,
   type Tokens,
-} from '../access/index.ts'
-import type { LoadObserver } from '../exec/host.ts'
-import { reportedText } from '../exec/monitoring/program-loads.ts'
-import type { Request, Response } from '../exec/requests.ts'
+} from '../../access/index.ts'
+import type { LoadObserver } from '../host.ts'
+import type { Request, Response } from '../requests.ts'
 import { OverloadPeriod } from './overload-period.ts'
+import { reportedText } from './program-loads.ts'
 
 /**
  * These bound the size of the status, and the number of metric labels. An `Lru` keeps at least half as many, which is more
@@ -116,7 +116,6 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     else tally.failed += 1
   }
 
-  /** Records an attempt whose token is missing or invalid. */
   rejected(caller: Caller): void {
     this.#reject(this.#tallyOf(caller))
   }

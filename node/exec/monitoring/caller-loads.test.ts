@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { Program } from '../../lang/index.ts'
-import { ANONYMOUS, type Caller, callerWith, type Token, Tokens, withAddress } from '../access/index.ts'
-import { failed, type Request } from '../exec/requests.ts'
+import type { Program } from '../../../lang/index.ts'
+import { ANONYMOUS, type Caller, callerWith, type Token, Tokens, withAddress } from '../../access/index.ts'
+import { failed, type Request } from '../requests.ts'
 import { CallerLoads } from './caller-loads.ts'
 
 const DAY_MS = 86_400_000
