@@ -99,6 +99,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly callers = new CallerLoads({
     tokens: () => this.#tokens,
     warn: (fields, message) => this.#options.logLoad?.(fields, message),
+    nowMs: () => this.nowMs(),
+    wallClockMs: () => Date.now(),
   })
   /** A random id that identifies this engine in its status. */
   readonly id = decodeNodeId(randomBytes(8).toString('hex'))

@@ -124,6 +124,7 @@ export class Node implements ApiHandler {
     this.callers = new CallerLoads({
       tokens: () => this.engine.tokens,
       warn: (fields, message) => log.warn(fields, message),
+      nowMs: () => this.nowMs(),
       wallClockMs: this.#wallClockMs,
     })
     this.#calls = new CallTimes((response, ms, request) => {

@@ -75,7 +75,7 @@ describe('a node with TLS', () => {
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
     const onRejected = (_: string, why: string) => void refused.push(why)
-    callers = new CallerLoads({ tokens: () => null, warn: log.warn })
+    callers = new CallerLoads({ tokens: () => null, warn: log.warn, nowMs: () => 0, wallClockMs: () => Date.now() })
     countClients = manageConnections(server, 100, () => undefined, { ...protection, onRejected }, callers)
     address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })

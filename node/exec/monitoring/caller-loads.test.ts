@@ -130,7 +130,7 @@ test('a token in use is reported before and after its expiry, and a revoked one 
   loads.rejected(APP)
   pass(10_000)
   expect(lines).toMatchObject([
-    { token: 'app', expires: '1970-04-01T00:00:00.000Z', message: 'the credentials of a client expire soon' },
+    { token: 'app', minutesLeft: 11 * 24 * 60, message: 'the credentials of a client expire soon' },
     { token: 'app', problem: 'expired', count: 1 },
   ])
   state.tokens = [tokenOf('job')]

@@ -22,7 +22,6 @@ const TOKENS_MAX = 2_000
 const OTHERS_MAX = 500
 /** Rejections count as recent unless they are followed by a longer gap. */
 const REJECTION_GAP_MS = 300_000
-const DATE_MS_MAX = 8.64e15
 /** About twice the number of programs in the largest module. */
 const PROGRAMS_MAX = 2_000
 const TICK_MS = 1_000
@@ -41,8 +40,9 @@ const LINES_PER_CHECK = 10
 interface Host {
   tokens(): Tokens | null
   warn(fields: object, message: string): void
-  readonly nowMs?: () => number
-  readonly wallClockMs?: () => number
+  /** A monotonic clock. */
+  readonly nowMs: () => number
+  readonly wallClockMs: () => number
 }
 
 interface Tally
@@ -78,8 +78,8 @@ export class CallerLoads implements LoadObserver, ClientObserver {
 
   constructor(host: Host) {
     this.#host = host
-    this.#nowMs = host.nowMs ?? (() => performance.now())
-    this.#wallClockMs = host.wallClockMs ?? (() => Date.now())
+    this.#nowMs = host.nowMs
+    this.#wallClockMs = host.wallClockMs
     this.#tickedAtMs = this.#nowMs()
     this.#checkedAtMs = this.#tickedAtMs
     this.#overload = new OverloadPeriod(() => this.#findHeaviest(), host.warn)
@@ -259,16 +259,11 @@ export class CallerLoads implements LoadObserver, ClientObserver {
         : rejected > loggedRejected && (loggedRejected === 0 || nowMs - loggedAtMs >= REJECTED_LOG_MS),
     )
     for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
-      const fields = {
-        [kind]: name || undefined,
-        expires: expiresMs && new Date(Math.min(expiresMs, DATE_MS_MAX)).toISOString(),
-      }
-      if (problem === 'expiring') this.#host.warn(fields, 'the credentials of a client expire soon')
-      else
-        this.#host.warn(
-          { ...fields, problem, count: rejected - tally.loggedRejected },
-          'rejected the credentials of a client',
-        )
+      const caller = { [kind]: name || undefined }
+      const minutesLeft = Math.round(((expiresMs ?? 0) - this.#wallClockMs()) / 60_000)
+      const count = rejected - tally.loggedRejected
+      if (problem === 'expiring') this.#host.warn({ ...caller, minutesLeft }, 'the credentials of a client expire soon')
+      else this.#host.warn({ ...caller, problem, count }, 'rejected the credentials of a client')
       tally.loggedAtMs = nowMs
       tally.loggedRejected = rejected
     }
