@@ -45,6 +45,7 @@ const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/decree.v1.Admin/RemoveModule': [new Uint8Array()],
   '/decree.v1.Admin/Restore': [new Uint8Array()],
   '/decree.v1.Admin/RevokeToken': [new Uint8Array()],
+  '/decree.v1.Admin/SetTokenValidity': [new Uint8Array()],
   '/decree.v1.Admin/UpdateToken': [new Uint8Array()],
   '/decree.v1.Near/Report': [new Uint8Array()],
   '/decree.v1.Store/Execute': [
