@@ -18,6 +18,7 @@ const REQUESTS: readonly (readonly [string, string, object?])[] = [
   ['GET', '/v1/events'],
   ['GET', '/v1/tokens'],
   ['POST', '/v1/tokens', { name: 'more', admin: true }],
+  ['PATCH', '/v1/tokens/shop', { suspended: true }],
   ['DELETE', '/v1/tokens/shop'],
   ['POST', '/v1/members', { address: '127.0.0.1:1' }],
   ['DELETE', '/v1/members/127.0.0.1:1'],
