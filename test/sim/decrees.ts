@@ -18,6 +18,8 @@ import { TrueClock } from './true-clock.ts'
 import { TrueUptime } from './true-uptime.ts'
 import type { WitnessName } from './witness.ts'
 
+const ELECTION_GAP_MS = 1_000
+
 /** The executor settings used in a simulation run. */
 export interface DecreeBounds {
   readonly batchBytesMax: number
@@ -129,7 +131,7 @@ export class Decrees {
     this.modules.add(slot, patch)
     this.indexes.add(slot, patch, this.restore?.isInProgress === true)
     this.#checkExpired(slot, patch, previousMs)
-    this.#checkBacklogGrowth(slot)
+    this.#checkBacklogGrowth(slot, timeMs - previousMs)
     this.#checkOwned(slot, patch)
     this.#checkOwnerDeletion(slot, patch)
     this.#addSessions(slot, patch)
@@ -260,10 +262,12 @@ export class Decrees {
   }
 
   /** Checks that the leader deletes keys as fast as it accepts new ones, once expiry has fallen behind. */
-  #checkBacklogGrowth(slot: number): void {
+  #checkBacklogGrowth(slot: number, gapMs: number): void {
     const { backlogGrowthMax } = this.#bounds
     if (backlogGrowthMax === undefined) return
     const { size } = this.#expiries
+    // A long gap means an election. The new leader knows of no debt, so it accepts all waiting requests once.
+    if (gapMs > ELECTION_GAP_MS) this.#keysAtBacklog = null
     this.#keysAtBacklog = this.hasExpiryBacklog ? (this.#keysAtBacklog ?? size) : null
     const growth = size - (this.#keysAtBacklog ?? size)
     if (growth > backlogGrowthMax) fail(`by slot ${slot}, the expiry backlog has grown by ${growth} keys`)
