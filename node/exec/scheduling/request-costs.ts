@@ -8,7 +8,7 @@ const TURN_COST = 250
 export const CHEAP_TURNS_MAX = 20
 /** The memory for the estimates. An entry counts as its key's length plus `ENTRY_BYTES`. */
 const BYTES_MAX = 2 * 1024 * 1024
-const ENTRY_BYTES = 200
+const ENTRY_BYTES = 400
 
 /** Converts cost units to turns, the unit of scheduling. Most requests cost one turn. */
 export function turnsFor(cost: number): number {
@@ -28,8 +28,8 @@ export function tokenOf({ caller }: Request): string {
  * because a pause of the process would be charged to whichever request was running.
  */
 export class RequestCosts {
-  /** The moving means that exceed one turn. */
-  readonly #means = new Lru<{ turns: number }>(BYTES_MAX)
+  /** The moving means that exceed one turn, by program and token. A combined key would have to be hashed for each request. */
+  readonly #means = new Lru<Map<string, number>>(BYTES_MAX)
   /**
    * A client that puts values into its program's text never repeats a text. For each session whose latest unknown text was
    * costly, `turns` is the lower of the last two costs.
@@ -38,21 +38,22 @@ export class RequestCosts {
 
   expectedTurns(request: Request): number {
     if (this.#means.size === 0) return 1
-    const known = this.#means.get(keyOf(request))
-    if (known !== undefined || request.kind.type !== 'program' || this.#unknown.size === 0) return known?.turns ?? 1
+    const known = this.#means.get(programOf(request))?.get(tokenOf(request))
+    if (known !== undefined || request.kind.type !== 'program' || this.#unknown.size === 0) return known ?? 1
     return this.#unknown.get(senderOf(request))?.turns ?? 1
   }
 
   record(request: Request, turns: number): void {
     if (turns === 1 && this.#means.size === 0) return
-    const key = keyOf(request)
-    const mean = this.#means.get(key)
-    if (mean !== undefined) {
-      mean.turns = Math.floor((3 * mean.turns + turns) / 4)
-      if (mean.turns === 1) this.#means.delete(key)
-      return
-    }
-    if (turns > 1) this.#means.add(key, { turns }, ENTRY_BYTES + key.length)
+    const program = programOf(request)
+    const token = tokenOf(request)
+    const means = this.#means.get(program)
+    const mean = means?.get(token)
+    const next = mean === undefined ? turns : Math.floor((3 * mean + turns) / 4)
+    if (next === 1) means?.delete(token)
+    else if (means !== undefined) means.set(token, next)
+    else this.#means.add(program, new Map([[token, next]]), ENTRY_BYTES + program.length)
+    if (mean !== undefined) return
     if (request.kind.type !== 'program' || (turns === 1 && this.#unknown.size === 0)) return
     const sender = senderOf(request)
     const last = this.#unknown.get(sender)?.last ?? 1
@@ -63,10 +64,9 @@ export class RequestCosts {
 
 /** Requests with an id each have a new session, so they count as one sender. */
 function senderOf(request: Request): string {
-  return `${tokenOf(request)} ${isOfKind('execute', request.session) ? '' : request.session}`
+  return isOfKind('execute', request.session) ? tokenOf(request) : request.session
 }
 
-function keyOf(request: Request): string {
-  const { kind } = request
-  return `${tokenOf(request)} ${kind.type === 'call' ? kind.name : kind.type === 'program' ? kind.text : kind.type}`
+function programOf({ kind }: Request): string {
+  return kind.type === 'call' ? kind.name : kind.type === 'program' ? kind.text : kind.type
 }
