@@ -35,6 +35,8 @@ import { ReadStreak } from './read-streak.ts'
 const MODULES_INTERVAL_MS = 200
 /** Before it looks, the node merges chosen decrees for up to this long per tick. */
 const SCAN_MERGE_MS_MAX = 2
+/** Bounds the estimate of the time within a turn, in case the work clock runs faster than the monotonic clock. */
+const TURN_MS_MAX = 100
 
 /**
  * The executor starts as a `follower`, and `deposed` returns it to that mode from any other. `candidate` makes a
@@ -86,6 +88,8 @@ export class Executor {
   #mode: Mode = { type: 'follower', leader: null }
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
+  /** When the latest request finished. `#nowMs` does not advance during a turn. */
+  #workedUntilMs = Number.NEGATIVE_INFINITY
   #busyMs = 0
   /** The cost of the request that is being executed. */
   #cost = 0
@@ -647,7 +651,9 @@ export class Executor {
     if (executed === null) return
     const { stepMs } = this.#budget
     if (isDone) {
-      const turns = this.#backlog.ready.executed(executed.request, cost, this.#nowMs, stepMs)
+      const startMs = Math.min(Math.max(this.#nowMs, this.#workedUntilMs), this.#nowMs + TURN_MS_MAX)
+      this.#workedUntilMs = startMs + stepMs
+      const turns = this.#backlog.ready.executed(executed.request, cost, startMs, stepMs)
       this.#backlog.ready.charge(turns)
       this.#leaderState?.pace.executed(turns)
     }
