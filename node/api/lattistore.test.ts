@@ -80,7 +80,7 @@ test('each request gets its own session, named after its signed id', async () =>
       number: 1,
       acked: 0,
       deadlineMs: 350,
-      caller: ANONYMOUS,
+      caller: { ...ANONYMOUS, address: expect.stringMatching(/^127\./) },
       kind: { type: 'program', text: 'put a "A";', parameters: new Map() },
     },
     expect.objectContaining({ session: 'l9007199254740993', deadlineMs: 5_100 }),

@@ -90,6 +90,7 @@ export class Executor {
   #nowMs = Number.NEGATIVE_INFINITY
   /** When the latest request finished. `#nowMs` does not advance during a turn. */
   #workedUntilMs = Number.NEGATIVE_INFINITY
+  #turnAtMs = Number.NEGATIVE_INFINITY
   #busyMs = 0
   /** The cost of the request that is being executed. */
   #cost = 0
@@ -242,6 +243,9 @@ export class Executor {
    * batch (see `isTurnLong`).
    */
   turn(nowMs: number): boolean {
+    // An application's test can stop the clock with fake timers, and a rest would then last forever.
+    if (nowMs === this.#turnAtMs) this.#backlog.ready.endRest()
+    this.#turnAtMs = nowMs
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (this.#leaderState !== null) this.#drain(this.#leaderState)
     this.#streak.renew()

@@ -27,6 +27,10 @@ export class Rest {
     return Math.min(this.#owedUntilMs, this.#cheapAtMs + this.#runMs)
   }
 
+  end(): void {
+    this.#owedUntilMs = Number.NEGATIVE_INFINITY
+  }
+
   ranCheap(token: string, nowMs: number): void {
     if (token === this.#costlyToken && nowMs < this.#owedUntilMs) return
     if (nowMs < (this.#costlyUntilMs.get(token) ?? nowMs)) return

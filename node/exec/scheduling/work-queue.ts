@@ -82,6 +82,10 @@ export class WorkQueue {
     return this.#rest.untilMs
   }
 
+  endRest(): void {
+    this.#rest.end()
+  }
+
   /** Whether a request that has not been queued may start now. */
   mayStart(request: Request, nowMs: number): boolean {
     return this.length === 0 && (nowMs >= this.#rest.untilMs || !isCostly(this.#costs.expectedTurns(request)))
