@@ -29,7 +29,8 @@ export function addCompactCommand(define: Define, streams: Streams): void {
     const access = clusterOf(given)
     const options = { timeoutMs: timeoutOf(given) }
     return runAndReport(given, streams, async (progress) => {
-      const servers = await fetchStatusAwaitingLeader(access, options)
+      const fetch = () => fetchStatusAwaitingLeader(access, options)
+      const servers = await fetch()
       const route = routeToLeader(servers)
       if ('why' in route) throw new DecreeError('unreachable', route.why)
       const { leader } = route
@@ -42,7 +43,7 @@ export function addCompactCommand(define: Define, streams: Streams): void {
       const nodes: object[] = []
       const compact = async (address: string): Promise<void> => {
         // A lagging node would copy values that the others have already deleted.
-        await waitUntilCaughtUp(access, address, options, progress)
+        await waitUntilCaughtUp(fetch, address, progress, access.signal)
         // A smaller cluster cannot spare any node.
         if (members.length > 2) await waitUntilSpare(access, address, options, nodes.length > 0, progress)
         const compacting = compactNode(access, address === leader.address ? route.address : address)
@@ -50,7 +51,7 @@ export function addCompactCommand(define: Define, streams: Streams): void {
         nodes.push({ address, bytesBefore, bytesAfter })
         if (!given.json)
           streams.stdout.write(`${address}: ${sizeText(bytesBefore)} before, ${sizeText(bytesAfter)} now\n`)
-        await waitUntilCaughtUp(access, address, options, progress)
+        await waitUntilCaughtUp(fetch, address, progress, access.signal)
       }
       for (const address of chosen) {
         await compact(address).catch((error: unknown) => {
@@ -76,14 +77,14 @@ function statusAt(servers: readonly ServerStatus[], address: string) {
 
 /** Waits until a member has all decrees that any node had at the previous check. A busy cluster is always a bit ahead. */
 export async function waitUntilCaughtUp(
-  access: ClusterAccess,
+  fetch: () => Promise<readonly ServerStatus[]>,
   address: string,
-  options: FetchStatusOptions,
   progress: Pick<Progress, 'show'>,
+  signal?: AbortSignal,
 ): Promise<void> {
   const untilMs = performance.now() + CATCH_UP_MS_MAX
   for (let before: readonly ServerStatus[] | undefined; performance.now() < untilMs; ) {
-    const servers = await fetchStatusAwaitingLeader(access, options)
+    const servers = await fetch()
     const status = statusAt(servers, address)
     if (status !== undefined && status.complete >= highestApplied(before ?? servers)) return
     const node = servers.find((server) => server.address === address)
@@ -92,7 +93,7 @@ export async function waitUntilCaughtUp(
       throw new DecreeError('unreachable', `${address} cannot be reached: ${node.why}`)
     progress.show(`waiting for ${address} to ${status === undefined ? 'respond' : 'catch up'}`)
     before = servers
-    await pause(POLL_MS, undefined, { signal: access.signal })
+    await pause(POLL_MS, undefined, { signal })
   }
   throw new DecreeError('unreachable', `${address} has not caught up with the other members`)
 }
