@@ -34,6 +34,7 @@ beforeEach(async () => {
 
 afterEach(() => stop())
 
+const LOCAL_CALLER = { ...ANONYMOUS, address: '127.0.0.1' }
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 2 })
 const open = () => openSession(client)
 
@@ -83,7 +84,7 @@ describe('a session', () => {
         number: 4,
         acked: 4,
         deadlineMs: 1_000 + LIMITS.requestTimeoutMs,
-        caller: ANONYMOUS,
+        caller: LOCAL_CALLER,
         kind: { type: 'program', text: 'put k $v;', parameters: new Map([['v', 2n]]) },
       },
       {
@@ -91,7 +92,7 @@ describe('a session', () => {
         number: 5,
         acked: 4,
         deadlineMs: 1_250,
-        caller: ANONYMOUS,
+        caller: LOCAL_CALLER,
         kind: { type: 'outcome', number: 3 },
       },
       {
@@ -99,7 +100,7 @@ describe('a session', () => {
         number: 1,
         acked: 4,
         deadlineMs: 1_000 + LIMITS.requestTimeoutMsMax,
-        caller: ANONYMOUS,
+        caller: LOCAL_CALLER,
         kind: { type: 'open' },
       },
     ])

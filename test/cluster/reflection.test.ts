@@ -113,6 +113,7 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
         'listTokens',
         'addTokenWithGrants',
         'updateToken',
+        'setTokenValidity',
         'deployModule',
         'removeModule',
         'getModule',
