@@ -72,6 +72,11 @@ const REASONS: Readonly<Record<string, string>> = {
   missing: ', because it has no token',
   unknown: '',
 }
+const REMEDIES: Readonly<Record<string, string>> = {
+  expired: 'Extend an expired token, and renew an expired certificate.',
+  suspended: 'Resume a suspended token once its client has been corrected.',
+}
+const OTHER_REMEDY = 'Give a valid token to each client that lacks one, or stop the client.'
 
 export const rejectedCredentials: Rule = (view) => {
   const callers = callersOf(view.servers).filter(
@@ -93,8 +98,7 @@ export const rejectedCredentials: Rule = (view) => {
       return `${callerText(caller)} was rejected ${times}${REASONS[problem]}`
     }),
     effect: 'These clients cannot use the cluster.',
-    remedy:
-      'Extend an expired token, and renew an expired certificate. Resume a suspended token once its client has been corrected. Give other clients a valid token, or stop them.',
+    remedy: [...new Set(callers.map(({ problem }) => REMEDIES[problem] ?? OTHER_REMEDY))].join(' '),
     commands: expired.map(({ name }) => tokenLine(view, `extend ${name} --expires 90d`)),
   }
 }

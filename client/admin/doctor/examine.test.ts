@@ -72,7 +72,7 @@ it('reports the most severe finding first, both as wrapped text and as JSON', ()
   const text = examinationText(examinationOf(servers, findings))
   expect(text.split('\n\n')).toEqual([
     expect.stringMatching(
-      /^1\. 10.0.0.2:50051 is full: delete something\.\n {3}The whole .*\n {3}What to do: Free up space/,
+      /^1\. 10.0.0.2:50051 is full: delete something\.\n {3}The whole .*\n {3}What to do: First stop the caller/,
     ),
     expect.stringMatching(/^2\. The clock of .*\n[\s\S]*\n {5}timedatectl set-ntp true$/),
     'Requests are failing. Start with the first finding.',

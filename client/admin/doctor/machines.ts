@@ -1,10 +1,10 @@
 import { msText } from '../../../proto/util/number-text.ts'
 import { sizeText } from '../../../proto/util/size.ts'
-import { callerText } from '../callers.ts'
+import { type CallerTotals, callersOf, callerText } from '../callers.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, sentence } from '../words.ts'
-import { earlierStatus, type Rule, runningMembers, slowDisksOf } from './view.ts'
+import { addressesOf, earlierStatus, type Rule, runningMembers, slowDisksOf } from './view.ts'
 
 /**
  * The minimum free memory for a node. A heavily loaded node can need this much for queued requests, responses and
@@ -29,8 +29,8 @@ export const fullDisks: Rule = (view) =>
         ? 'The whole cluster rejects writes that increase the amount of data. Reads and deletes work.'
         : 'The cluster works. When this node is full, the whole cluster rejects writes that increase the amount of data.',
       remedy: held.isFull
-        ? 'Free up space as described. Writes are accepted again within seconds, without a restart. Only a new value of ' +
-          '--max-bytes needs one.'
+        ? 'First stop the caller that fills the store; `top` shows whose writes fail. Then free up space as described. ' +
+          'Writes are accepted again within seconds, without a restart. Only a new value of --max-bytes needs one.'
         : 'Free up space as described, before that happens.',
     }
   })
@@ -216,28 +216,30 @@ export const lowFileLimit: Rule = (view) =>
     if (!isTight && (clientsMax === 0 || clients < CONNECTIONS_WARNING_FRACTION * clientsMax)) return []
     const limit = `its limit on open files is ${filesMax.toLocaleString('en-US')}`
     const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} allowed`
-    const [most] = (load?.callers ?? [])
-      .filter(({ kind }) => kind !== 'certificate')
-      .sort((a, b) => b.connections - a.connections)
-    const isLeak = most !== undefined && most.connections >= LEAK_SHARE * clientsMax
-    const cause = isLeak ? ` ${sentence(`${callerText(most)} has ${most.connections} of them`)}` : ''
-    const token = isLeak && most.kind === 'token' ? most.name : ''
-    const advice = token
-      ? 'If that client leaks connections, restart it, or close them with `token suspend NAME`. '
-      : isLeak
-        ? 'If that client leaks connections, restart it. '
-        : ''
+    const isMany = ({ connections }: CallerTotals) => connections >= LEAK_SHARE * clientsMax
+    const most = load?.callers.find((caller) => caller.kind !== 'certificate' && isMany(caller))
+    // Standby connections make no calls, so only the node that a client uses knows its token.
+    const token =
+      most && callersOf(view.servers).find((caller) => caller.kind === 'token' && caller.name && isMany(caller))
+    const cause = most ? ` ${sentence(`${callerText(most)} has ${most.connections} of them`)}` : ''
+    const raise =
+      'the limit, and restart the node: `LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for Docker, or '
+    const fix = token
+      ? {
+          remedy: `The token ${token.name} has ${token.connections} connections to the cluster. If it needs them, raise ${raise}\`ulimit -n 65536\` in a shell. If its client leaks them, restart that client, or shut it out:`,
+          commands: [clientLine(addressesOf(view), `token suspend ${token.name}`)],
+        }
+      : {
+          remedy: `${most ? 'If that client leaks connections, restart it. Otherwise raise' : 'Raise'} ${raise}in the shell that starts it:`,
+          commands: ['ulimit -n 65536'],
+        }
     return {
       code: 'connections-low',
       nodes: [address],
       observed: `${address} has ${clients >= clientsMax ? 'no' : 'little'} capacity for more clients: ${taken}, because ${limit}.${cause}`,
       effect: isTight
         ? 'At the limit, new clients are rejected. If the node cannot open its own files either, it exits.'
-        : 'At the limit, new clients are rejected and connect to another node.',
-      remedy:
-        `${advice}${advice ? 'Otherwise raise' : 'Raise'} the limit, and restart the node: ` +
-        '`LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for ' +
-        'Docker, or in the shell that starts it:',
-      commands: ['ulimit -n 65536'],
+        : 'At the limit, new clients are rejected. They connect to another node, if one has capacity.',
+      ...fix,
     }
   })

@@ -49,7 +49,8 @@ export const failingPrograms: Rule = ({ servers }) => {
     observed: escapeInvisible(lines.join('\n')),
     effect: 'These calls wrote nothing, and their callers received an error.',
     remedy:
-      'Repeat a call with `call --dry-run` to see its message. Correct the program, the data or the caller. ' +
-      'A failure is listed for an hour.',
+      'Resolve any finding about a full store first. If the failures began with a deployment, deploy the previous source; ' +
+      '`modules` shows the time of each deployment. Otherwise repeat a call with `call --dry-run` to see its message, and ' +
+      'correct the program, the data or the caller. A failure stays listed for an hour, even after it has been corrected.',
   }
 }

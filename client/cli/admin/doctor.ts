@@ -16,7 +16,7 @@ const CHECKED =
 
 const SUMMARY: Readonly<Record<Severity, string>> = {
   broken: 'Requests are failing. Start with the first finding.',
-  attention: 'The cluster works, but needs attention.',
+  attention: 'The cluster is available, but needs attention. Some calls may be failing.',
 }
 
 /** Formats the findings as numbered paragraphs followed by a summary. */

@@ -64,6 +64,16 @@ test('calls, costs, failures and connections are counted by token, or by address
   })
 })
 
+test('an expensive call in the past does not hide the program that a caller runs now', () => {
+  const { loads, pass } = setUp()
+  loads.charge(callBy(APP), 500_000, programNamed('shop.fill'))
+  for (let second = 0; second < 8; second += 1) {
+    pass(1_000)
+    loads.charge(callBy(APP), 500, programNamed('shop.find'))
+  }
+  expect(loads.status.callers).toMatchObject([{ program: 'shop.find' }])
+})
+
 test('the number of callers is bounded, and unknown tokens displace no other caller', () => {
   const { loads } = setUp()
   loads.responded(callBy(APP), COMMITTED)

@@ -27,6 +27,8 @@ const PROGRAMS_MAX = 2_000
 const TICK_MS = 1_000
 /** Each tick multiplies the recent costs by this factor, so they cover about the last ten seconds. */
 const DECAY = 0.9
+/** A program's lead decays faster, so that a single expensive call soon stops being the main program. */
+const LEAD_DECAY = 0.3
 /** A token or certificate is about to expire in the last quarter of its lifetime, but for no longer than this. */
 const EXPIRING_MS_MAX = 14 * 86_400_000
 /** The expiry of a token that has been unused for this long needs no warning. A daily job still counts as a user. */
@@ -140,7 +142,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     this.#overload.tick(nowMs)
     for (const tally of this.#all) {
       tally.recentCost = Math.floor(tally.recentCost * DECAY)
-      tally.programLead *= DECAY
+      tally.programLead *= LEAD_DECAY
     }
     if (nowMs - this.#checkedAtMs < CHECK_CREDENTIALS_MS) return
     this.#checkedAtMs = nowMs

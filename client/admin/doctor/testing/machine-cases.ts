@@ -146,14 +146,25 @@ export const MACHINE_CASES = {
       servers: healthy({
         [B]: { process: { clients: 900 }, ...withLoad({ callers: [callerLoad({ name: 'job', connections: 870 })] }) },
       }),
-      fragments: ['The token job has 870 of them.', 'token suspend'],
+      fragments: ['The token job has 870 of them.', 'shut it out'],
+      nodes: [B],
+    },
+    {
+      servers: healthy({
+        [A]: withLoad({ callers: [callerLoad({ name: 'job', connections: 700 })] }),
+        [B]: {
+          process: { clients: 900 },
+          ...withLoad({ callers: [callerLoad({ kind: 'address', name: '10.0.0.9', connections: 870 })] }),
+        },
+      }),
+      fragments: ['The client at 10.0.0.9 has 870 of them.', 'The token job has 700 connections to the cluster.'],
       nodes: [B],
     },
     {
       servers: healthy({ [B]: { process: { clients: 840 } } }),
       fragments: [
         `${B} has little capacity for more clients: 840 connections of 928 allowed, because its limit on open files is 1,024.`,
-        'new clients are rejected and connect to another node.',
+        'new clients are rejected. They connect to another node',
       ],
       nodes: [B],
       commands: ['ulimit -n 65536'],
