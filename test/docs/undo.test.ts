@@ -24,7 +24,7 @@ it('the commands in "Undo a mistake" find out who deleted a prefix, and bring it
   cluster.start(servers, { options: ['--audit-log', join(cwd, 'audit.jsonl')] })
   await leaderOf([servers])
   const { secret: token } = await administer(servers).tokens.add({ name: 'cleanup', admin: true })
-  const env = { ...process.env, DECREE_SERVER_IP: servers, DECREE_TOKEN: token }
+  const env = { ...process.env, DECREE_SERVER_IP: servers, DECREE_TOKEN: token, DECREE_TIMEOUT: '60s' }
   const run = async (line: string) => (await runCommand(['sh', '-c', line], { cwd, env })).stdout
   await using db = await connect({ servers, token })
   await db.load([
@@ -36,7 +36,7 @@ it('the commands in "Undo a mistake" find out who deleted a prefix, and bring it
   mkdirSync(backups)
   await administer({ servers, token }).backup(join(backups, 'decree-20000101T000000Z.gz'))
   writeFileSync(join(backups, 'decree-20000101T000000Z.gz.changes-1'), '')
-  const backup = spawn('sh', ['-c', `exec ${backUp} --keep 1`], { cwd, env, stdio: 'ignore' })
+  const backup = spawn('sh', ['-c', `exec ${backUp} --keep 1`], { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] })
   onTestFinished(() => killAndWait(backup))
   await waitFor('the old files to be deleted', () => !readdirSync(backups).join().includes('-2000'))
   await waitFor('the recording', () => readdirSync(backups).join().includes('.changes-1'))
