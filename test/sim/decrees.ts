@@ -1,5 +1,6 @@
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
+import { type Ballot, compareBallots, NO_BALLOT } from '../../node/core/index.ts'
 import { OVERDUE_MS } from '../../node/exec/expiry/overdue-keys.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { decodeResult } from '../../node/exec/sessions/result-encoding.ts'
@@ -17,8 +18,6 @@ import type { RestoreTruth } from './restore.ts'
 import { TrueClock } from './true-clock.ts'
 import { TrueUptime } from './true-uptime.ts'
 import type { WitnessName } from './witness.ts'
-
-const ELECTION_GAP_MS = 1_000
 
 /** The executor settings used in a simulation run. */
 export interface DecreeBounds {
@@ -86,6 +85,7 @@ export class Decrees {
   readonly #touched = new Map<string, number>()
   /** The number of lease keys when the current expiry backlog began; null if there is no backlog. */
   #keysAtBacklog: number | null = null
+  #origin = NO_BALLOT
   #revision = 0
   #timeMs = 0
 
@@ -107,8 +107,8 @@ export class Decrees {
     return Math.min(...this.#expiries.values()) + VISIBLE_MS_MAX < this.#timeMs
   }
 
-  /** Adds the decree chosen for `slot`. The decrees of all lower slots must have been added. */
-  add(slot: number, body: Uint8Array): void {
+  /** Adds the decree chosen for `slot`, which `origin` first proposed. The decrees of all lower slots must have been added. */
+  add(slot: number, origin: Ballot, body: Uint8Array): void {
     const patch = decodePatch(body)
     const excessBytes = body.byteLength - this.#bounds.batchBytesMax
     if (excessBytes > 0 && excessBytes > epochBytes(patch))
@@ -131,7 +131,7 @@ export class Decrees {
     this.modules.add(slot, patch)
     this.indexes.add(slot, patch, this.restore?.isInProgress === true)
     this.#checkExpired(slot, patch, previousMs)
-    this.#checkBacklogGrowth(slot, timeMs - previousMs)
+    this.#checkBacklogGrowth(slot, origin)
     this.#checkOwned(slot, patch)
     this.#checkOwnerDeletion(slot, patch)
     this.#addSessions(slot, patch)
@@ -262,12 +262,13 @@ export class Decrees {
   }
 
   /** Checks that the leader deletes keys as fast as it accepts new ones, once expiry has fallen behind. */
-  #checkBacklogGrowth(slot: number, gapMs: number): void {
+  #checkBacklogGrowth(slot: number, origin: Ballot): void {
     const { backlogGrowthMax } = this.#bounds
     if (backlogGrowthMax === undefined) return
     const { size } = this.#expiries
-    // A long gap means an election. The new leader knows of no debt, so it accepts all waiting requests once.
-    if (gapMs > ELECTION_GAP_MS) this.#keysAtBacklog = null
+    // A new leader knows of no debt, so it accepts waiting requests once.
+    if (compareBallots(origin, this.#origin) !== 0) this.#keysAtBacklog = null
+    this.#origin = origin
     this.#keysAtBacklog = this.hasExpiryBacklog ? (this.#keysAtBacklog ?? size) : null
     const growth = size - (this.#keysAtBacklog ?? size)
     if (growth > backlogGrowthMax) fail(`by slot ${slot}, the expiry backlog has grown by ${growth} keys`)

@@ -343,7 +343,7 @@ export class Truth {
       slots.push(slot)
       this.#sessionSlots.set(id, slots)
     }
-    this.decrees.add(slot, Buffer.from(body, 'latin1'))
+    this.decrees.add(slot, origin, Buffer.from(body, 'latin1'))
   }
 
   /**
