@@ -793,6 +793,7 @@ export const MUTANTS: readonly Mutant[] = [
     'if (this.isAwaitingExpiry) return false',
     '',
   ),
+  mutant('an interrupted expiry forgives its debt', 'node/exec/expiry/key-expiry.ts', ' && !isInterrupted', ''),
   mutant(
     'requests see keys that wait behind an expiry backlog',
     'node/exec/expiry/overdue-keys.ts',

@@ -92,17 +92,19 @@ export class KeyExpiry {
     const revision = building.revision + 1
     const markedBefore = [...markedOwners]
     layers.metadata.resetBudget(options.metadataBytesMax)
+    let isInterrupted = false
     try {
       const isComplete = deleteExpired(layers, dueMs, revision, options, budget.renew(), this.#skipped, (count) => {
         if (this.#debt !== null) this.#debt = Math.max(0, this.#debt - count)
       })
       if (isComplete) this.#debt = null
     } catch (error) {
-      if (!(error instanceof Interrupted || error instanceof DamagedRowError)) throw error
+      isInterrupted = error instanceof Interrupted
+      if (!isInterrupted && !(error instanceof DamagedRowError)) throw error
     }
     if (building.revision === revision) building.count += 1
-    // Requests must not wait for deletions that fail even in an empty batch.
-    if (building.count === 0) this.#debt = null
+    // Requests must not wait for deletions that fail even in an empty batch. An interrupted deletion makes progress.
+    if (building.count === 0 && !isInterrupted) this.#debt = null
     return markedBefore.some((owner) => !markedOwners.has(owner))
   }
 }
