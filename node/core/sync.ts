@@ -115,18 +115,23 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
   state.sync = null
   const complete = rules.completeThrough(state.marks)
   const hasHelped = !sync.whole && complete > sync.after
-  if (!hasHelped) return fallBackToLeader(step, from)
+  if (!hasHelped) return skipSource(step, from)
   if (complete < state.knownChosen && state.phase.type !== 'leading') startSync(step, from)
 }
 
 /**
- * Syncs from the leader instead of `source`, which had no new data. Without this fallback, two lagging nodes could keep
- * asking each other and never catch up.
+ * Syncs from the member after `source`, which had no useful data. Otherwise, two lagging nodes could keep asking each
+ * other. Going straight to the leader would skip the other members, which matters if the leader's chunks are lost.
+ * The search ends at the leader, so it cannot spin.
  */
-function fallBackToLeader(step: Step, source: NodeId): void {
+function skipSource(step: Step, source: NodeId): void {
   const { state, rules } = step
-  if (state.leader === null || state.leader === source || state.phase.type === 'leading') return
-  if (rules.completeThrough(state.marks) < state.knownChosen) startSync(step, state.leader)
+  const { leader } = state
+  if (leader === null || leader === source || state.phase.type === 'leading') return
+  if (rules.completeThrough(state.marks) >= state.knownChosen) return
+  // A lagging node's configuration may not contain the leader yet.
+  const isLeaderMember = state.config.members.some(({ id }) => id === leader)
+  startSync(step, isLeaderMember ? nextSource(step, source) : leader)
 }
 
 /**
@@ -143,18 +148,21 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   state.highestPeerFloor = Math.max(state.highestPeerFloor, message.floor)
   if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
   if (sync.everything) onUnionChunk(step, from, message)
-  else if (wouldSpoilSnapshot(step, from, message)) fallBackToLeader(step, from)
+  else if (wouldSpoilSnapshot(step, from, message)) skipSource(step, from)
   else onSnapshotChunk(step, from, message, sync.whole ? sync.cursor : null)
 }
 
 /**
- * A snapshot is only as up to date as its oldest chunk, so one chunk from an equally lagging node would make the others useless. On a
- * lossy link, where every long snapshot changes its source, this node would never catch up.
+ * A snapshot is only as up to date as its oldest chunk, so one chunk from a lagging node can make the others useless. On a
+ * lossy link, where every long snapshot changes its source, this node would never catch up. A source lags too much if it
+ * is not ahead of this node, or if it needs a whole snapshot itself.
  */
 function wouldSpoilSnapshot({ state, rules }: Step, from: NodeId, { upTo }: Body<'syncChunk'>): boolean {
   const complete = rules.completeThrough(state.marks)
   const mayAskLeader = state.leader !== null && state.leader !== from && state.phase.type !== 'leading'
-  return mayAskLeader && upTo <= complete && complete < Math.min(state.syncMark?.upTo ?? 0, state.knownChosen)
+  if (!mayAskLeader || complete >= state.knownChosen) return false
+  if (state.sync?.whole && rules.isBelowFloor(upTo, state.highestPeerFloor)) return true
+  return upTo <= complete && complete < (state.syncMark?.upTo ?? 0)
 }
 
 /** Restarts the sync with a whole snapshot. Called when the current sync may have missed deletions. */
@@ -176,7 +184,8 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
   // deleted key. Resuming from the saved position could skip that key and leave it in the store forever.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
-  if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
+  // Wait until the chunk is durable. A node drops chunks while its disk lags, and an interrupted union starts over.
+  if (cursor !== '') return sendSyncRequest(step, from, cursor, true, 0)
   state.sync = null
   if (state.phase.type === 'leading') {
     state.phase.union = state.phase.union?.filter((id) => id !== from) ?? null
@@ -207,7 +216,7 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
   completeUpTo(step, upTo, startCursor === null ? 0 : floor)
-  if (!hasHelped) fallBackToLeader(step, from)
+  if (!hasHelped) skipSource(step, from)
 }
 
 /**

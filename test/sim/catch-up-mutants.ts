@@ -1,5 +1,6 @@
 import type { Edit, Mutant } from './mutants.ts'
 
+const SYNC = 'node/core/sync.ts'
 const TABLE = 'node/store/merged/merged-table.ts'
 const OVERLAY = 'node/store/state-overlay.ts'
 const ADOPTION = 'node/store/transfer/adoption.ts'
@@ -57,7 +58,10 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     'kept.set(next.key, UNCHANGED)',
     'return',
   ]),
-  mutant('a lagging source spoils a snapshot', ['node/core/sync.ts', 'return mayAskLeader &&', 'return false &&']),
+  mutant('a lagging source spoils a snapshot', [SYNC, 'return upTo <= complete &&', 'return false &&']),
+  { ...mutant('a source below the floor spoils a snapshot', [SYNC, 'state.sync?.whole &&', 'false &&']), nodes: 5 },
+  { ...mutant('only the leader replaces a lagging source', [SYNC, 'isLeaderMember ?', 'false ?']), nodes: 5 },
+  mutant('a new leader fetches rows faster than it writes them', [SYNC, 'cursor, true, 0)', 'cursor, true)']),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',

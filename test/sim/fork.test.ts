@@ -6,7 +6,7 @@ import { drawSwarm } from './swarm.ts'
 import { World } from './world.ts'
 
 it('nodes that have chosen different decrees for a slot stop serving and name the slot', async () => {
-  const { bounds, machine: optionsOf } = drawSwarm(new Random(1), 700)
+  const { bounds, machine: optionsOf } = drawSwarm(new Random(1), 3, 700)
   const options = (random: Random) => ({ ...optionsOf(random), core: { rotateTicks: 0 }, executor: {} })
   const { schedule, machines, truth } = new World(1, 3, bounds, options, null)
   // This test breaks the protocol's invariants on purpose.

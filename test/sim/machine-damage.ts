@@ -36,6 +36,8 @@ type Loss =
 export class MachineDamage {
   /** Whether other nodes' copies of rows are dropped on arrival, which keeps the node's damage unrepaired. */
   losesCopies = false
+  /** Like `losesCopies`, but only for the copies that come from these machines. */
+  losesCopiesFrom: readonly Machine[] = []
   /** The extra delay of other nodes' copies of rows, in ms. More decrees are chosen while a copy is in transit. */
   copyDelayMs = 0
   /** Whether to check the node's rows as soon as the node has no gap in its merged slots. */
@@ -189,6 +191,7 @@ export class MachineDamage {
   /** Drops or delays a message that contains copies of rows. Returns false if the message is due now. */
   #holdsBack(from: string, message: PeerMessage): boolean {
     if (message.type !== 'core' || !('chunk' in message.message.body)) return false
+    if (this.losesCopiesFrom.some(({ name }) => name === from)) return true
     if (this.losesCopies || this.copyDelayMs === 0 || this.#delayed.has(message)) return this.losesCopies
     this.#delayed.add(message)
     this.#world.schedule.after(this.copyDelayMs, () => this.#machine.receive(from, message))

@@ -28,6 +28,18 @@ export const REGRESSIONS: readonly Regression[] = [
     nodes: 3,
   },
   {
+    bug: 'a source below the floor spoiled a whole snapshot, and only the leader was asked instead',
+    witness: 'whole snapshot skipped a source below the floor',
+    seed: 63,
+    nodes: 5,
+  },
+  {
+    bug: 'a new leader fetched rows faster than it could write them, and started over forever',
+    witness: 'new leader combined rows in several chunks',
+    seed: 913_701_647,
+    nodes: 3,
+  },
+  {
     bug: 'a deleted row came back with a whole snapshot from a node that had received one itself',
     witness: 'whole snapshot with a tombstone in the slot of a live row',
     seed: 53,

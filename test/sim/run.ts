@@ -128,7 +128,7 @@ class Run {
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)
     const hasLive = LIVE_SEED_ENDINGS.includes(seed % 100)
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
-    const drawn = drawSwarm(random.stream('swarm'), hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
+    const drawn = drawSwarm(random.stream('swarm'), size, hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
     const postpones = seed % VARIANT_STEP > RECORDED_SEED_MAX || POSTPONING_SEED_ENDINGS.includes(seed % 100)
     const swarm = postpones
       ? withPostponing(drawn, random.stream('terms').pick([0, 2, 2, 10]), 40)

@@ -13,6 +13,8 @@ import type { World } from './world.ts'
 export const RECENT_SLOTS_MAX = 4
 /** How long a repair may take if the other members have every slot between them. */
 const REPAIR_MS_MAX = 1_000
+/** How long a snapshot may pause if one source is silent. This allows for three timeouts. */
+const NEXT_CHUNK_MS_MAX = 3_000
 
 /**
  * Elects a member that has missed deletions whose tombstones are gone. None of its voters has the latest slots, so it
@@ -43,6 +45,52 @@ export const ELECTED_BELOW_FLOOR = staged('member below the floor elected', func
     yield () => !isCompleting(returning)
   } finally {
     returning.damage.losesCopies = false
+    world.machines.forEach(restart)
+  }
+})
+
+/**
+ * Interrupts a whole snapshot in a cluster of five, and then loses all chunks from the leader. The member after the leader is
+ * ahead of the requester, but below the floor. The requester must continue its snapshot from another follower.
+ */
+export const SOURCES_FAIL = staged('sources of a whole snapshot failed', function* (world, leader, followers) {
+  const { schedule, truth, witness } = world
+  const [returning, ...others] = followers
+  const idOf = (machine: Machine) => machine.engine?.core?.state.id ?? ''
+  const byId = others.toSorted((one, other) => (idOf(one) < idOf(other) ? -1 : 1))
+  const stuck = byId.find((machine) => idOf(machine) > idOf(leader)) ?? byId[0]
+  if (returning === undefined || stuck === undefined) return
+  const current = [leader, ...others.filter((machine) => machine !== stuck)]
+  const state = () => returning.engine?.core?.state
+  try {
+    keepDown(returning)
+    yield moreSlots(world, 4 * RECENT_SLOTS_MAX)
+    keepDown(stuck)
+    const absentSlot = truth.slots
+    yield () => current.every((machine) => marksOf(machine).floor > absentSlot + RECENT_SLOTS_MAX)
+    // While the stuck member is down, the requester cannot copy the few slots by which that member is ahead.
+    for (const machine of current) machine.serveMs = 50
+    restart(returning)
+    yield () =>
+      (state()?.sync?.whole === true && state()?.syncMark !== null) || marksOf(returning).complete > absentSlot
+    if (marksOf(returning).complete > absentSlot) return
+    returning.damage.losesCopiesFrom = current
+    for (const machine of current) machine.serveMs = SERVE_MS
+    stuck.damage.losesCopies = true
+    restart(stuck)
+    yield () => hasGap(stuck) && state()?.sync?.source === idOf(leader)
+    returning.damage.losesCopiesFrom = [leader]
+    const cursor = state()?.syncMark?.cursor
+    const dueMs = schedule.now + NEXT_CHUNK_MS_MAX
+    yield () => state()?.syncMark?.cursor !== cursor || schedule.now >= dueMs
+    if (schedule.now >= dueMs) throw new Failure('liveness', `${returning.name} asks no healthy follower for chunks`)
+    if ((state()?.syncMark?.upTo ?? marksOf(returning).complete) <= absentSlot)
+      throw new Failure('liveness', `${stuck.name} has spoiled the snapshot of ${returning.name}`)
+    witness.record('whole snapshot skipped a source below the floor')
+  } finally {
+    for (const machine of current) machine.serveMs = SERVE_MS
+    returning.damage.losesCopiesFrom = []
+    stuck.damage.losesCopies = false
     world.machines.forEach(restart)
   }
 })

@@ -24,6 +24,7 @@ import {
   DAMAGE_WITH_GAPS,
   ELECTED_BELOW_FLOOR,
   RECENT_SLOTS_MAX,
+  SOURCES_FAIL,
   slowLeaderDisk,
   WATCH_AT_FLOOR,
 } from './staged-faults.ts'
@@ -67,7 +68,7 @@ const RARE_CHECKPOINTS = { checkpointBytes: 10_000_000, checkpointRows: 100_000,
 const FREQUENT_CHECKPOINTS = { checkpointRecords: 10, sliceRows: 200, sliceBytes: 100_000 }
 
 /** Some runs limit their batches to `tinyBatchBytes`. */
-export function drawSwarm(random: Random, tinyBatchBytes: number): Swarm {
+export function drawSwarm(random: Random, size: number, tinyBatchBytes: number): Swarm {
   const swarm = drawAny(random, tinyBatchBytes)
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturningMember(swarm)
@@ -83,6 +84,7 @@ export function drawSwarm(random: Random, tinyBatchBytes: number): Swarm {
   if (drawn < 0.21) return withStagedFault(swarm, ELECTED_BELOW_FLOOR, { absentTicks: 5 })
   if (drawn < 0.24) return withStagedFault(swarm, WATCH_AT_FLOOR)
   if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
+  if (drawn < 0.3 && size === 5) return withFailingSources(swarm)
   if (drawn >= 0.53 && drawn < 0.54) return withExpiryFlood(swarm, random.stream('expiry backlog'))
   if (drawn >= 0.54 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
   const damage = random.stream('damage')
@@ -226,6 +228,22 @@ function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS,
         store: { ...store, ...(isChecked ? FREQUENT_CHECKPOINTS : RARE_CHECKPOINTS) },
         watches: { ...watches, keyBytesMax: 1_000, quietTicksMax: 5 },
       }
+    },
+  }
+}
+
+/** A scenario in which a whole snapshot has many chunks, and changes its source several times. */
+function withFailingSources(swarm: Swarm): Swarm {
+  const staged = withStagedFault(swarm, SOURCES_FAIL, { absentTicks: 5 })
+  const timing = { heartbeatTicks: 3, suspectTicksMin: 15, suspectTicksMax: 30 }
+  return {
+    ...staged,
+    stormMs: 9_000,
+    // The workload's scans grow with the number of calls.
+    clientOptions: { ...staged.clientOptions, thinkMs: 200 },
+    machine: (drawn) => {
+      const { core, ...options } = staged.machine(drawn)
+      return { ...options, chunkBytes: 200, core: { ...core, ...timing } }
     },
   }
 }

@@ -205,6 +205,8 @@ export const WITNESSES = [
 export const RARE_WITNESSES = [
   'lagging node synced from another lagging node',
   'lagging source offered the rest of a snapshot',
+  'whole snapshot skipped a source below the floor',
+  'new leader combined rows in several chunks',
   'whole snapshot with a tombstone in the slot of a live row',
   'removed node knew no remaining member',
   'removed node asked the new node at a former address',
@@ -315,6 +317,7 @@ export class Witness {
         if (body.behind !== state.sync.cursor) return this.record('gap in a series of chunks')
         if (body.upTo <= state.marks.complete && state.marks.complete < (state.syncMark?.upTo ?? 0))
           this.record('lagging source offered the rest of a snapshot')
+        if (state.sync.everything && body.cursor !== '') this.record('new leader combined rows in several chunks')
         if (body.continues === true) this.record('chunks sent in a series')
         this.record(body.cursor === '' ? 'synced by snapshot' : 'snapshot sent in several chunks')
         if (body.cursor === '') syncEnded(body.upTo)
