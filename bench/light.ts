@@ -25,12 +25,14 @@ export async function light(stage: Stage, options: Options, say: ReportProgress)
   const runs = [await decree.run(LIGHT_LOAD, { warmUp: 0, seconds: firstSeconds })]
   const first = { contestant: `decree, first ${firstSeconds} s`, workload, callers, runs }
 
-  for (const each of warmUp > 0 ? contestants : []) {
-    say(`warming up ${each.name}`)
-    await each.run(
-      { workload, callers },
-      { warmUp: each === decree ? warmUp : warmUp * ETCD_WARM_UP_SHARE, seconds: 1 },
-    )
+  if (warmUp > 0) {
+    for (const each of contestants) {
+      say(`warming up ${each.name}`)
+      await each.run(
+        { workload, callers },
+        { warmUp: each === decree ? warmUp : warmUp * ETCD_WARM_UP_SHARE, seconds: 1 },
+      )
+    }
   }
   const series = await runRounds(contestants, { ...options, warmUp: seconds / 20, pace }, say)
   for (const each of contestants) await each.callers.verify()

@@ -20,7 +20,8 @@ const PLAIN = new Map<string, () => Promise<string>>([
 ])
 
 const [name = '', ...args] = process.argv.slice(2)
-const [command, plain] = [COMMANDS.get(name), PLAIN.get(name)]
+const command = COMMANDS.get(name)
+const plain = PLAIN.get(name)
 if (command !== undefined) {
   process.argv.splice(2, 1)
   await command()

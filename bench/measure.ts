@@ -103,7 +103,8 @@ function costOf(
   const processorUs = sum([clientUs, serversUs])
   const slots = difference(before.progress?.slots, after.progress?.slots)
   const writes = transactions * writeShare(workload)
-  const [was, is] = [before.machine, after.machine]
+  const was = before.machine
+  const is = after.machine
   const machineUs = difference(was?.totalUs, is?.totalUs)
   const busyUs = difference(was?.busyUs, is?.busyUs)
   return {

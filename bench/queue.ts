@@ -76,7 +76,8 @@ export async function queue(
 
 /** Returns one message per failed check. */
 function checkResourceGrowth(periods: readonly Period[]): readonly string[] {
-  const [first, last] = [periods[1], periods.at(-1)]
+  const first = periods[1]
+  const last = periods.at(-1)
   if (first === undefined || last === undefined) return ['The run was too short to evaluate.']
   const files = last.diskBytes > 2 * first.diskBytes + DISK_GROWTH_BYTES ? ['The disk usage of a node has grown.'] : []
   return [...files, ...describeMemoryGrowth(ownBytes(first), ownBytes(last), memoryGrowth, '')]

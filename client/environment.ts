@@ -89,7 +89,9 @@ export function withServers<T extends AccessOptions & { readonly servers: string
 
 /** Reads the certificates and the token from the environment, unless `given` specifies them. */
 function accessInEnvironment(given: AccessOptions): AccessOptions {
-  const [ca, cert, key] = [variable('ca'), variable('cert'), variable('key')]
+  const ca = variable('ca')
+  const cert = variable('cert')
+  const key = variable('key')
   const isNamed = given.tls === undefined && (ca ?? cert ?? key) !== undefined
   const access = {
     // The cast is safe because `credentialsOf` below rejects a missing `ca`.

@@ -29,7 +29,8 @@ describe('a Keyv backed by Decree', () => {
   const open = (namespace: string) => new Keyv({ store: store(), namespace })
 
   test('reads, writes and deletes many entries, and clears only its own namespace', async () => {
-    const [many, other] = [open('many'), open('many/other')]
+    const many = open('many')
+    const other = open('many/other')
     await other.set('kept', 1)
     // Together, these entries exceed what one transaction can write.
     const value = 'x'.repeat(10_000)

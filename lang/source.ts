@@ -93,10 +93,17 @@ export function positionAt(text: string, offset: number): Position {
 /** Returns a function like `positionAt` that must be called with ascending offsets, and reads the text only once. */
 export function locator(text: string): (offset: number) => Position {
   const files = filesIn(text)
-  let [index, from, line, column] = [0, files[0]?.start ?? 0, 1, 1]
+  let index = 0
+  let from = files[0]?.start ?? 0
+  let line = 1
+  let column = 1
   return (offset) => {
-    for (let next = files[index + 1]; next !== undefined && next.start <= offset; next = files[index + 1])
-      [index, from, line, column] = [index + 1, next.start, 1, 1]
+    for (let next = files[index + 1]; next !== undefined && next.start <= offset; next = files[index + 1]) {
+      index += 1
+      from = next.start
+      line = 1
+      column = 1
+    }
     // The extra character completes a CRLF.
     const found = lineAt(text.slice(from, offset + 1), offset - from)
     line += found.line - 1
@@ -113,10 +120,12 @@ export function offsetAt(text: string, { file, line, column }: Position): number
   if (found === undefined) return undefined
   let offset = found.start
   let above = line - 1
-  for (const end of above > 0 ? text.slice(found.start, found.end).matchAll(LINE_END) : []) {
-    offset = found.start + end.index + end[0].length
-    above -= 1
-    if (above === 0) break
+  if (above > 0) {
+    for (const end of text.slice(found.start, found.end).matchAll(LINE_END)) {
+      offset = found.start + end.index + end[0].length
+      above -= 1
+      if (above === 0) break
+    }
   }
   if (above > 0) return undefined
   for (let left = column - 1; left > 0 && offset < text.length; left -= 1) {

@@ -97,8 +97,11 @@ function* readableChunks(
   read: ReadEntries,
   warnings: string[],
 ): Iterable<Uint8Array> {
-  const [skipped, owners, moduleKeys] = [new Set<string>(), new Set<string | undefined>(), new Set<string>()]
-  let [entries, indexEntries] = [0, 0]
+  const skipped = new Set<string>()
+  const owners = new Set<string | undefined>()
+  const moduleKeys = new Set<string>()
+  let entries = 0
+  let indexEntries = 0
   for (const rows of read((key) => skipped.add(key))) {
     for (const { key, value } of rows) {
       owners.add(decodeEntryMetadata(value).owner)

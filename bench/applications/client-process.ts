@@ -70,7 +70,8 @@ async function run({ mix, scale, seed, callers, seconds, rate, roundTripMs }: Ta
   batcher.limits = { lists: concurrency, transfers: Math.ceil(callers / concurrency) }
   const next = inputs(mix, scale, seed)
   const latenciesMs: number[] = []
-  const [startMs, startUs] = [performance.now(), ownCpuTimeUs()]
+  const startMs = performance.now()
+  const startUs = ownCpuTimeUs()
   const pacer = rate === undefined ? null : new Pacer(rate)
   await closedLoop(callers, async () => {
     const input = next()

@@ -6,7 +6,8 @@ import type { Call } from './driver.ts'
 const EPOCH = 1_700_000_000_000
 const SYLLABLES = ['BAR', 'OUGHT', 'ABLE', 'PRI', 'PRES', 'ESE', 'ANTI', 'CALLY', 'ATION', 'EING']
 const STATUSES = ['open', 'waiting', 'closed']
-const [PEOPLE, PROJECTS] = [2_000, 10]
+const PEOPLE = 2_000
+const PROJECTS = 10
 /** The number of accounts. The last one is the hot account, which only receives money. */
 export const ACCOUNTS = 10_000
 export const OPENING_BALANCE = 1_000_000
@@ -274,7 +275,9 @@ function tpccInputs({ warehouses, items, customers }: Scale, seed: number): () =
   let deck: number[] = []
   return () => {
     if (deck.length === 0) deck = [...random.shuffled(idsUpTo(100))]
-    const [card = 0, w, d] = [deck.pop(), int(1, warehouses), int(1, 10)]
+    const card = deck.pop() ?? 0
+    const w = int(1, warehouses)
+    const d = int(1, 10)
     if (card <= 4) return { name: 'orderStatus', args: { w, d, ...who() } }
     if (card <= 8) return { name: 'delivery', args: { w, carrier: int(1, 10) } }
     if (card <= 12) return { name: 'stockLevel', args: { w, d, threshold: int(10, 20) } }

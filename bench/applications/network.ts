@@ -45,7 +45,8 @@ export async function startNetwork(stage: Stage, roundTripMs: number): Promise<N
   await once(socket, 'connect')
   return {
     async observe(work) {
-      const [startUs, timesMs] = [delayUs(), [] as number[]]
+      const startUs = delayUs()
+      const timesMs = [] as number[]
       const hasFinished = work.then(() => true)
       while (!(await Promise.race([hasFinished, pause(PROBE_INTERVAL_MS, false)]))) {
         const sentMs = performance.now()

@@ -94,11 +94,9 @@ const addressOf = (a: QueryResultRow) => `${a.street1} ${a.street2} ${a.city} ${
 /** Prepared statements: one per table, because an application that loops over the lines would be slower. */
 export const STATEMENTS: Transactions = {
   newOrder: transaction(async (db, { w, d, c, wanted }, at) => {
-    const [ids, suppliers, quantities] = [
-      column(wanted, 'item'),
-      column(wanted, 'supplier'),
-      column(wanted, 'quantity'),
-    ]
+    const ids = column(wanted, 'item')
+    const suppliers = column(wanted, 'supplier')
+    const quantities = column(wanted, 'quantity')
     const [{ last, credit, discount, tax }] = await query(
       db,
       'SELECT c.last, c.credit, c.discount, h.tax FROM customer c, warehouse h WHERE h.id = $1 AND c.w = $1 AND c.d = $2 AND c.id = $3',
@@ -212,7 +210,8 @@ export const STATEMENTS: Transactions = {
         [w],
       ),
     )
-    const [ds, os] = [column(oldest, 'd'), column(oldest, 'o')]
+    const ds = column(oldest, 'd')
+    const os = column(oldest, 'o')
     const orders = byDistrict(
       await query(
         db,

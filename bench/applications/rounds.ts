@@ -95,7 +95,8 @@ async function load(databases: readonly Database[], options: Options, say: Repor
   }
   const rows: string[][] = []
   for (const database of databases) {
-    const [startUs, startMs] = [serversUs(database), performance.now()]
+    const startUs = serversUs(database)
+    const startMs = performance.now()
     await database.load(data())
     const seconds = format((performance.now() - startMs) / 1_000, 1)
     const cpuSeconds = format(ratio(difference(startUs, await settledUs(database)), 1e6), 1)

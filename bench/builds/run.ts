@@ -68,7 +68,8 @@ async function measure(
   const isUnfinished = ({ samples }: (typeof runs)[number]) =>
     samples.at(-1)?.count !== 0 && periods.some(([, unit, , to]) => totalOf(samples, unit) < to)
   for (let left = runs; left.length > 0; left = left.filter(isUnfinished).reverse()) {
-    const [startUs, steps] = [left.map(({ build }) => serversUs(build)), new Map<Build, Step>()]
+    const startUs = left.map(({ build }) => serversUs(build))
+    const steps = new Map<Build, Step>()
     await inTurns(
       left.map(({ build }) => build),
       async (build) => steps.set(build, await step(build)),

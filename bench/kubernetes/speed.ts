@@ -124,7 +124,8 @@ interface Row {
 async function measure({ cluster, operations }: Row, seconds: number): Promise<Run> {
   const { nodes } = cluster.store
   const storeUs = () => sum(nodes.addresses.map((address) => cpuTimeUs(runningPid(nodes.pid(address)))))
-  const [beforeUs, startMs] = [storeUs(), performance.now()]
+  const beforeUs = storeUs()
+  const startMs = performance.now()
   const latenciesMs: number[] = []
   const repeat = async (operation: Operation) => {
     for (let fromMs = startMs; fromMs < startMs + seconds * 1_000; fromMs = performance.now()) {
@@ -135,7 +136,8 @@ async function measure({ cluster, operations }: Row, seconds: number): Promise<R
   await cluster.unlessDied(Promise.all(operations.map(repeat)))
   const perSecond = (latenciesMs.length * 1_000) / (performance.now() - startMs)
   latenciesMs.sort((a, b) => a - b)
-  const [p50, p99] = [percentile(latenciesMs, 0.5), percentile(latenciesMs, 0.99)]
+  const p50 = percentile(latenciesMs, 0.5)
+  const p99 = percentile(latenciesMs, 0.99)
   return {
     perSecond,
     p50,

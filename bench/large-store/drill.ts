@@ -130,7 +130,9 @@ class Drill implements AsyncDisposable {
   }
 
   async #maintain(): Promise<void> {
-    const [nodes, progress, { rate, quietSeconds, absenceSeconds }] = [this.#nodes, this.#progress, this.#options]
+    const nodes = this.#nodes
+    const progress = this.#progress
+    const { rate, quietSeconds, absenceSeconds } = this.#options
     await nodes.startAll()
     await using db = await connect({ servers: nodes.addresses, ...PATIENT })
     if (this.#options.resume) await this.#completeInterruptedTransfers(db)
@@ -241,7 +243,8 @@ class Drill implements AsyncDisposable {
   /** Checks that the store has exactly the transfers up to `revision`, and the balances that result from them. */
   async #audit(revision: number): Promise<void> {
     await using db: Database = await connect({ servers: this.#nodes.addresses, ...PATIENT })
-    const [expected, found] = [new Summary(), new Summary()]
+    const expected = new Summary()
+    const found = new Summary()
     const { history, revisions } = this.#progress
     for (let n = 0; n < history + revisions.length; n += 1)
       if ((revisions[n - history] ?? 0) <= revision) expected.add(this.#transferAt(n))

@@ -66,7 +66,8 @@ export class EtcdStore implements Store {
 
   async join({ listen, advertised }: NewNode): Promise<() => Promise<void>> {
     const { nodes } = this
-    const [address, url] = [await freeAddress(), `http://${advertised}`]
+    const address = await freeAddress()
+    const url = `http://${advertised}`
     const added = await this.#changeMembers('add', 'new', `--peer-urls=${url}`)
     nodes.start(address, {
       name: 'new',

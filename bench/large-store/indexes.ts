@@ -8,9 +8,13 @@ import { Random } from '../../test/support/random.ts'
 import type { DecreeStore } from './decree.ts'
 import { CALLERS, type Observe, secondsOf, type Trial } from './trial.ts'
 
-const [SMALL_KEYS, UPDATED_KEYS, ORGS] = [1_000, 10_000, 10]
+const SMALL_KEYS = 1_000
+const UPDATED_KEYS = 10_000
+const ORGS = 10
 /** The variants alternate quickly, because a shared machine's speed varies from second to second. */
-const [ROUND_MS, ROUNDS, WARM_UP_ROUNDS] = [500, 15, 5]
+const ROUND_MS = 500
+const ROUNDS = 15
+const WARM_UP_ROUNDS = 5
 
 const ISSUE = 'type Issue = {number: int, title: string, status: string, assignee: string, updatedAt: int};'
 const keyOf = (name: string) => `key issue("${name}", org: string, number: int): Issue;`
@@ -57,7 +61,8 @@ export async function measureIndexes(trial: Trial, store: DecreeStore, underLoad
   function* issues(name: string, size: number) {
     for (let first = 0; first < ORGS; first += 1)
       for (let number = first; number < size; number += ORGS) {
-        const [org, updatedAt] = [orgOf(number), (number * 7_919) % size]
+        const org = orgOf(number)
+        const updatedAt = (number * 7_919) % size
         const issue = { number, title: `Issue ${number}`, status: 'open', assignee: `user${number % 97}`, updatedAt }
         yield [key(name, org, number), issue] as const
         if (name !== 'byHand') continue

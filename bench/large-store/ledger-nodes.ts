@@ -92,7 +92,8 @@ async function create(directory: string, options: Shape, command: Command): Prom
   const neededBytes = options.nodes * options.keys * DISK_BYTES_PER_KEY
   if (diskSpaceAt(directory).freeBytes < neededBytes)
     command.error(`The ledger needs ${mebibytes(neededBytes)} MiB of free disk space.`)
-  const [addresses, hasOrderedIds] = [await freeAddresses(options.nodes), options.ordered === true]
+  const addresses = await freeAddresses(options.nodes)
+  const hasOrderedIds = options.ordered === true
   await using nodes = new LedgerNodes(addresses, directory)
   await nodes.startAll()
   await administer(addresses).modules.deploy(LEDGER_MODULE)

@@ -112,7 +112,8 @@ function dataFileOf(nodes: LedgerNodes): string {
 
 /** The resources that an average node has used so far. The disk's counters include all other processes. */
 function usageOf(nodes: LedgerNodes) {
-  const [pids, { dev }] = [nodes.pids(), statSync(dataFileOf(nodes))]
+  const pids = nodes.pids()
+  const { dev } = statSync(dataFileOf(nodes))
   const device = `/sys/dev/block/${dev >> 8}:${dev & 255}/stat`
   const counters = existsSync(device) ? readFileSync(device, 'utf8').trim().split(/ +/) : []
   const counter = (column: number) => Number(counters[column]) / pids.length

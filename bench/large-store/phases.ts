@@ -11,7 +11,8 @@ import { CALLERS, type Observe, STEADY_RATE, secondsOf, type Trial } from './tri
 
 const ROUND_TRIP_MS = 50
 /** A returning node has been down for this long, at this many writes per second. */
-const [ABSENT_SECONDS, ABSENT_RATE] = [10, 500]
+const ABSENT_SECONDS = 10
+const ABSENT_RATE = 500
 /** The factor by which background work may raise the p99 of Decree's clients. */
 const SLOWDOWN_MAX = 2
 

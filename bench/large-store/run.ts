@@ -24,7 +24,9 @@ interface Options extends TrialOptions {
   readonly restSeconds: number
 }
 
-const [names, count, seconds] = [Object.keys(PHASES), wholeNumber(1, 1e8), number(0, 3_600)]
+const names = Object.keys(PHASES)
+const count = wholeNumber(1, 1e8)
+const seconds = number(0, 3_600)
 const command = new Command('npm run bench -- large-store')
   .option('--systems <list>', 'decree, etcd, or the path of another built checkout', listOf(String), ['decree', 'etcd'])
   .option('--phases <list>', 'what to measure', listOf(oneOf(names)), names)

@@ -63,7 +63,9 @@ async function measure(
   const ownBytes = () => memoryOf(pid)?.ownBytes ?? Number.NaN
   const cpuMs = () => (cpuTimeUs(pid) ?? Number.NaN) / 1_000
   const emptyBytes = ownBytes()
-  let [events, grownBytes, startMs] = [0, 0, 0]
+  let events = 0
+  let grownBytes = 0
+  let startMs = 0
   const untilReceived = (count: number) => {
     const isReceived = () => {
       grownBytes = Math.max(grownBytes, ownBytes() - emptyBytes)

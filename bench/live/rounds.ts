@@ -41,7 +41,8 @@ export async function live(stage: Stage, options: Options, say: ReportProgress):
     await unrelated(started, warmUp)
     return started
   }
-  const [subject, control] = [await start(), await start()]
+  const subject = await start()
+  const control = await start()
 
   const older = checkout === undefined ? null : await start(join(checkout, 'dist/node/main.js'))
   const without = older === null ? 'needs --checkout' : await compare(rounds, control, older, unrelated)
@@ -57,7 +58,8 @@ export async function live(stage: Stage, options: Options, say: ReportProgress):
   report('unrelated writes / beside one idle watch', '0.9', await compare(rounds, subject, control, unrelated))
   report('runs for unrelated writes', '0', (await subject.settledRuns()) - runs)
 
-  const [lock, ballot] = [await subject.db.lock('held', { ttlMs: 3_000 }), await subject.ballot()]
+  const lock = await subject.db.lock('held', { ttlMs: 3_000 })
+  const ballot = await subject.ballot()
   const hot = async ({ db, settledRuns }: Deployment) => {
     const rate = await rateOf(1, seconds, (n) => db.put('hot', n))
     await settledRuns()
@@ -99,7 +101,8 @@ async function compare(rounds: number, a: Deployment, b: Deployment, measure: (o
 async function latency(db: Database, samples: number): Promise<string> {
   const results = db.liveCall('lists.show', { list: 0 })[Symbol.asyncIterator]()
   await results.next()
-  const [updates, calls]: [number[], number[]] = [[], []]
+  const updates: number[] = []
+  const calls: number[] = []
   const time = async (act: () => Promise<unknown>) => {
     const startMs = performance.now()
     await act()

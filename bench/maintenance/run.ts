@@ -20,7 +20,9 @@ import { mebibytes } from '../resource-usage.ts'
 /** Rotation would spread the warm-up over three nodes, and add noise to the ratios. */
 const OPTIONS = ['--rotate', 'off']
 const PATIENT = { timeoutMs: 60_000 }
-const [WARM_UP_ROUNDS, ROUNDS, ROUND_MS] = [5, 25, 1_000]
+const WARM_UP_ROUNDS = 5
+const ROUNDS = 25
+const ROUND_MS = 1_000
 const random = new Random(1)
 
 const write = (db: Database) =>

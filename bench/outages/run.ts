@@ -141,7 +141,8 @@ async function application(stop: AbortSignal, rounds: number): Promise<number> {
 async function watchers(stop: AbortSignal, count: number): Promise<number> {
   const { seconds, server } = options
   const result = await runWatchers({ watchers: count, seconds, server }, stop, reportProgress)
-  const [parts, notes] = [[watchersTable(result)], watchersNotes(result)]
+  const parts = [watchersTable(result)]
+  const notes = watchersNotes(result)
   printReport({ title: 'Watchers while nodes are killed', facts: reportHeader('loopback'), parts, notes })
   return result.problems.length === 0 ? 0 : 1
 }

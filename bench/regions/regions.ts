@@ -47,7 +47,8 @@ export function callersOf(region: number): string {
 export function injectRegionDelays(network: Network, overheadMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {
     const condition: Condition = { type: 'delayed', delayMs: (roundTripMs - (overheadMs[index] ?? 0)) / 2 }
-    const [here, there] = [partiesOf(network, one), partiesOf(network, other)]
+    const here = partiesOf(network, one)
+    const there = partiesOf(network, other)
     const paths = here.flatMap((from) =>
       there.flatMap((to): Path[] => [
         { from, to },

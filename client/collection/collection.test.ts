@@ -200,10 +200,8 @@ describe('a collection', () => {
   describe('fields that the schema does not define', () => {
     const Item = z.object({ id: z.number() })
     const Order = z.object({ note: z.string().optional(), to: z.object({ city: z.string() }), items: z.array(Item) })
-    const [one, two] = [
-      { id: 1, gift: true },
-      { id: 2, gift: false },
-    ]
+    const one = { id: 1, gift: true }
+    const two = { id: 2, gift: false }
     const stored = { note: 'n', paid: true, to: { city: 'Oslo', floor: 3 }, items: [one, two] }
 
     test('are preserved if the codec attaches functions', async () => {

@@ -9,7 +9,8 @@ import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)
   if (!isMap(stored) || !isMap(known) || !isMap(next)) return next
-  const [storedFields, knownFields] = [fieldsOf(stored), fieldsOf(known)]
+  const storedFields = fieldsOf(stored)
+  const knownFields = fieldsOf(known)
   const merged = new Map<string, Input>([...storedFields].filter(([name]) => !knownFields.has(name)))
   for (const [name, value] of fieldsOf(next)) {
     merged.set(name, withUnknownFields(storedFields.get(name), knownFields.get(name), value))
@@ -23,7 +24,8 @@ export function withUnknownFields(stored: Value | undefined, known: Input | unde
  */
 function mergeLists(stored: readonly Value[], known: readonly Input[], next: readonly Input[]): Input {
   if (stored.length !== known.length) return next
-  const [before, after] = [known.map(fingerprint), next.map(fingerprint)]
+  const before = known.map(fingerprint)
+  const after = next.map(fingerprint)
   const isInPlace = (index: number) => known.length === next.length && before[index] === after[index]
   // To recognize elements that have moved, look up their old indexes by fingerprint. Insert the indexes in reverse, so
   // that `pop` returns duplicates in their original order.

@@ -42,8 +42,10 @@ export async function* scanPages(
   while (left > 0) {
     const limit = Math.min(left, paging.size ?? LIMITS.pageEntriesMax)
     const query = { ranges: [rangeOf(prefix, { ...options, after })], limit, reverse, keysOnly }
-    for (const bound of at === undefined ? [options.from, options.to] : [])
-      if (bound) checkKey(prefix + bound, prefixProblem, 'a bound, with the prefix,')
+    if (at === undefined) {
+      for (const bound of [options.from, options.to])
+        if (bound) checkKey(prefix + bound, prefixProblem, 'a bound, with the prefix,')
+    }
     let page: RowsPage
     try {
       page = await (at === undefined ? requestRows(request, query, false) : readAt(request, query, at))

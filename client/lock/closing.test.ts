@@ -93,7 +93,8 @@ describe('closing a connection', () => {
       if (state === 'abandoned') abandon.abort()
       await db.close()
       expect(await other.count('lock/')).toBe(0)
-      const [[, parsed], parser] = [parse.mock.calls[0]!, parse.mock.contexts[0] as Parser]
+      const [, parsed] = parse.mock.calls[0]!
+      const parser = parse.mock.contexts[0] as Parser
       parse.mockRestore()
       await new Promise<void>((resolve) => parser.parse(job, (outcome) => resolve(parsed(outcome))))
       expect(await other.outcome((await write).requestId ?? '')).toMatchObject({ status: 'not_executed' })

@@ -55,10 +55,8 @@ test('an election has one leader at a time, and observers see each change', asyn
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)
 
-  const [a, b] = [
-    { value: { at: 'a' }, token: first.token },
-    { value: { at: 'b' }, token: second.token },
-  ]
+  const a = { value: { at: 'a' }, token: first.token }
+  const b = { value: { at: 'b' }, token: second.token }
   expect(late.seen).toEqual([a, null, b, null])
   expect(early.seen).toEqual([null, a, null, b, null])
   expect(second.token).toBeGreaterThan(first.token)

@@ -114,7 +114,7 @@ const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
     async (db, name) => {
       const keys = [`${name}/a`, `${name}/b`]
       const write = db.run('for key in $keys { put key get key + 1; }', { keys })
-      const [a, b] = [...(await db.getMany(keys)).values()]
+      const [a, b] = (await db.getMany(keys)).values()
       expect(a).toBe(b)
       await write
       expect([...(await db.getMany(keys)).values()]).toEqual([1, 1])

@@ -28,7 +28,8 @@ export const IGNORED_FILE = "this file is ignored, because it is in a subdirecto
  * nearest `directoriesMax` directories.
  */
 export function ignoredFiles(path: string, directoriesMax: number = limits.moduleFilesMax): readonly string[] {
-  const [directories, files] = [[path], [] as string[]]
+  const directories = [path]
+  const files = [] as string[]
   for (const directory of directories) {
     for (const entry of ifReadable(() => readdirSync(directory, { withFileTypes: true })) ?? []) {
       const child = join(directory, entry.name)

@@ -58,7 +58,8 @@ test('the client does not switch back to a server that responds slowly', async (
 })
 
 test('a call does not fail if a probe finds that the first server has become incompatible', async () => {
-  const [first, second] = [await serve(), await serve()]
+  const first = await serve()
+  const second = await serve()
   first.forwardsRequests = true
   const db = await connectAndFailOver(first, second)
   const before = first.programs.length

@@ -149,7 +149,9 @@ test('close releases the lock although the handlers of the failed calls take lon
 
 test('close gives up after 3 s without a confirmation, even if renewals succeed, and leaves the lock to expire', async () => {
   const { leader, db, lock, waiter, write } = await open(6_000)
-  const [writing, closing, releasing] = [observe(write()), observe(db.close()), observe(db.close().then(lock.release))]
+  const writing = observe(write())
+  const closing = observe(db.close())
+  const releasing = observe(db.close().then(lock.release))
   await pass(2_500)
   expect(leader.events.map(({ text }) => text)).toContain(RENEW)
   await leader.serve((text) => text === RENEW || text === UNLOCK)
@@ -179,7 +181,9 @@ test.each(Array.from({ length: rounds(1_000, 100) }, (_, n) => n + 1))(
     const random = new Random(seed)
     const { leader, db, life, lock, waiter, write, continueCall, changeToken } = await open()
     const hasOutages = random.chance(0.3)
-    const [calls, closings, locks] = [[waiter], [] as (typeof waiter)[], [lock]]
+    const calls = [waiter]
+    const closings = [] as (typeof waiter)[]
+    const locks = [lock]
     const stages = ['open']
     const start = (call: Promise<unknown>) => calls.push(observe(call))
     const granted = (each: Lock): void => {

@@ -314,7 +314,8 @@ describe('expired sessions', () => {
   })
 
   test('a call moves to a new session despite an earlier attempt, if the server knows that none has run', async () => {
-    let [opened, broken] = [6, 0]
+    let opened = 6
+    let broken = 0
     const server = await serve((received) => {
       const { request, frame, reply, hangUp } = received
       if (isGreeting(request)) defaultBehaviour(received)

@@ -87,7 +87,8 @@ describe('queued calls', () => {
 
   test('are always sent in the first half of their timeout, so that the response time estimate can recover', () => {
     const window = createThrottledWindow(5_000)
-    const [early, late] = [idleCall(1_000), idleCall(950)]
+    const early = idleCall(1_000)
+    const late = idleCall(950)
     window.enqueue(early)
     window.enqueue(late)
     vi.advanceTimersByTime(490)

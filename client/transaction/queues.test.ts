@@ -4,7 +4,9 @@ import { ConflictQueues } from './transact.ts'
 test('tasks in the same queue run in order, and separate queues run concurrently', async () => {
   const turns = new ConflictQueues()
   const order: string[] = []
-  const [a, b, other] = [turns.take('x'), turns.take('x'), turns.take('y')]
+  const a = turns.take('x')
+  const b = turns.take('x')
+  const other = turns.take('y')
   b.come.then(() => order.push('b'))
   await Promise.all([a.come, other.come])
   order.push('a')

@@ -168,7 +168,8 @@ export class LiveQuery implements FeedConsumer {
     if (kind?.$case === 'failed') return this.setStatus(errorOf(kind.value))
     if ((kind?.$case !== 'committed' && kind?.$case !== 'aborted') || kind.value.value === undefined)
       return this.stop(new DecreeError('protocol_error', 'the server sent an update without a result'))
-    const [status, value] = [kind.$case, sharedCopy(kind.value.value)]
+    const status = kind.$case
+    const value = sharedCopy(kind.value.value)
     // A new server repeats the result, and a result can change back before the application has read it.
     const isRepeat =
       this.#taken?.status === status && Buffer.compare(this.#taken.fingerprint, this.#fingerprint(value)) === 0

@@ -27,7 +27,8 @@ const idleQuery = () =>
   })
 
 it('streams results with headers that prevent buffering, and closes without an error on the signal', async () => {
-  const [stop, onError] = [new AbortController(), vi.fn()]
+  const stop = new AbortController()
+  const onError = vi.fn()
   const response = liveResponse((options) => db.live('return get "n";', {}, options), { signal: stop.signal, onError })
   expect(response.headers.get('x-accel-buffering')).toBe('no')
   expect(response.headers.get('cache-control')).toContain('no-transform')
@@ -74,7 +75,8 @@ it.each([
   ['signal', true],
   ['signal', false],
 ])('stops the query on %s (a read is pending: %s)', async (how, isReading) => {
-  const [stop, query] = [new AbortController(), idleQuery()]
+  const stop = new AbortController()
+  const query = idleQuery()
   const { next, cancel } = await open(liveResponse(query, { signal: stop.signal }))
   await next()
   const pending = isReading ? next() : undefined
@@ -85,7 +87,8 @@ it.each([
 })
 
 it('starts no query for an unread body, or during a shutdown', async () => {
-  const [stop, query] = [new AbortController(), idleQuery()]
+  const stop = new AbortController()
+  const query = idleQuery()
   const unread = liveResponse(query, { signal: stop.signal })
   await new Promise(setImmediate)
   stop.abort()

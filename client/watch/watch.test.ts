@@ -191,7 +191,8 @@ describe('iterating', () => {
       for await (const batch of nodes.db.watch(prefix, { after: 1 })) return formatBatch(batch)
       return undefined
     }
-    const [a, b] = [first('a'), first('b')]
+    const a = first('a')
+    const b = first('b')
     await settle()
     expect(nodes.call.requests.length).toBe(1)
     nodes.call.send('a', 6, [changed('a', '1', 6)])
@@ -208,7 +209,8 @@ describe('iterating', () => {
   test('every additional iterator starts at the same revision as the first', async () => {
     const nodes = await nodesAt('a:1')
     const watch = nodes.db.watch('k')
-    const [one, two] = [collect(watch), collect(watch)]
+    const one = collect(watch)
+    const two = collect(watch)
     await settle()
     nodes.revision = 9
     const three = collect(watch)
@@ -535,7 +537,8 @@ describe('the node that serves the watches', () => {
 
   test('is replaced when the stream closes, and each watch resumes after its last complete batch', async () => {
     const nodes = await nodesAt('a:1', 'b:1')
-    const [a, b] = [collect(nodes.db.watch('a', { after: 1 })), collect(nodes.db.watch('b', { after: 2 }))]
+    const a = collect(nodes.db.watch('a', { after: 1 }))
+    const b = collect(nodes.db.watch('b', { after: 2 }))
     await settle()
     const before = nodes.call
     before.send('a', 6, [changed('a', '1', 6)])

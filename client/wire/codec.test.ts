@@ -163,7 +163,8 @@ describe('the decoder', () => {
       map.kind()
       const bytes = map.view()
       for (const [at, byte] of changed) bytes[at] = byte
-      const [actual, expected] = [new ValueReader(bytes), new ValueReader(bytes)]
+      const actual = new ValueReader(bytes)
+      const expected = new ValueReader(bytes)
       const inTwoSteps = attempt(() => {
         const next = expected.item(0, bytes.length - cut)
         if (next > 0) expected.pair()

@@ -105,7 +105,8 @@ const merge = define(
       if (record.names.length !== before) call.weigh((record.names.length - 1) * weights.comparison)
       return record
     }
-    const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]
+    const first = call.map(a, 'a')
+    const second = call.map(b, 'b')
     call.weigh(2 * entriesWeight(first.size + second.size) + collisionWeight(first, second))
     const both = new Map([...first, ...second])
     call.checkCount(both.size)

@@ -131,7 +131,8 @@ describe('rounding', () => {
   test('floor and ceil enclose the number', () => {
     fc.assert(
       fc.property(float, (number) => {
-        const [below, above] = [call('floor', [number]) as bigint, call('ceil', [number]) as bigint]
+        const below = call('floor', [number]) as bigint
+        const above = call('ceil', [number]) as bigint
         return below <= number && number <= above && above - below <= 1n
       }),
     )
@@ -140,7 +141,8 @@ describe('rounding', () => {
   test('round returns the nearest int and is symmetric around zero', () => {
     fc.assert(
       fc.property(float, (number) => {
-        const [whole, opposite] = [Number(call('round', [number])), Number(call('round', [-number]))]
+        const whole = Number(call('round', [number]))
+        const opposite = Number(call('round', [-number]))
         return Math.abs(whole - number) <= 0.5 && whole === -opposite + 0 && Math.abs(whole) >= Math.abs(number) - 0.5
       }),
     )
@@ -200,7 +202,8 @@ describe('ordering', () => {
   test('sort matches the reference implementation and is stable', () => {
     fc.assert(
       fc.property(lists, (list) => {
-        const [sorted, model] = [call('sort', [list]) as readonly Value[], insertionSort(list)]
+        const sorted = call('sort', [list]) as readonly Value[]
+        const model = insertionSort(list)
         expect(sorted).toEqual(model)
         sorted.forEach((element, index) => {
           expect(typeof element).toBe(typeof model[index])

@@ -31,7 +31,9 @@ export class Search {
 
   /** The start of the first match at or after `from`; -1 if there is none. */
   next(from: number): number {
-    const [text, pattern, borders] = [this.#text, this.#pattern, this.#borders]
+    const text = this.#text
+    const pattern = this.#pattern
+    const borders = this.#borders
     let matched = 0
     for (let at = from; at < text.length; at++) {
       const unit = text[at]

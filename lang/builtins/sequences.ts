@@ -40,7 +40,8 @@ const slice = define(
     const first = call.int(from, 'from')
     const end = to === undefined ? undefined : call.int(to, 'to')
     if (typeof x === 'string') return sliceString(x, first, end, call)
-    const [start, stop] = [offsetOf(first, x.length), end === undefined ? x.length : offsetOf(end, x.length)]
+    const start = offsetOf(first, x.length)
+    const stop = end === undefined ? x.length : offsetOf(end, x.length)
     const length = Math.max(stop - start, 0)
     if (isList(x)) {
       call.buildElements(length, weights.element)

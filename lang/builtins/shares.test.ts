@@ -4,7 +4,8 @@ import { compileModule } from '../index.ts'
 import { call, faultOf } from '../testing/builtins.ts'
 import { Memory } from '../testing/memory.ts'
 
-const [MIN, MAX] = [-(2n ** 63n), 2n ** 63n - 1n]
+const MIN = -(2n ** 63n)
+const MAX = 2n ** 63n - 1n
 const anyInt = fc.oneof(fc.bigInt(-12n, 12n), fc.bigInt(MIN, MAX), fc.constantFrom(MIN, MIN + 1n, MAX - 1n, MAX))
 const abs = (int: bigint) => (int < 0n ? -int : int)
 
@@ -14,7 +15,8 @@ function roundings(numerator: bigint, divisor: bigint): Record<string, bigint> {
   const floor = (n - (((n % d) + d) % d)) / d
   const ceil = floor * d === n ? floor : floor + 1n
   const [down, up] = n < 0n ? [ceil, floor] : [floor, ceil]
-  const [below, above] = [n - floor * d, ceil * d - n]
+  const below = n - floor * d
+  const above = ceil * d - n
   const nearest = (tie: bigint) => (below < above ? floor : below > above ? ceil : tie)
   const even = floor % 2n === 0n ? floor : ceil
   return { floor, ceil, down, up, half_up: nearest(up), half_down: nearest(down), half_even: nearest(even) }

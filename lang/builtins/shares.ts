@@ -32,7 +32,8 @@ const mulDiv = define(
     const roundsAway = ROUNDINGS.get(call.string(rounding, 'rounding'))
     if (roundsAway === undefined) throw call.invalid(UNKNOWN_ROUNDING)
     if (divisor === 0n) throw call.divisionByZero('c must not be 0')
-    const [quotient, remainder] = [product / divisor, magnitude(product % divisor)]
+    const quotient = product / divisor
+    const remainder = magnitude(product % divisor)
     const isNegative = product < 0n !== divisor < 0n
     const half = 2n * remainder - magnitude(divisor)
     const isAway = remainder > 0n && roundsAway({ isNegative, isOdd: quotient % 2n !== 0n, half })

@@ -205,7 +205,10 @@ describe('limits', () => {
   test('comparing values beyond the nesting limit fails', () => {
     let deep: Value = 1n
     let twin: Value = 1n
-    for (let level = 0; level < 10_000; level++) [deep, twin] = [[deep], [twin]]
+    for (let level = 0; level < 10_000; level++) {
+      deep = [deep]
+      twin = [twin]
+    }
     expect(faultOf('contains', [[deep], twin])).toMatchObject({ limit: { name: 'valueNestingMax' } })
   })
 })

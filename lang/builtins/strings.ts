@@ -47,13 +47,15 @@ const join = define(
 )
 
 const starts = define('starts(s, a)', 'string -> bool', 'whether s starts with a', ([s = null, a = null], call) => {
-  const [text, beginning] = [call.string(s, 's'), call.string(a, 'a')]
+  const text = call.string(s, 's')
+  const beginning = call.string(a, 'a')
   call.weigh(beginning.length)
   return text.startsWith(beginning)
 })
 
 const ends = define('ends(s, a)', 'string -> bool', 'whether s ends with a', ([s = null, a = null], call) => {
-  const [text, end] = [call.string(s, 's'), call.string(a, 'a')]
+  const text = call.string(s, 's')
+  const end = call.string(a, 'a')
   call.weigh(end.length)
   return text.endsWith(end)
 })
@@ -63,7 +65,9 @@ const replace = define(
   'string -> string',
   's with every a replaced by b',
   ([s = null, a = null, b = null], call) => {
-    const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
+    const text = call.string(s, 's')
+    const old = call.string(a, 'a')
+    const replacement = call.string(b, 'b')
     if (old === '') throw call.invalid('a must not be empty')
     const parts = splitAtSeparator(text, old, Number.POSITIVE_INFINITY, call)
     if (parts.length === 1) return text

@@ -59,7 +59,8 @@ const describeUnknown = (name: string) =>
  * from before the change. No zone changes its offset twice within two days.
  */
 export function fromLocal(localMs: number, zone: Zone): number {
-  const [before, after] = [zone(localMs - DAY_MS), zone(localMs + DAY_MS)]
+  const before = zone(localMs - DAY_MS)
+  const after = zone(localMs + DAY_MS)
   const isAfter = before !== after && zone(localMs - before) !== before && zone(localMs - after) === after
   return localMs - (isAfter ? after : before)
 }

@@ -45,7 +45,8 @@ const statement: fc.Arbitrary<readonly [string, string]> = fc.letrec<{ one: read
 })).one
 
 test('updating in place produces the same result as copying', () => {
-  const [before, after] = ['a = [0]; b = [[1]]; m = {a: 1}; n = {b: {}};', 'return [a, b, m, n];']
+  const before = 'a = [0]; b = [[1]]; m = {a: 1}; n = {b: {}};'
+  const after = 'return [a, b, m, n];'
   fc.assert(
     fc.property(fc.array(statement, { minLength: 3, maxLength: 9 }), (statements) => {
       const [changed, copied] = [0, 1].map((form) => {

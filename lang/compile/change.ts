@@ -26,7 +26,8 @@ export function compileInPlaceCall(
     values[0] = frame.variables[slot] ?? null
     if (declared !== undefined) {
       // The new part is the last argument of both `set(x, k, v)` and `append(x, v)`.
-      const [part = null, old] = [values.pop(), opened(values[0])]
+      const part = values.pop() ?? null
+      const old = opened(values[0])
       values.push(conformPart(part, [values[1] ?? (isList(old) ? old.length : 0)], declared, frame.spend))
     }
     const mayChange = isOwned(frame, slot)

@@ -27,7 +27,8 @@ export function checkIndexRange(
   bounded: number,
 ): void {
   const scanned = yields === 'groups' ? groupsOf(index) : index
-  const [given, most] = [call.args.length + bounded, scanned.columns.length]
+  const given = call.args.length + bounded
+  const most = scanned.columns.length
   if (given > most) {
     const problem = `takes at most ${most} value${most === 1 ? '' : 's'}, not ${given}${bounded > 0 ? ', including those of from and to' : ''}`
     reject(`${formatIndex(scanned)}${scanned === index ? '' : ' groups'} ${problem}`, call.at)

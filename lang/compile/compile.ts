@@ -24,7 +24,10 @@ export type Perform = (frame: Frame) => Flow
 
 /** What happens after a statement: run the next one, `break`, `continue`, or return to the caller. */
 type Flow = typeof NEXT | typeof BREAK | typeof CONTINUE | typeof END
-export const [NEXT, BREAK, CONTINUE, END] = [0, 1, 2, 3] as const
+export const NEXT = 0
+export const BREAK = 1
+export const CONTINUE = 2
+export const END = 3
 
 /**
  * Compiles a checked syntax tree into closures, which run about ten times faster than a tree-walking interpreter.
@@ -205,7 +208,8 @@ function compileIf(statement: If, scope: Scope): Perform {
 }
 
 function compileTry({ body, name, handler, at }: Try, scope: Scope): Perform {
-  const [perform, handle] = [compileBlock(body, scope), compileBlock(handler, scope)]
+  const perform = compileBlock(body, scope)
+  const handle = compileBlock(handler, scope)
   const slots = Array.from(assignedNames(body), (assigned) => slotOf(assigned, scope))
   const reasonSlot = slotOf(name, scope)
   /** Returns undefined if the body aborts. */

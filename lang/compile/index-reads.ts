@@ -64,7 +64,8 @@ export function compileIndexRange(
       return first === null ? '' : start + encodeAll(leading, values, frame)
     }
   }
-  const [lower, upper] = [compileBound(from), compileBound(to)]
+  const lower = compileBound(from)
+  const upper = compileBound(to)
   return (frame) => {
     const { reader, leading } = open(frame)
     const { index } = reader

@@ -13,7 +13,8 @@ export function compileComprehension(
   condition: EvaluateBool | null,
   compile: Compile,
 ): Evaluate {
-  const [source, element] = [compile(each), compile(item)]
+  const source = compile(each)
+  const element = compile(item)
   const slots = names.map((_, index) => firstSlot + index)
   const assign = compileLoopNames(slots, each.at)
   return (frame) => {

@@ -36,14 +36,16 @@ export function compileSelection(scan: Scan, select: Select, compile: Compile, s
   const { at } = scan
   const pairOf = compilePair(scan, scope)
   const after = scan.isPage && scan.after && compile(scan.after)
-  const [offset, limit] = [compileCount(scan, 'offset', compile), compileCount(scan, 'limit', compile)]
+  const offset = compileCount(scan, 'offset', compile)
+  const limit = compileCount(scan, 'limit', compile)
   return (frame) => {
     const { range, identity, read } = select(frame)
     const [prefix, from, to = '', isReverse = false] = range
     const signed = `${isReverse} ${identity}`
     const cursor = after?.(frame) ?? ''
     const last = cursor === '' ? '' : prefix + decodeCursor(cursor, signed, prefix, frame, scan.after?.at ?? at)
-    const [skipped, count] = [offset(frame) ?? 0, limit(frame)]
+    const skipped = offset(frame) ?? 0
+    const count = limit(frame)
     if (scan.isPage === undefined)
       return readWithin(frame, scan, count, (most) => read(range, most, skipped)).map((row) => pairOf(row, frame))
     if (count === null || count === 0)

@@ -56,7 +56,9 @@ export function compileRange(
   const most = limit === null ? null : compile(limit)
   return (frame) => {
     const common = checkedKey(start(frame), prefixProblem, 'the prefix of a scan', prefix.at)
-    const [first, end, last] = [from(frame, common), to(frame, common), after(frame, '')]
+    const first = from(frame, common)
+    const end = to(frame, common)
+    const last = after(frame, '')
     const count = most === null ? null : checkedLimit(most(frame), limit?.at ?? at)
     if (prefix.type !== 'literal' && prefix.type !== 'parameter') frame.notes.usedAsKey(common, prefix.at)
     if (last && !last.startsWith(common)) frame.notes.add(scan.after?.at ?? at, AFTER_OUTSIDE_PREFIX)

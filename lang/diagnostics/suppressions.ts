@@ -87,7 +87,8 @@ export class Suppressions {
    */
   restoreIn(formatted: string): string {
     if (this.#rules.size === 0) return formatted
-    const [before, after] = [this.#statements(), new Suppressions(formatted)]
+    const before = this.#statements()
+    const after = new Suppressions(formatted)
     const edits = after.#statements().flatMap((at, index) => {
       const lost = [...(this.#rules.get(before[index] ?? -1) ?? [])]
       if (lost.every((rule) => after.#rules.get(at)?.has(rule))) return []
@@ -96,8 +97,10 @@ export class Suppressions {
       return [{ start, end: start, text: formatted[start - 1] === '{' ? `\n${comment}` : comment }]
     })
     // A comment that was left behind on a closing brace covers nothing.
-    for (const { at, end } of edits.length === 0 ? [] : after.#afterBraces)
-      if (after.#starts[at] === at) edits.push({ start: (after.#offsets[at] ?? 0) + 1, end, text: '' })
+    if (edits.length > 0) {
+      for (const { at, end } of after.#afterBraces)
+        if (after.#starts[at] === at) edits.push({ start: (after.#offsets[at] ?? 0) + 1, end, text: '' })
+    }
     edits.sort((a, b) => a.start - b.start)
     const pieces = edits.map(({ start, text }, index) => formatted.slice(edits[index - 1]?.end, start) + text)
     return pieces.join('') + formatted.slice(edits.at(-1)?.end)

@@ -86,7 +86,8 @@ export class Catalog {
   candidatesFor(key: string): readonly Index[] | undefined {
     if (this.#maintained.size === 0) return undefined
     const first = firstPart(key)
-    const [fixed, variable] = [first === '' ? undefined : this.#maintained.get(first), this.#maintained.get('')]
+    const fixed = first === '' ? undefined : this.#maintained.get(first)
+    const variable = this.#maintained.get('')
     return fixed && variable ? [...fixed, ...variable] : (fixed ?? variable)
   }
 

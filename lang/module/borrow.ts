@@ -18,7 +18,8 @@ export function declarationsOf(text: string) {
   const tokens = wordsOf(text)
   const words = tokens.map(({ word }) => word)
   return splitDeclarations(words).map(({ kind, start, end, nameAt, hasModifier }) => {
-    const [from, to] = [tokens[start]?.from ?? 0, tokens[end - 1]?.to ?? 0]
+    const from = tokens[start]?.from ?? 0
+    const to = tokens[end - 1]?.to ?? 0
     return { kind, hasModifier, name: words[nameAt] ?? '', words: words.slice(start, end), from, to }
   })
 }

@@ -17,9 +17,11 @@ export function checkCalendarArguments(
 ): readonly Finding[] {
   const findings: Finding[] = []
   const check = (argument: Expression | undefined, problemOf: (node: Expression) => unknown) => {
-    for (const node of argument ? alternativesOf(argument) : []) {
-      const sentence = problemOf(node)
-      if (typeof sentence === 'string') findings.push({ at: node.at, rule: 'calendar-argument', sentence })
+    if (argument) {
+      for (const node of alternativesOf(argument)) {
+        const sentence = problemOf(node)
+        if (typeof sentence === 'string') findings.push({ at: node.at, rule: 'calendar-argument', sentence })
+      }
     }
   }
   const ifText = (problemOf: (text: string) => unknown) => (node: Expression) => {

@@ -47,7 +47,8 @@ export function inlineConstants(
     if (constant === undefined)
       return Object.fromEntries(Object.entries(part).map(([name, child]) => [name, copy(child)]))
     used.add(constant)
-    const [{ value }, { at }] = [constant, node]
+    const { value } = constant
+    const { at } = node
     const moved = (literal: Expression) => ({ ...literal, at, writtenAt: literal.at })
     return value.type === 'unary' ? { ...value, operand: moved(value.operand), at } : moved(value)
   }

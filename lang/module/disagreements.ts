@@ -78,7 +78,8 @@ const contradiction: Comparison = memoize((a: Type) => memoize((b: Type) => find
 const TYPE_LENGTH_MAX = 200
 
 function findMismatch(given: Type, expected: Type, isWritten: boolean): Mismatch | undefined {
-  const [from, to] = [required(given), required(expected)]
+  const from = required(given)
+  const to = required(expected)
   const format = (type: Type) => abbreviate(formatDefinition(type), TYPE_LENGTH_MAX)
   const mismatch = (what = format(from), type = to, path = '') => ({ path, given: what, expected: format(type) })
   if (from.kind === 'any' || to.kind === 'any') return undefined
@@ -92,7 +93,8 @@ function findMismatch(given: Type, expected: Type, isWritten: boolean): Mismatch
   }
   const fields = to.kind === 'record' ? to.fields : from.kind === 'record' ? from.fields : undefined
   for (const name of fields?.map((field) => field.name) ?? [undefined]) {
-    const [part, wanted] = [memberOf(from, name), memberOf(to, name)]
+    const part = memberOf(from, name)
+    const wanted = memberOf(to, name)
     if (wanted === undefined) continue
     const step = name === undefined ? '[…]' : formatStep(name)
     const isMissing = part === undefined && wanted.kind !== 'optional' && wanted.kind !== 'any'

@@ -74,7 +74,8 @@ export function findLargeLimits(programs: readonly CheckedProgram[], literals: r
 
     const loopCost = (loop: For | Comprehension): number => {
       const [name] = loop.names
-      const [listCost, shadowed] = [costOf(loop.each), keyVariables.get(name)]
+      const listCost = costOf(loop.each)
+      const shadowed = keyVariables.get(name)
       keyVariables.set(name, keyOf(loop.each))
       loopDepth += 1
       const bodyCost = total(childrenOf(loop).filter((child) => child !== loop.each))

@@ -159,7 +159,8 @@ export class ResolvedModule {
       const { name, at } = node
       const role = taken.has(name) ? 'a parameter or a loop variable' : reasons.has(name) && 'the variable of a catch'
       if (role) throw syntaxError(`${abbreviate(name)} is ${role}; declare the type on a new variable`, at)
-      const [type, earlier] = [this.#type(node.declared, 0), variables.get(name)]
+      const type = this.#type(node.declared, 0)
+      const earlier = variables.get(name)
       if (earlier !== undefined && formatType(earlier) !== formatType(type))
         throw syntaxError(`${abbreviate(name)} already has the type ${abbreviate(formatType(earlier))}`, at)
       variables.set(name, type)

@@ -33,7 +33,8 @@ export class ModuleSource implements ScanListener {
   }
 
   comment(start: number, end: number): void {
-    const [comment, token] = [this.#text.slice(start, end), this.#tokens.length]
+    const comment = this.#text.slice(start, end)
+    const token = this.#tokens.length
     if (this.#files.length > 1 && token > 0) {
       // A comment before any file's header documents the module. One at the end of a file documents nothing.
       if (comment === REPEATED_HEADER) this.#docs[0] = [...(this.#docs[0] ?? []), ...(this.#docs[token] ?? [])]
@@ -84,7 +85,8 @@ export class ModuleSource implements ScanListener {
 
   /** Returns the part of `keepOnly` between the token `after` and the end of `range`. `marker` is empty within a file. */
   continueWith(range: TokenRange, after: number): { readonly marker: string; readonly text: string } {
-    const [from, to] = [this.#tokens[after]?.end ?? 0, this.#tokens[range[0]]?.start ?? 0]
+    const from = this.#tokens[after]?.end ?? 0
+    const to = this.#tokens[range[0]]?.start ?? 0
     const { name, start = 0 } = this.#files.findLast((file) => file.start <= to) ?? {}
     return {
       marker: start > from ? `${from > 0 ? '\n' : ''}${FILE_MARKER}${name}\n` : '',
@@ -115,7 +117,8 @@ export class ModuleSource implements ScanListener {
   }
 
   #lineOf(offset: number): number {
-    let [low, high] = [0, this.#lineStarts.length]
+    let low = 0
+    let high = this.#lineStarts.length
     while (high - low > 1) {
       const middle = (low + high) >> 1
       if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle

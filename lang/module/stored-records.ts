@@ -92,7 +92,8 @@ export function canBeSameKey({ parts }: DeclaredKey, other: DeclaredKey): boolea
 }
 
 function canMeet(part: Part, other: Part, isStart: boolean): boolean {
-  const [texts, others] = [textsOf(part), textsOf(other)]
+  const texts = textsOf(part)
+  const others = textsOf(other)
   if (texts === undefined || others === undefined)
     return isNumber(part) === isNumber(other) || (isStart && !texts && !isNumber(part))
   return texts.some((text) => others.some((each) => (isStart ? each.startsWith(text) : each === text)))

@@ -24,7 +24,8 @@ test('the precompiled grammar has the same rules as the original, including the 
 test('the precompiled grammar accepts the same programs and reports the same errors', () => {
   const texts = [...TEXTS, 'put "a" ;', 'get', 'x = ;', '{', 'for k in scan { }']
   for (const text of texts) {
-    const [one, other] = [precompiled.superGrammar.match(text), grammar.match(text)]
+    const one = precompiled.superGrammar.match(text)
+    const other = grammar.match(text)
     expect(one.succeeded()).toBe(other.succeeded())
     if (one.failed() && other.failed()) expect(one.message).toBe(other.message)
   }

@@ -26,7 +26,10 @@ export function unescapeString(content: string): string {
   return content.replace(ESCAPE, (sequence) => (sequence === "\\'" ? "'" : JSON.parse(`"${sequence}"`)))
 }
 
-const [LOWER_E, UPPER_E, PLUS, MINUS] = [0x65, 0x45, 0x2b, 0x2d]
+const LOWER_E = 0x65
+const UPPER_E = 0x45
+const PLUS = 0x2b
+const MINUS = 0x2d
 
 const ESCAPED = `"'\\/bfnrt`
 const UNICODE_ESCAPE = /^\\u[0-9a-fA-F]{4}$/

@@ -84,8 +84,11 @@ semantics.addOperation<Built>('tree', {
   Module: (_word, name, _stop, { children }, _end) => {
     const all = (rule: string) =>
       Object.freeze(children.filter((node) => node.ctorName === rule).map((node) => node.tree()))
-    const [types, keys, programs] = [all('TypeDeclaration'), all('KeyDeclaration'), all('Declaration')]
-    const [indexes, constants] = [all('IndexDeclaration'), all('ConstDeclaration')]
+    const types = all('TypeDeclaration')
+    const keys = all('KeyDeclaration')
+    const programs = all('Declaration')
+    const indexes = all('IndexDeclaration')
+    const constants = all('ConstDeclaration')
     const declarations = { types, keys, indexes, programs, ...(constants.length > 0 && { constants }) }
     return Object.freeze({ type: 'module', name: name.sourceString, ...declarations, at: 0 })
   },
@@ -196,7 +199,8 @@ semantics.addOperation<Built>('tree', {
   And: (first, signs, rest) => logicOf('&&', first, signs, rest),
   Comparison: (first, signs, rest) => {
     const left: Expression = first.tree()
-    const [sign, second] = [signs.children[0], rest.children[0]]
+    const sign = signs.children[0]
+    const second = rest.children[0]
     if (sign === undefined || second === undefined) return left
     const operator = sign.sourceString as Comparison['operator']
     return Object.freeze({ type: 'comparison', operator, left, right: second.tree(), at: tokenOf(sign) })

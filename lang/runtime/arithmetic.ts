@@ -30,7 +30,8 @@ export function add(left: Value, right: Value, at: number, spend: Spend): Value 
       if (isNumber(right)) return checkedFloat(left + Number(right), left, '+', right, at)
       break
     case 'object': {
-      const [first, second] = [opened(left), opened(right)]
+      const first = opened(left)
+      const second = opened(right)
       if (first instanceof Uint8Array && second instanceof Uint8Array) return joinBytes(first, second, at, spend)
       if (isList(first) && isList(second)) return joinLists(first, second, at, spend)
       break

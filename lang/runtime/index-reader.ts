@@ -62,7 +62,8 @@ export class IndexReader {
     const state = this.#state
     if (yields !== undefined || offset > 0) state.checkDeletions(this.#recordPrefix, at)
     const rows: Row[] = []
-    let [skipped, skippable] = [0, state.readAhead ?? Number.POSITIVE_INFINITY]
+    let skipped = 0
+    let skippable = state.readAhead ?? Number.POSITIVE_INFINITY
     state.forEachEntry(range, most, at, (position, stored) => {
       if (yields === 'groups') {
         state.spend(costs.get)

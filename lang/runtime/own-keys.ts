@@ -50,7 +50,8 @@ export class OwnKeys {
 
 /** The index of the first key that is not less than `key`. */
 export function firstIndex(sorted: readonly string[], key: string): number {
-  let [low, high] = [0, sorted.length]
+  let low = 0
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if (compareKeys(sorted[middle] ?? '', key) < 0) low = middle + 1

@@ -28,7 +28,8 @@ export class Ownership {
     at: number,
     undoLog?: (() => void)[],
   ): void {
-    const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
+    const own = JSON.stringify(owner)
+    const owned = JSON.stringify(key)
     if (entry === undefined || entry.value === null) {
       const advice = DURATION_PATTERN.test(owner) ? `; for a duration, write ttl ${owner}, without quotes` : ''
       throw new TokenError('invalid_argument', `there is no key ${own} that could own ${owned}${advice}`, at)

@@ -103,7 +103,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const before = textOf(text, last)
   const outline = outlineOf(text, spans)
   const whole = outline && outlineOf(text, highlight(text))
-  const [keys, indexes] = [calls(whole?.keys), calls(whole?.indexes)]
+  const keys = calls(whole?.keys)
+  const indexes = calls(whole?.indexes)
   const modified = DECLARATIONS.find(({ modifier }) => modifier === before)
   if (outline?.place === 'top') return modified ? words(modified.kind) : words(...declarationWords)
   if (outline?.place === 'of') return words('of')

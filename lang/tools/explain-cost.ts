@@ -179,7 +179,9 @@ class Estimator {
   }
 
   #block(block: Block): Cost {
-    let [least, most, ends] = [0, 0, NEVER]
+    let least = 0
+    let most = 0
+    let ends = NEVER
     for (const statement of block) {
       const abortingCalls = this.#abortingCalls
       const way = this.#statement(statement)

@@ -41,7 +41,8 @@ k = "k";
     expect(formatted('x=[expires(a),expires("a"),expires(ttl),(expires)];')).toBe(
       'x = [expires a, expires "a", expires (ttl), expires];\n',
     )
-    const [long, word] = ['a'.repeat(60), 'b'.repeat(60)]
+    const long = 'a'.repeat(60)
+    const word = 'b'.repeat(60)
     expect(formatted(`put "${long}" ${word} ttl 5;`)).toBe(`put "${long}"\n  ${word} ttl 5;\n`)
   })
 

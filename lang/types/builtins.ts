@@ -43,7 +43,8 @@ export function callBuiltin(
   const { parameters, result } = signatureOf(builtin)
   const args = given.map((type, index) => {
     const { isList = false, kinds = [] } = parameters[index] ?? parameters.at(-1) ?? {}
-    const [subject, at] = [`argument ${index + 1} of ${builtin.signature}`, call.args[index]?.at ?? call.at]
+    const subject = `argument ${index + 1} of ${builtin.signature}`
+    const at = call.args[index]?.at ?? call.at
     if (isList) operations.expect(caseOf(type, 'list')?.of ?? NEVER, kinds, `each element in ${subject}`, at)
     return kinds.includes('any') ? type : operations.expect(type, isList ? ['list'] : kinds, subject, at)
   })
@@ -96,7 +97,9 @@ function dependentResult(
     case 'min':
     case 'max':
       if (args.length === 1) operations.expect(first, ['list'], `the only argument of ${name}`, at)
-      for (const type of args.length === 1 ? [] : args) operations.ordered(type, `each value in ${name}`, at)
+      if (args.length !== 1) {
+        for (const type of args) operations.ordered(type, `each value in ${name}`, at)
+      }
       return operations.ordered(args.length === 1 ? parts : relations.joinAll(args), `each value in ${name}`, at)
     case 'contains':
       operations.contained(second, first, at)

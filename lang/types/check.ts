@@ -291,14 +291,14 @@ class ProgramCheck {
 
   #assign(node: Assignment, scope: Scope): void {
     const { name, steps, operator, value, at } = node
-    const [expressions, operations, relations] = [this.#expressions, this.#operations, this.#relations]
+    const expressions = this.#expressions
+    const operations = this.#operations
+    const relations = this.#relations
     const keys = steps.map((step) => expressions.keyOf(step, scope))
     const right = expressions.infer(value, scope)
     const holders: Inferred[] = []
-    let [old, place] = [
-      scope.isReachable ? scope.get(name) : NEVER,
-      expressions.facts.placeOf({ type: 'variable', name, at }),
-    ]
+    let old = scope.isReachable ? scope.get(name) : NEVER
+    let place = expressions.facts.placeOf({ type: 'variable', name, at })
     for (const [index, step] of steps.entries()) {
       // An assignment creates a missing map.
       const holder = caseOf(old, 'null') && !caseOf(old, 'list') ? relations.join(without(old, 'null'), EMPTY_MAP) : old
@@ -344,7 +344,8 @@ class ProgramCheck {
   #keepsKeys({ value }: Assignment, target: Place | undefined, { loop, unvisited }: Iteration, scope: Scope): boolean {
     if (unvisited === undefined || scope.get(unvisited.key) === ANY || value.type !== 'call') return false
     const expressions = this.#expressions
-    const [builtin, [map, key]] = [expressions.builtinOf(value), value.args]
+    const builtin = expressions.builtinOf(value)
+    const [map, key] = value.args
     const isTarget = (node?: Expression) => node && expressions.facts.placeOf(node)?.key === target?.key
     if (!isTarget(expressions.iterated(loop.each))) return false
     if (builtin === 'merge') return value.args.some(isTarget)

@@ -171,9 +171,12 @@ export class Expressions {
   observeExpected(node: Expression | undefined, expected: Inferred): void {
     if (this.#operations.observe === undefined || node === undefined || expected === ANY) return
     if (node.type === 'map' || node.type === 'literal') this.#operations.observe(node.at, expected, true)
-    const [map, list] = [caseOf(expected, 'map'), caseOf(expected, 'list')]
-    for (const { key, value } of node.type === 'map' ? node.entries : [])
-      this.observeExpected(value, map?.fields?.get(onlyString(this.typeOf(key)) ?? '') ?? map?.of ?? ANY)
+    const map = caseOf(expected, 'map')
+    const list = caseOf(expected, 'list')
+    if (node.type === 'map') {
+      for (const { key, value } of node.entries)
+        this.observeExpected(value, map?.fields?.get(onlyString(this.typeOf(key)) ?? '') ?? map?.of ?? ANY)
+    }
     const isList = node.type === 'list' || node.type === 'comprehension'
     if (isList || ['logic', 'conditional', 'sum'].includes(node.type) || this.builtinOf(node) === 'merge')
       for (const child of childrenOf(node))
@@ -384,7 +387,8 @@ export class Expressions {
       this.#columns(node.args, index, 0, scope)
       return [{ kind: 'string', keys: [index.key] }]
     }
-    const [callee, builtin] = [this.#callees.get(node.name), builtins.get(node.name)]
+    const callee = this.#callees.get(node.name)
+    const builtin = builtins.get(node.name)
     if (callee === undefined) {
       const args = node.args.map((arg) => this.infer(arg, scope))
       if (node.name === 'merge') this.observeExpected(node.args[1], args[0] ?? ANY)
@@ -444,7 +448,9 @@ export class Expressions {
   }
 
   #path({ target, steps }: Path, scope: Scope): Inferred {
-    let [type, place, skipped] = [this.infer(target, scope), this.facts.placeOf(target), NEVER]
+    let type = this.infer(target, scope)
+    let place = this.facts.placeOf(target)
+    let skipped = NEVER
     const index = this.#indexOf(target)
     if (index !== undefined) type = fromDeclared(totalsType(index))
     for (const step of steps) {
@@ -457,7 +463,10 @@ export class Expressions {
         caseOf(type, 'list')
       )
         this.#operations.report(step.at, '?.[0] still fails if this list is empty; write first(list)', 'empty-list')
-      if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
+      if (step.isOptional && caseOf(type, 'null')) {
+        type = without(type, 'null')
+        skipped = NULL
+      }
       // A missing test for null is reported only at the first use.
       if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isBefore('0.4.0'))
         this.facts.narrow(place, NOT_NULL, scope)
@@ -556,7 +565,8 @@ export class Expressions {
   }
 
   #comparison({ operator, left, right, at }: Comparison, scope: Scope): Outcomes {
-    const [a, b] = [this.infer(left, scope), this.infer(right, scope)]
+    const a = this.infer(left, scope)
+    const b = this.infer(right, scope)
     if (operator === 'in') {
       this.#operations.contained(a, b, at)
       return this.#membership(left, right, scope)
@@ -566,7 +576,8 @@ export class Expressions {
         this.#operations.ordered(type, `an operand of ${operator}`, at)
       // If `(x ?? 0) > 0` holds, `x` is not null.
       const [value, fallback] = defaulted(left)
-      const [one, other] = [this.position(fallback), this.position(right)]
+      const one = this.position(fallback)
+      const other = this.position(right)
       if (value === undefined || one === undefined || other === undefined) return [NO_CHANGES, NO_CHANGES]
       const holdsForNull = operator.includes(one < other ? '<' : one > other ? '>' : '=')
       const outcomes: Outcomes = [this.#assume(value, NOT_NULL, scope), NO_CHANGES]
@@ -631,7 +642,8 @@ export class Expressions {
   }
 
   #membership(element: Expression, container: Expression, scope: Scope): Outcomes {
-    const [type = ANY, [list, other] = ANY] = [this.#types.get(element), this.#types.get(container)]
+    const type = this.#types.get(element) ?? ANY
+    const [list, other] = this.#types.get(container) ?? ANY
     if (list?.kind !== 'list' || other !== undefined) {
       const inner = scope.branch()
       this.#assumeKey(element, container, inner)

@@ -98,8 +98,10 @@ export class Facts {
     const { key, path, inputs } = place
     const known = scope.get(key)
     scope.set(key, path.length > 1 && known === ANY ? allowed : this.#relations.restrict(known, allowed))
-    for (const name of path.length > 1 ? [...path.slice(0, 1), ...inputs] : [])
-      this.#dependents.set(name, (this.#dependents.get(name) ?? new Map()).set(key, place))
+    if (path.length > 1) {
+      for (const name of [...path.slice(0, 1), ...inputs])
+        this.#dependents.set(name, (this.#dependents.get(name) ?? new Map()).set(key, place))
+    }
   }
 
   /** Updates the facts after `value` was assigned to a variable, or to the part that `steps` lead to. */

@@ -23,7 +23,8 @@ export class Identifiers {
 
   constructor(keys: readonly DeclaredKey[]) {
     for (const key of keys) {
-      const [parts, { value }] = [partsOf(key), key]
+      const parts = partsOf(key)
+      const { value } = key
       const fields = value.kind === 'record' ? value.fields.map(({ name }) => stem(name)) : []
       const last = parts.at(-1) ?? ''
       const isId = fields.includes('id') && [key.name, value.name ?? ''].map(stem).includes(last)
@@ -59,7 +60,8 @@ export class Identifiers {
 
   /** A module that repeats a substitution is assumed to use one value for both identifiers. */
   findings(): readonly Finding[] {
-    const [seen, repeated] = [new Set<string>(), new Set<string>()]
+    const seen = new Set<string>()
+    const repeated = new Set<string>()
     for (const { found, expected } of this.#suspects) {
       if (seen.has(`${found} ${expected}`)) repeated.add(`${found} ${expected}`).add(`${expected} ${found}`)
       seen.add(`${found} ${expected}`)

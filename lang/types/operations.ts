@@ -131,7 +131,8 @@ export class Operations {
 
   /** Reports a comparison of values that can never be equal, unless both are null. */
   comparable(left: Inferred, right: Inferred, at: number): void {
-    const [a, b] = [without(left, 'null'), without(right, 'null')]
+    const a = without(left, 'null')
+    const b = without(right, 'null')
     if (a === ANY || b === ANY || a.length === 0 || b.length === 0) return
     const isRelated = ({ kind }: Case) =>
       b.some((other) => other.kind === kind || (NUMBERS.includes(kind) && NUMBERS.includes(other.kind)))

@@ -239,9 +239,11 @@ export class Relations {
       return ' has fixed fields, but is changed at an index that can be any string; use a union as the index, or test it with in'
     const unset = record.fields.flatMap(({ name }) => (one.fields?.has(name) ? [] : [name]))
     // Further fields are allowed, unless one looks like a misspelling.
-    for (const name of one.declared === undefined ? (one.fields?.keys() ?? []) : []) {
-      const advice = expected.fields?.has(name) || name.length < 4 ? '' : this.suggest(name, unset, 1)
-      if (advice !== '') return ` has the unknown field ${quote(name)}${advice}`
+    if (one.declared === undefined) {
+      for (const name of one.fields?.keys() ?? []) {
+        const advice = expected.fields?.has(name) || name.length < 4 ? '' : this.suggest(name, unset, 1)
+        if (advice !== '') return ` has the unknown field ${quote(name)}${advice}`
+      }
     }
     for (const { name, type } of record.fields) {
       const problem = this.misfit(

@@ -82,7 +82,8 @@ function timeOrNull(ms: number | null): bigint | null {
 
 function decodeToken(value: Opened): Token {
   const field = (name: string): Opened => (value instanceof Map ? opened(value.get(name) ?? null) : null)
-  const [name, hash] = [field('name'), field('hash')]
+  const name = field('name')
+  const hash = field('hash')
   const suspended = field('suspended')
   const expires = suspended === null ? field('expires') : suspended || null
   if (typeof name !== 'string' || typeof hash !== 'string') throw new Error('an access token has no name or no hash')

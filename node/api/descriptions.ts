@@ -35,7 +35,8 @@ function responseTo(question: ServerReflectionRequest['messageRequest']): Reflec
 /** Finds the .proto file that declares `symbol`. The symbol can name a type or a member, such as a method. */
 function findDeclaringFile(symbol: string): DescFile | undefined {
   const dot = Math.max(0, symbol.lastIndexOf('.'))
-  const [within, part] = [REGISTRY.get(symbol.slice(0, dot)), symbol.slice(dot + 1)]
+  const within = REGISTRY.get(symbol.slice(0, dot))
+  const part = symbol.slice(dot + 1)
   return (REGISTRY.get(symbol) ?? (membersOf(within).some(({ name }) => name === part) ? within : undefined))?.file
 }
 

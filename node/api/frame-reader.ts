@@ -99,7 +99,8 @@ export class FrameReader {
 
   /** Encoded size of the next request; null if there are no more. */
   get nextBytes(): number | null {
-    const [start, end] = [this.#offsets[this.#next], this.#offsets[this.#next + 1]]
+    const start = this.#offsets[this.#next]
+    const end = this.#offsets[this.#next + 1]
     return start === undefined || end === undefined ? null : end - start
   }
 
@@ -108,12 +109,16 @@ export class FrameReader {
    * requests remain or the header is malformed.
    */
   head(): RequestHead {
-    const [start, end] = [this.#offsets[this.#next], this.#offsets[this.#next + 1]]
+    const start = this.#offsets[this.#next]
+    const end = this.#offsets[this.#next + 1]
     if (start === undefined || end === undefined) throw new Error('a frame was asked for more requests than it has')
     this.#next += 2
     const reader = this.#reader
     reader.pos = start
-    let [number, givenMs, from, to] = [0, 0, end, end]
+    let number = 0
+    let givenMs = 0
+    let from = end
+    let to = end
     let kind: RequestHead['kind']
     while (reader.pos < end) {
       const tag = reader.uint32()

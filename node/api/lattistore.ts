@@ -39,7 +39,8 @@ export function serveLattiStore(server: Server, handler: ApiHandler, intake: Int
 
 /** Reads a `client.Request`. Throws an Error if it is malformed. */
 function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bigint; body: string } {
-  let [id, timeout] = [0n, 0n]
+  let id = 0n
+  let timeout = 0n
   let bodyAt: number | null = null
   reader.message(end, (tag) => {
     if (tag === RequestTag.id) id = BigInt(reader.int64())

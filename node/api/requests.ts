@@ -136,7 +136,8 @@ function readQuery(bytes: Uint8Array): RowsQuery {
   }
   let lastEnd = ''
   for (const { prefix, from, to } of query.ranges) {
-    const [start, end] = [maxKey(prefix, from), endOfScan(prefix, to)]
+    const start = maxKey(prefix, from)
+    const end = endOfScan(prefix, to)
     if (compareKeys(start, end) >= 0) continue
     if (compareKeys(start, lastEnd) < 0)
       throw protocolViolation('the ranges of a query must be in key order, and must not overlap.')
@@ -146,7 +147,8 @@ function readQuery(bytes: Uint8Array): RowsQuery {
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {
-  let [nameAt, valueAt]: [number | null, number | null] = [null, null]
+  let nameAt: number | null = null
+  let valueAt: number | null = null
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === ParameterTag.name) nameAt = reader.skipMessage(end)

@@ -412,7 +412,8 @@ describe('a session', () => {
     for (let number = 2; number <= 100; number++) stream.call.write(frame([program(number, '')], { session: 1 }))
     // Wait until the server stops reading requests. We assume that it has stopped once 50 consecutive polls find no new
     // request.
-    let [before, turns] = [0, 0]
+    let before = 0
+    let turns = 0
     await until(() => {
       turns = handler.asked.length === before ? turns + 1 : 0
       before = handler.asked.length

@@ -27,7 +27,8 @@ const open = () => openSession(client)
 
 describe('closing', () => {
   test('answers pending requests, rejects new ones and closes the streams', async () => {
-    const [busy, idle] = [open(), open()]
+    const busy = open()
+    const idle = open()
     idle.call.write(frame([], { hello: HELLO }))
     busy.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(handler.asked).toHaveLength(1))

@@ -85,7 +85,8 @@ const RAW_STORE_SERVICE = {
  * encoding is malformed.
  */
 function readExecute(reader: WireReader, end: number) {
-  let [programAt, idAt]: [number | null, number | null] = [null, null]
+  let programAt: number | null = null
+  let idAt: number | null = null
   let timeoutMs = 0
   reader.message(end, (tag) => {
     if (tag === ExecuteRequestTag.program) programAt = reader.skipMessage(end)

@@ -134,10 +134,8 @@ describe('an encoded value', () => {
       fc.property(
         fc.array(fc.tuple(fc.string({ unit: 'binary', maxLength: 3 }), anyValue(longText)), { minLength: 2 }),
         (pairs) => {
-          const [[name, value], map] = [
-            pairs[0]!,
-            decodeValue(encodeValue(new Map(pairs.slice(1)))) as Map<string, Value>,
-          ]
+          const [name, value] = pairs[0]!
+          const map = decodeValue(encodeValue(new Map(pairs.slice(1)))) as Map<string, Value>
           const types = [...map.values()].map(typeName)
           const length = new Set(types).size === 1 ? map.size : undefined
           expect((toEncoded([...map.values()]) as Encoded).lengthIfAll(types[0]!)).toBe(length)

@@ -32,7 +32,8 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     const first = await OpenSubject.open(storage)
     const start = await first.begin()
     await first.close()
-    let [durable, begun] = [0, 0]
+    let durable = 0
+    let begun = 0
     for (const turns of CRASH_DELAY_TURNS) {
       const opened = await OpenSubject.open(storage)
       const records = (await opened.resume(start)).map((record) => Number(latin1Of(record)))
@@ -60,7 +61,8 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
   'after a crash, a commit is applied completely or not at all': async (subject) => {
     let { storage } = subject
     const keys = Array.from({ length: 30 }, (_, index) => `k${index}`)
-    let [durable, begun] = [0, 0]
+    let durable = 0
+    let begun = 0
     for (const turns of CRASH_DELAY_TURNS) {
       const opened = await OpenSubject.open(storage)
       const values = new Set(opened.rows('entries').map((row) => Number(row.replace(/^.*=/, ''))))

@@ -46,7 +46,9 @@ const TESTS: Readonly<
   Record<string, (connect: Connect, addresses: readonly [string, string, string]) => Promise<void>>
 > = {
   'a message arrives unchanged, at its receiver only, in both directions': async (connect, [one, two, three]) => {
-    const [a, b, c] = [await connect(one), await connect(two), await connect(three)]
+    const a = await connect(one)
+    const b = await connect(two)
+    const c = await connect(three)
     await a.reach(b)
     await b.reach(a)
     await c.reach(a)
@@ -61,14 +63,16 @@ const TESTS: Readonly<
     assert.deepEqual(c.messages, [])
   },
   'nothing arrives during `send`': async (connect, [one, two]) => {
-    const [a, b] = [await connect(one), await connect(two)]
+    const a = await connect(one)
+    const b = await connect(two)
     await a.reach(b)
     a.link.send(two, bytesOf(1), 'liveness')
     a.link.send(two, bytesOf(1), 'bulk')
     assert.equal(b.messages.length, 0)
   },
   'messages in one traffic class arrive exactly once and in order, at any size': async (connect, [one, two]) => {
-    const [a, b] = [await connect(one), await connect(two)]
+    const a = await connect(one)
+    const b = await connect(two)
     await a.reach(b)
     const numbers = Array.from({ length: 300 }, (_, index) => index)
     for (const number of numbers) {
@@ -88,7 +92,8 @@ const TESTS: Readonly<
     )
   },
   'a message of nearly 6 MiB arrives': async (connect, [one, two]) => {
-    const [a, b] = [await connect(one), await connect(two)]
+    const a = await connect(one)
+    const b = await connect(two)
     await a.reach(b)
     const large = bytesOf(7, LARGE_BYTES)
     large.fill(9, LARGE_BYTES - 3)
@@ -97,7 +102,8 @@ const TESTS: Readonly<
     assert.ok(Buffer.from(b.messages[0] ?? []).equals(large), 'the large message was corrupted')
   },
   'a heartbeat does not wait behind large messages': async (connect, [one, two]) => {
-    const [a, b] = [await connect(one), await connect(two)]
+    const a = await connect(one)
+    const b = await connect(two)
     await a.reach(b)
     for (const number of [1, 2, 3]) a.link.send(two, bytesOf(number, 4 * MIB), 'bulk')
     a.link.send(two, bytesOf(9), 'liveness')
@@ -105,7 +111,8 @@ const TESTS: Readonly<
     assert.notEqual(b.numbers.at(-1), 9, 'the heartbeat arrived after all the large messages')
   },
   'messages that have arrived do not change': async (connect, [one, two]) => {
-    const [a, b] = [await connect(one), await connect(two)]
+    const a = await connect(one)
+    const b = await connect(two)
     await a.reach(b)
     for (let number = 0; number < 100; number += 1) {
       a.link.send(two, bytesOf(number, 2_000), 'bulk')
@@ -143,7 +150,9 @@ const TESTS: Readonly<
     }
   },
   'a closed link delivers no messages or events': async (connect, [one, two, three]) => {
-    const [a, b, c] = [await connect(one), await connect(two), await connect(three)]
+    const a = await connect(one)
+    const b = await connect(two)
+    const c = await connect(three)
     await a.reach(b)
     await b.reach(a)
     await b.reach(c)

@@ -42,10 +42,8 @@ describe('Core', () => {
 
   it("caches the decree for a snapshot's last slot once that decree is re-proposed and chosen", () => {
     const core = new Core(A, { ...EMPTY, marks: { complete: 10, from: 11, applied: 10, floor: 0 } }, {}, 1)
-    const [ballot, origin] = [
-      { counter: 2, node: B },
-      { counter: 1, node: C },
-    ]
+    const ballot = { counter: 2, node: B }
+    const origin = { counter: 1, node: C }
     const decree = { header: { config: CONFIG, collectable: 0, count: 1 }, body: new Uint8Array([1]) }
     core.step(from(B, A, { type: 'accept', ballot, slot: 10, origin, decree, votesToAll: false }))
     expect(core.state.recent.get(10)).toBeUndefined()
@@ -110,7 +108,8 @@ describe('Core', () => {
   })
 
   it('confirms a forwarded read if it forms a majority with the sender, which has promised no higher ballot', () => {
-    const [three, follower] = [electedCore(), new Core(A, EMPTY)]
+    const three = electedCore()
+    const follower = new Core(A, EMPTY)
     const own = three.state.promised
     const backing = (node: NodeId, promised = own) => ({ node, promised })
     const higher = { counter: own.counter + 1, node: B }

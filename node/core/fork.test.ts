@@ -38,7 +38,8 @@ describe('a forked core', () => {
     const phases = new Set<string>()
     run(3_000, (core, event) => {
       const before = structuredClone(core.state)
-      const [fork, twin] = [core.fork(copyState), core.fork(copyState)]
+      const fork = core.fork(copyState)
+      const twin = core.fork(copyState)
       expectEqual(fork.state, before)
       const effects = fork.step(event)
       expectEqual(core.state, before)

@@ -14,7 +14,9 @@ function configOf(step: FormStep): Config {
 
 describe('formation', () => {
   it('pledges once all ids are known, and forms the cluster once all pledges match', () => {
-    const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
+    const a = node('1', 'a:1')
+    const b = node('2', 'b:1')
+    const c = node('3', 'c:1')
     expect(a.receive(b.announcement)).toEqual({ type: 'wait' })
     const pledge = configOf(a.receive(c.announcement))
     expect(pledge.members.map(({ address }) => address)).toEqual(ADDRESSES)
@@ -36,7 +38,9 @@ describe('formation', () => {
   })
 
   it('resumes with its existing pledge after a restart', () => {
-    const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
+    const a = node('1', 'a:1')
+    const b = node('2', 'b:1')
+    const c = node('3', 'c:1')
     a.receive(b.announcement)
     const pledge = configOf(a.receive(c.announcement))
     const again = node('1', 'a:1', pledge)
@@ -53,14 +57,17 @@ describe('formation', () => {
   })
 
   it('reports an error instead of pledging again if a member loses its data during bootstrap', () => {
-    const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
+    const a = node('1', 'a:1')
+    const b = node('2', 'b:1')
+    const c = node('3', 'c:1')
     a.receive(b.announcement)
     a.pledged(configOf(a.receive(c.announcement)))
     expect(a.receive(node('9', 'c:1').announcement)).toMatchObject({ type: 'trouble' })
   })
 
   it('reports an error when two nodes have pledged to form different clusters', () => {
-    const [a, b] = [node('1', 'a:1'), node('2', 'b:1')]
+    const a = node('1', 'a:1')
+    const b = node('2', 'b:1')
     a.receive(b.announcement)
     a.pledged(configOf(a.receive(node('3', 'c:1').announcement)))
     const other: Config = { cluster: 'other', version: 1, members: [] }

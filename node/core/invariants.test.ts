@@ -52,9 +52,13 @@ function arbitraryBody(random: Random, from: NodeId, state: Readonly<State>): Me
     : { ...CONFIG, version: near(state.config.version), members }
   const decree = { header: { config, collectable: 0, count: 0 }, body: new Uint8Array() }
   const ballot = random.chance(0.9) ? state.promised : anyBallot()
-  const [slot, complete, applied, floor] = [anySlot(), anySlot(), anySlot(), anySlot()]
+  const slot = anySlot()
+  const complete = anySlot()
+  const applied = anySlot()
+  const floor = anySlot()
   const { phase, sync } = state
-  const [nonce, round] = [sync?.nonce ?? state.nonce, near(phase.type === 'leading' ? phase.round : 0)]
+  const nonce = sync?.nonce ?? state.nonce
+  const round = near(phase.type === 'leading' ? phase.round : 0)
   const accepted = random.chance(0.3) ? null : { ballot: anyBallot(), slot, origin: anyBallot(), decree }
   const cursor = random.pick(['', 'k'])
   return random.pick<MessageBody>([

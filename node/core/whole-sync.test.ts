@@ -69,7 +69,9 @@ describe('a series of chunks', () => {
     const follower = new Follower()
     follower.nextSyncRequest()
     const chunk = (from: number, continues: boolean): MessageBody => {
-      const [behind, cursor, nonce] = [from === 0 ? '' : `e${from}`, `e${from + 1}`, follower.core.state.sync!.nonce]
+      const behind = from === 0 ? '' : `e${from}`
+      const cursor = `e${from + 1}`
+      const nonce = follower.core.state.sync!.nonce
       return {
         type: 'syncChunk',
         nonce,

@@ -2,7 +2,9 @@ import { expect, test } from 'vitest'
 import type { Config } from '../core/index.ts'
 import { MajorityClock } from './majority-clock.ts'
 
-const [A, B, C] = ['000000000000000a', '000000000000000b', '000000000000000c']
+const A = '000000000000000a'
+const B = '000000000000000b'
+const C = '000000000000000c'
 const T = 1_700_000_000_000
 const HOUR = 3_600_000
 

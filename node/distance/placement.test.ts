@@ -3,7 +3,9 @@ import type { Config } from '../core/index.ts'
 import { Placement } from './placement.ts'
 import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 
-const [WEST, MIDDLE, FAR] = ['000000000000000a', '000000000000000b', '000000000000000c']
+const WEST = '000000000000000a'
+const MIDDLE = '000000000000000b'
+const FAR = '000000000000000c'
 const CONFIG: Config = {
   cluster: 'c',
   version: 1,

@@ -3,7 +3,9 @@ import type { Config } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 import { createRoundTrips } from './round-trips.ts'
 
-const [A, B, C] = ['000000000000000a', '000000000000000b', '000000000000000c']
+const A = '000000000000000a'
+const B = '000000000000000b'
+const C = '000000000000000c'
 const CONFIG: Config = {
   cluster: 'c',
   version: 1,

@@ -95,7 +95,8 @@ describe('the space available for data', () => {
   })
 
   it('is unlimited if the file system does not report its size', () => {
-    const [freeBytes, diskBytes] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
+    const freeBytes = Number.POSITIVE_INFINITY
+    const diskBytes = Number.POSITIVE_INFINITY
     expect(measureOnce({ usedBytes: 900 * GiB, freeBytes, diskBytes }).warning).toBeNull()
   })
 })

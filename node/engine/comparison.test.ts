@@ -230,7 +230,8 @@ it.each([
   const large = cluster(stores, 100)
   large.usedBytes = 2 ** 34
   const { merged } = stores[0]!
-  const [check, compare] = [merged.check.bind(merged), merged.compare.bind(merged)]
+  const check = merged.check.bind(merged)
+  const compare = merged.compare.bind(merged)
   let chunks = 0
   const slowly = <T>(result: T): T => {
     chunks += 1

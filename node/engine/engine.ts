@@ -326,7 +326,8 @@ export class Engine {
     this.#ticks += 1
     this.capacity.tick()
     this.#executor.shortage = this.capacity.shortage
-    const [life, isAnnouncing] = [this.#life, this.#ticks % ANNOUNCE_TICKS === 0]
+    const life = this.#life
+    const isAnnouncing = this.#ticks % ANNOUNCE_TICKS === 0
     if (isAnnouncing && 'founding' in life) life.founding.announce()
     if (isAnnouncing && life.type === 'forked') this.#announceFork(life.config)
     if (life.type !== 'member') return

@@ -3,7 +3,8 @@ import { Core } from '../core/index.ts'
 import { EventLog, type Log } from './event-log.ts'
 
 function captureLog(): { readonly log: Log; readonly logged: string[]; readonly fields: object[] } {
-  const [logged, fields]: [string[], object[]] = [[], []]
+  const logged: string[] = []
+  const fields: object[] = []
   const say = (level: string) => (given: object, message: string) => {
     logged.push(`${level}: ${message}`)
     fields.push(given)

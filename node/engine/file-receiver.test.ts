@@ -82,7 +82,8 @@ it.each<[string, { ticksOf: (part: number) => number; lost?: readonly number[] }
   ['1 Mbit/s with a stall long after the last request', { ticksOf: (part) => (part === 38 ? 200 : 100) }],
   ['100 Mbit/s with losses', { ticksOf: () => 1, lost: [0, 39] }],
 ])('each part crosses a link of %s once', async (_, { ticksOf, lost = [] }) => {
-  const [parts, partBytes] = [40, 1_000]
+  const parts = 40
+  const partBytes = 1_000
   const log = { info: vi.fn(), warn: vi.fn() }
   const options = { id: 'new', log, seed: 1, receivesFile: true } as unknown as EngineOptions
   const config = { members: [{ id: 'old' }], change: { add: { id: 'new' } } }

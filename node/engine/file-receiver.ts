@@ -91,8 +91,10 @@ export class FileReceiver {
     }
     const attempt = this.#attempt
     if (attempt === null || attempt.download?.awaited.size === 0) return
-    const [{ download, hasResponded, slowestTicks }, timeout] = [attempt, this.#timeoutTicks]
-    const [ticks, silentTicks] = [++attempt.ticks, ++attempt.silentTicks]
+    const { download, hasResponded, slowestTicks } = attempt
+    const timeout = this.#timeoutTicks
+    const ticks = ++attempt.ticks
+    const silentTicks = ++attempt.silentTicks
     const patienceTicks = patienceTicksOf(this.#options)
     if (silentTicks >= (hasResponded ? patienceTicks + 2 * slowestTicks : SILENT_TIMEOUTS_MAX * timeout))
       return this.#giveUp(attempt, 'it does not respond')

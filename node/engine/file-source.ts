@@ -77,7 +77,9 @@ export class FileSource {
 
   #begin(to: NodeId, id: number): void {
     this.stop()
-    const [tag, freeBytes, sending] = [this.#host.uuid(), this.#host.freeBytes(), Promise.resolve()]
+    const tag = this.#host.uuid()
+    const freeBytes = this.#host.freeBytes()
+    const sending = Promise.resolve()
     const transfer: Transfer = { to, id, tag, file: null, queued: new Set(), sending, requestedAt: 0, freeBytes }
     this.#transfer = transfer
     this.#host.files

@@ -72,7 +72,8 @@ function network(): (id: string, store: Store, state: State) => Repair {
  * row is still damaged.
  */
 async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Promise<readonly number[] | null> {
-  const [store, add] = [await damagedStore(), network()]
+  const store = await damagedStore()
+  const add = network()
   for (const [index, marks] of peers.entries())
     add('bc'.charAt(index), await mergeInto(await openMemoryStore(), marks), stateOf(marks))
   const repair = add('a', store, stateOf(marksOf(6), own))
@@ -108,7 +109,8 @@ it.each<[string, string, Marks[], readonly number[] | null]>([
 })
 
 it('does not bring back a row from a peer that missed its deletion, when the tombstone is gone', async () => {
-  const [store, add] = [await damagedStore(), network()]
+  const store = await damagedStore()
+  const add = network()
   const marks = { ...marksOf(6), floor: 2 }
   const empty = await mergeInto(await openMemoryStore(), marksOf(0))
   await empty.write([{ type: 'marks', ...marksOf(2), floor: 2 }])
@@ -126,7 +128,8 @@ it.each<[string, boolean, (tick: number) => string | null]>([
   ['has stopped asking', false, (tick) => (tick < 900 ? 'ea' : null)],
   ['has only just become stuck', false, (tick) => (tick > 900 ? 'ea' : null)],
 ])('if the only readable copy is on a lagging member that %s, the row is lost: %s', async (_, isLost, cursorAt) => {
-  const [store, add] = [await damagedStore(), network()]
+  const store = await damagedStore()
+  const add = network()
   add('b', await damagedStore(), stateOf(marksOf(6)))
   add('c', await mergeInto(await openMemoryStore(), marksOf(2)), stateOf(marksOf(2)))
   const repair = add('a', store, stateOf(marksOf(6)))
@@ -139,7 +142,8 @@ it.each<[string, boolean, (tick: number) => string | null]>([
 })
 
 it('keeps trying while stuck members have all slots between them', async () => {
-  const [store, add] = [await damagedStore(), network()]
+  const store = await damagedStore()
+  const add = network()
   for (const [id, marks] of [
     ['b', marksOf(2)],
     ['c', marksOf(0, 3, 4)],

@@ -178,7 +178,8 @@ export class Repair {
     this.#stuckSince.delete(at)
     let isLost = true
     for (const { id } of others) {
-      const [offer, unserved] = [this.#offers.get(id), this.#unserved.get(id)]
+      const offer = this.#offers.get(id)
+      const unserved = this.#unserved.get(id)
       const copy = offer?.copies.find((each) => each.at === at)
       // A round without a response does not count, but does not restart the wait either.
       if (offer === undefined && since < tick) this.#stuckSince.set(at, since + REQUEST_TICKS)

@@ -77,7 +77,8 @@ export class Replica {
       send: (to, body) => this.send(to, body),
       checkpoint: (done) => host.measure(true, done),
     })
-    const [{ files }, send] = [host, this.send.bind(this)]
+    const { files } = host
+    const send = this.send.bind(this)
     this.fileReceiver = new FileReceiver(options, this.core.state, files, send)
     this.#fileSource = new FileSource(options, { files, send, uuid: () => host.uuid(), freeBytes: parts.freeBytes })
   }

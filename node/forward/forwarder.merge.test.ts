@@ -215,7 +215,8 @@ describe('a node that forwards requests', () => {
 
   it('stops following a redirect loop', async () => {
     const nodes = [new FakeNode(() => null), new FakeNode(() => null)] as const
-    const [one, other] = [await serve(nodes[0]), await serve(nodes[1])]
+    const one = await serve(nodes[0])
+    const other = await serve(nodes[1])
     nodes[0].respond = () => redirect(other.address)
     nodes[1].respond = () => redirect(one.address)
     expect(await ask(forwarder(new FakeNode(() => redirect(one.address))))).toEqual(redirect(null))

@@ -18,7 +18,10 @@ export function advance(window: HistoryWindow, cursor: Cursor, visit: (change: C
   let current: number | undefined
   let isStopped = false
   for (const change of window.changesAfter(revision, skipped)) {
-    if (current !== undefined && current !== change.after.revision) [revision, skipped] = [current, 0]
+    if (current !== undefined && current !== change.after.revision) {
+      revision = current
+      skipped = 0
+    }
     if (isStopped) return { revision, skipped }
     current = change.after.revision
     skipped += 1

@@ -123,7 +123,8 @@ describe('a read', () => {
 
   test('waits for its revision until its deadline', async () => {
     const node = await TestNode.open()
-    const [served, late] = [begin(node, { revisionMin: 1 }), begin(node, { revisionMin: 2 })]
+    const served = begin(node, { revisionMin: 1 })
+    const late = begin(node, { revisionMin: 2 })
     node.write({ a: '1' })
     node.runPendingWork()
     expect([served.result, late.result]).toEqual(['1: a=1', undefined])
@@ -150,7 +151,8 @@ describe('the history window', () => {
   test('survives decrees that arrive out of order', async () => {
     const node = await TestNode.open()
     node.write({ a: '1' })
-    const [missing, early] = [node.decree([{ a: '2', b: '2' }]), node.decree([{ a: '3' }])]
+    const missing = node.decree([{ a: '2', b: '2' }])
+    const early = node.decree([{ a: '3' }])
     node.merge([early], { complete: 1 })
     const waiting = begin(node, { revision: 1 })
     node.runPendingWork()

@@ -4,7 +4,9 @@ import { createExporter, type Exporter } from './exporter.ts'
 import type { Reading } from './reading.ts'
 import { describeNotReady } from './reading.ts'
 
-const [SELF, PEER, OTHER] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051'] as const
+const SELF = '127.0.0.1:50051'
+const PEER = '127.0.0.2:50051'
+const OTHER = '127.0.0.3:50051'
 const MEMBERS = [SELF, PEER, OTHER].map((address, index) => ({ id: index === 0 ? STATUS.id! : `${index}`, address }))
 const peer = (address: string, silentMs: number | null) => ({ address, silentMs, roundTripMs: 1 })
 

@@ -6,7 +6,9 @@ import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 import { Observer } from './observer.ts'
 
-const [A, B, C] = ['000000000000000a', '000000000000000b', '000000000000000c'] as const
+const A = '000000000000000a'
+const B = '000000000000000b'
+const C = '000000000000000c'
 const CONFIG: Config = { cluster: 'c', version: 1, members: [A, B].map((id) => ({ id, address: `${id}:1` })) }
 
 let nowMs: number

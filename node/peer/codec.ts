@@ -212,7 +212,8 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
       return { type: 'prepare', ballot: decodeBallot(body.value.ballot) }
     case 'promise': {
       const accepted = body.value.accepted === undefined ? null : decodeAcceptedDecree(body.value.accepted)
-      const [ballot, config] = [decodeBallot(body.value.ballot), decodeConfig(body.value.config)]
+      const ballot = decodeBallot(body.value.ballot)
+      const config = decodeConfig(body.value.config)
       return { type: 'promise', ...body.value, ballot, accepted, config }
     }
     case 'accept':
@@ -223,7 +224,8 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
       // Do not validate the slot with `decodeSlot`, because slot 0 is allowed in this message.
       return { type: 'missing', ...body.value, ballot: decodeBallot(body.value.ballot) }
     case 'refused': {
-      const [ballot, config] = [decodeBallot(body.value.ballot), decodeConfig(body.value.config)]
+      const ballot = decodeBallot(body.value.ballot)
+      const config = decodeConfig(body.value.config)
       return { type: 'refused', ...body.value, ballot, promised: decodePromised(body.value), config }
     }
     case 'heartbeat':

@@ -158,7 +158,8 @@ describe('incoming streams', () => {
   })
 
   test('a new stream from a peer replaces the previous one', async () => {
-    const [first, second] = [open(), open()]
+    const first = open()
+    const second = open()
     first.call.write(hello())
     first.call.write(encode(handoff(1)))
     await until(() => expect(node.inbox).toHaveLength(1))

@@ -74,7 +74,8 @@ function linkTo(
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
   /** These flags suppress repeated reports of the same problem. They are reset when a stream opens. */
-  let [isLost, isRejected] = [false, false]
+  let isLost = false
+  let isRejected = false
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>
     outgoingStream(() => new OutgoingConnection(peer, credentials), address, traffic, {

@@ -13,7 +13,8 @@ export function deduplicateReports(
   const reported = new Set<string>()
   return (address, why) => {
     // Sanitize both strings, because they may contain input from the peer.
-    const [shownAddress, shownWhy] = [loggable(address), loggable(why)]
+    const shownAddress = loggable(address)
+    const shownWhy = loggable(why)
     const sentence = `${shownAddress} ${shownWhy}`
     if (reported.has(sentence) || reported.size >= REPORTS_MAX) return
     reported.add(sentence)

@@ -5,7 +5,8 @@ import { decodePeerMessage, encodePeerMessage } from './codec.ts'
 import { trafficOf } from './frame.ts'
 import type { PeerMessage } from './transport.ts'
 
-const [A, B] = ['000000000000000a', '000000000000000b']
+const A = '000000000000000a'
+const B = '000000000000000b'
 
 const EMPTY_REPORT = {
   shortage: '',

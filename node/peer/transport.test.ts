@@ -263,7 +263,8 @@ describe.each([
 
 test('an isolated node and its peers see each other as unreachable until the partition heals', async () => {
   const network = new DividedNetwork(createMemoryNetwork())
-  const [a, b] = [checkpointer(), checkpointer()]
+  const a = checkpointer()
+  const b = checkpointer()
   const atA = (await connectPeers(network, 'a')).peers('a', a.events)
   const atB = (await connectPeers(network, 'b')).peers('b', b.events)
   atA.send('b', heartbeat(1))

@@ -64,7 +64,8 @@ export function wrapClient(
   data: ExpectedStore,
 ) {
   let lastResponseMs = performance.now()
-  let [isProbed, isClosing] = [false, false]
+  let isProbed = false
+  let isClosing = false
   /** The error that aborted the current transaction, if any. */
   let failure: unknown = null
 

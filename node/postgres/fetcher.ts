@@ -29,7 +29,8 @@ export class Fetcher {
    * of which a program or a step can handle only a few. The keys that it still needs are wanted again.
    */
   async fetchMore({ keys, sessions, scans }: FetchSet, pageRows?: number): Promise<void> {
-    const [unknown, large] = [new Set<string>(), new Set<string>()]
+    const unknown = new Set<string>()
+    const large = new Set<string>()
     let bytes = 0
     for (const key of keys) {
       const size = this.#sizes.get(key)

@@ -40,11 +40,9 @@ test('a transaction is known to have seen only what had finished two samples bef
 
 test("another application's long transaction does not hold back the horizon", () => {
   const horizons = new Horizons()
-  const [foreign, own, next] = [
-    10 * REVISIONS_PER_TRANSACTION,
-    20 * REVISIONS_PER_TRANSACTION,
-    30 * REVISIONS_PER_TRANSACTION,
-  ]
+  const foreign = 10 * REVISIONS_PER_TRANSACTION
+  const own = 20 * REVISIONS_PER_TRANSACTION
+  const next = 30 * REVISIONS_PER_TRANSACTION
   const before = horizonOf(row(foreign - 1, next, [foreign, own]), horizons.floor, horizons)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])

@@ -56,7 +56,8 @@ export function addIndexReads(
   stored: StoredPrograms,
   indexes: Catalog,
 ): boolean {
-  const [before, untilMs] = [wanted.keys.size + wanted.scans.size, performance.now() + PREDICTION_MS_MAX]
+  const before = wanted.keys.size + wanted.scans.size
+  const untilMs = performance.now() + PREDICTION_MS_MAX
   const get = (key: string): undefined => {
     if (isIndexEntry(key) && wanted.keys.size < PREDICTED_KEYS_MAX) wanted.keys.add(key)
   }
@@ -65,10 +66,13 @@ export function addIndexReads(
       wanted.addScan([prefix, maxKey(prefix, from), endOfScan(prefix, to), isReverse])
     return []
   }
-  for (const work of indexes.all.length > 0 ? works : []) {
-    const [program, { kind }] = [expectedProgram(work, stored), work.request]
-    if (program !== null && 'parameters' in kind && performance.now() < untilMs)
-      predictReads(program, { revision: 0, indexes, get, scan }, kind.parameters, { uuid: randomUUID })
+  if (indexes.all.length > 0) {
+    for (const work of works) {
+      const program = expectedProgram(work, stored)
+      const { kind } = work.request
+      if (program !== null && 'parameters' in kind && performance.now() < untilMs)
+        predictReads(program, { revision: 0, indexes, get, scan }, kind.parameters, { uuid: randomUUID })
+    }
   }
   return wanted.keys.size + wanted.scans.size > before
 }

@@ -95,7 +95,9 @@ export type Statements = ReturnType<typeof statementsFor>
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
-  const [meta, entries, sessions] = [name('meta'), name('entries'), name('sessions')]
+  const meta = name('meta')
+  const entries = name('entries')
+  const sessions = name('sessions')
   const isPostgres = engine === 'postgres'
   const isYugabyte = engine === 'yugabyte'
   const dialect = dialectOf(engine)

@@ -19,7 +19,10 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
   const common = statementsFor(engine, schema, STRIPED_REVISIONS)
   const { dialect } = common
   const { name, tables, ms } = common.parts
-  const [meta, entries, stripes, collected] = [name('meta'), name('entries'), name('stripes'), name('collected')]
+  const meta = name('meta')
+  const entries = name('entries')
+  const stripes = name('stripes')
+  const collected = name('collected')
   const blocks = `array_to_string(ARRAY(SELECT block FROM ${stripes} ORDER BY id), ',') AS blocks`
   const barrier = prepared(`SELECT ${blocks}`)
   const takeTurn = dialect.queueFor(`UPDATE ${name('turn')} SET taken = true WHERE id = 1`, name)

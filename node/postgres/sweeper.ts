@@ -54,7 +54,8 @@ export function sweeper(
   const lazy = lazyConnection(connector, false)
   const readModules = moduleReader(warm)
   const processId = randomBytes(8)
-  const [findExpired, findTombstones] = [dueRowFinder(), dueRowFinder()]
+  const findExpired = dueRowFinder()
+  const findTombstones = dueRowFinder()
   let nextMs = performance.now()
   let nextClaimMs = 0
   /** Shrinks after a failure, because the keys may have too many index entries for one transaction. */
@@ -62,7 +63,9 @@ export function sweeper(
   // Add jitter, so that the servers sharing this database do not all run the same cleanup at the same time.
   let nextSessionsMs = performance.now() + Math.random() * SESSIONS_INTERVAL_MS
   let lastSession: unknown = Buffer.alloc(0)
-  let [isBusy, isDeleting, isClosed] = [false, false, false]
+  let isBusy = false
+  let isDeleting = false
+  let isClosed = false
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
   let usedMs = Number.NEGATIVE_INFINITY
   let expiryLagMs = 0

@@ -111,7 +111,8 @@ export class TransactionIdOrdering implements Ordering {
   /** The counter alone is not enough, because other transactions can advance it before any Decree process connects. */
   async #readCounter(timeline: string) {
     const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
-    const [used, next] = [Number(row?.used), Number(row?.next)]
+    const used = Number(row?.used)
+    const next = Number(row?.next)
     const [lastStarted, lastTimeline] = typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
     const isSameRun = lastStarted === row?.started
     const isSameHistory = lastStarted === undefined || isSameRun || (timeline !== '' && timeline === lastTimeline)

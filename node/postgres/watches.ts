@@ -42,7 +42,8 @@ export function postgresWatches(connector: Connector) {
   const watches = new Set<PostgresWatch>()
   /** Tracks which changes the poller has already seen, so that each change wakes the watches only once. */
   let known: SeenChanges = { ended: 0, unseen: [allFrom(0)] }
-  let [nextPollMs, nextBeatMs] = [0, 0]
+  let nextPollMs = 0
+  let nextBeatMs = 0
   let isPolling = false
   /** How long the current poll has taken, counted in ticks. */
   let pollingMs = 0

@@ -4,7 +4,9 @@ import { createMemoryDisk, openMemoryStore } from '../store/index.ts'
 import { Node } from './node.ts'
 
 const ID = '0123456789abcdef'
-const [OURS, PEER, STRANGER] = ['a:1', 'b:1', 'c:1'] as const
+const OURS = 'a:1'
+const PEER = 'b:1'
+const STRANGER = 'c:1'
 
 it('warns about an unreachable member, but not about an unreachable non-member', async () => {
   const disk = createMemoryDisk()

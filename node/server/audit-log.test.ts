@@ -13,7 +13,8 @@ const WRITE = {
 }
 
 function open() {
-  const [append, warn] = [vi.fn(async (_text: string) => {}), vi.fn()]
+  const append = vi.fn(async (_text: string) => {})
+  const warn = vi.fn()
   const lastLines = () =>
     append.mock
       .lastCall![0].trim()

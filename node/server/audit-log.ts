@@ -134,7 +134,9 @@ export class AuditLog {
     do {
       await pause(delayMs)
       delayMs = FLUSH_MS
-      const [lines, lost, isLast] = [this.#pendingLines, this.#lostLines, this.#phase === 'closing']
+      const lines = this.#pendingLines
+      const lost = this.#lostLines
+      const isLast = this.#phase === 'closing'
       const ending = isLast ? mark({ audit: 'stopped', writes: this.#sequence }) : ''
       const text = this.#opening + (lost === 0 ? '' : mark({ lost })) + this.#pending + ending
       this.#pending = ''

@@ -25,7 +25,8 @@ const HEAP_BYTES_MAX = 128 * 1024 * 1024
 export function keepHeapHeadroom(): void {
   const headroom = new Headroom()
   let heapBytes = oldGenerationBytes()
-  let [loop, isBusy] = [performance.eventLoopUtilization(), false]
+  let loop = performance.eventLoopUtilization()
+  let isBusy = false
   const adapt = (threadId: number): void => {
     const neededBytes = headroom.afterCollection(threadId, performance.now())
     const headroomBytes = isBusy ? HEADROOM_BYTES_MAX : neededBytes

@@ -104,7 +104,9 @@ export class ServerRun {
    */
   async start(): Promise<{ readonly id: string; readonly httpReady: Promise<void> }> {
     const settings = this.#settings
-    const [log, metrics, releases] = [this.#log, this.#metrics, this.#cleanups]
+    const log = this.#log
+    const metrics = this.#metrics
+    const releases = this.#cleanups
     const { protection, credentials } = configureTls(settings.tls, log)
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
@@ -211,7 +213,8 @@ export class ServerRun {
    */
   async #openGateway(url: string, listenOptions: ListenOptions, frontends: Frontends): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')
-    const [log, releases] = [this.#log, this.#cleanups]
+    const log = this.#log
+    const releases = this.#cleanups
     const engine = await PostgresEngine.open({
       url,
       connectMs: DATABASE_CONNECT_TIMEOUT_MS,

@@ -86,7 +86,8 @@ test('runs of ascending keys stay sorted and distinct across chunks', () => {
   const run = fc.tuple(fc.nat(3_000), fc.nat(1_500), fc.integer({ min: 1, max: 3 }), fc.boolean())
   fc.assert(
     fc.property(fc.array(run, { minLength: 6 }), (runs) => {
-      const [keys, model] = [new SortedKeys([]), new Set<string>()]
+      const keys = new SortedKeys([])
+      const model = new Set<string>()
       for (const [first, count, stride, isAdded] of runs)
         for (let n = 0; n < count; n += 1)
           for (const set of [keys, model]) set[isAdded ? 'add' : 'delete'](String(10_000 + first + n * stride))

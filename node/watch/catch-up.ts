@@ -107,7 +107,8 @@ export class CatchUp {
     if (!isOver && changes.length === 0) {
       return this.#from === null && this.slot === recent.slot ? 'waiting' : 'later'
     }
-    const [reset, again] = [this.#isReset, this.#isRestart]
+    const reset = this.#isReset
+    const again = this.#isRestart
     this.#hasBegun = true
     this.#isRestart = false
     return { revision: this.#revision, changes, merged: !reset, reset, more: !isOver, again }
@@ -123,7 +124,8 @@ export class CatchUp {
       if (this.#kept.size === 0) this.#keptAfter = this.#revision
       for (const block of decree.blocks) {
         for (const index of block.matching(this.#prefix, work)) {
-          const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
+          const key = block.keys[index] ?? ''
+          const revision = block.revisions[index] ?? 0
           const isNeeded = decree.isAfter(this.#revision, revision) && !this.#willScan(key, revision)
           if (isNeeded && !this.#kept.has(key)) this.#keptBytes += KEY_BYTES + key.length
           else this.#skipped += 1
@@ -257,7 +259,8 @@ export class CatchUp {
    */
   #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {
     const { recent, options } = this.#source
-    const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
+    const key = block.keys[index] ?? ''
+    const revision = block.revisions[index] ?? 0
     work.rows += KEY_COST_ROWS
     if (!decree.isAfter(this.#revision, revision) || (this.#slotBySentKey.get(key) ?? 0) > this.slot) return null
     // If the client has nearly caught up, send the change itself. Otherwise send the key's latest state, so that a

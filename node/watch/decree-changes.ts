@@ -134,11 +134,13 @@ function* groupByRevision(
   let rows = 0
   const latest = new Map<string, Change>()
   const intermediate = new Set<Change>()
-  for (const change of replaced.length === 0 ? [] : replaced.concat(entries)) {
-    const earlier = latest.get(change.key)
-    if (earlier?.revision === change.revision) intermediate.add(earlier)
-    latest.set(change.key, change)
-    if (++rows % rowsAtOnce === 0) yield rowsAtOnce
+  if (replaced.length > 0) {
+    for (const change of replaced.concat(entries)) {
+      const earlier = latest.get(change.key)
+      if (earlier?.revision === change.revision) intermediate.add(earlier)
+      latest.set(change.key, change)
+      if (++rows % rowsAtOnce === 0) yield rowsAtOnce
+    }
   }
   const groups = new Map<number, Change[]>()
   for (const change of entries.concat(replaced)) {
@@ -200,8 +202,10 @@ function countIn(body: Uint8Array, wanted: number): number {
  */
 function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const reader = new WireReader(body)
-  const [entries, replaced]: [Change[], Change[]] = [[], []]
-  let [revision, isWhole] = [0, false]
+  const entries: Change[] = []
+  const replaced: Change[] = []
+  let revision = 0
+  let isWhole = false
   const end = body.length
   for (let rows = 1; reader.pos < end; rows += 1) {
     const tag = reader.uint32()
@@ -219,7 +223,8 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
 
 function readEntry(reader: WireReader, end: number): Change {
   const start = reader.pos
-  let [key, revision] = ['', 0]
+  let key = ''
+  let revision = 0
   // Key and revision are the first fields; the value need not be read.
   while (reader.pos < end && revision === 0) {
     const tag = reader.uint32()

@@ -9,7 +9,8 @@ test('the index and the search of a single read set agree with a linear search',
   const text = () => some(() => random.pick(['\0', 'a', 'b', '\uffff', '😀'])).join('')
   const isLess = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b)) < 0
   const create = (id: number) => {
-    const [keys, ranges] = [[...new Set(some(text))], some(() => ({ from: text(), to: text() }))]
+    const keys = [...new Set(some(text))]
+    const ranges = some(() => ({ from: text(), to: text() }))
     const has = (key: string) =>
       keys.includes(key) || ranges.some(({ from, to }) => !isLess(key, from) && (to === '' || isLess(key, to)))
     return { id, has, readSet: { keys, ranges: mergeRanges(ranges), isVolatile: false } }

@@ -38,7 +38,8 @@ export class RecentChanges {
 
   /** Appends the decree for the next slot. Call `evict` afterwards. */
   add(decree: DecreeChanges): void {
-    const [{ slot, before }, latest] = [decree, { slot: this.slot, revision: this.revision }]
+    const { slot, before } = decree
+    const latest = { slot: this.slot, revision: this.revision }
     assert(slot === latest.slot + 1 && before === latest.revision, 'watches see each slot once', {
       slot,
       before,

@@ -24,7 +24,8 @@ export function readRowHeader(row: Uint8Array) {
   if (reader.uint32() !== EntryRowTag.slot) throw new Error('a row does not begin with its slot')
   const slot = reader.count()
   const restAt = reader.pos
-  let [revision, isDead] = [0, true]
+  let revision = 0
+  let isDead = true
   while (reader.pos < row.length && isDead) {
     const tag = reader.uint32()
     if (tag === EntryRowTag.revision) revision = reader.count()

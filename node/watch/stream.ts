@@ -172,7 +172,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     const { responseBytes, unreadBytesMax } = this.#hub.options
     const bytesMax = Math.min(responseBytes, unreadBytesMax - this.#unreadBytes)
     let parts: Part[] = []
-    let [bytes, spent] = [0, 0]
+    let bytes = 0
+    let spent = 0
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax

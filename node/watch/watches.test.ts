@@ -49,7 +49,9 @@ test('a decree is not delivered until all earlier slots are merged', async () =>
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
   client.takeBatches()
-  const [first, second, third] = [node.decree([{ a: '1' }]), node.decree([{ a: '2' }]), node.decree([{ a: '3' }])]
+  const first = node.decree([{ a: '1' }])
+  const second = node.decree([{ a: '2' }])
+  const third = node.decree([{ a: '3' }])
   node.merge([second], { complete: 0 })
   node.merge([third], { complete: 0 })
   expect(client.takeBatches()).toEqual([])
@@ -199,7 +201,8 @@ test.each([0, 1])('a watch after revision %i catches up although each read outla
   const parts = () => client.responses.flatMap(({ batches }) => batches)
   for (let round = 0; parts().every(({ more }) => more); round += 1) {
     expect(round).toBeLessThan(50)
-    const [changed, appended] = [keys[(round * 37) % 100]!, `a/${200 + round}`]
+    const changed = keys[(round * 37) % 100]!
+    const appended = `a/${200 + round}`
     node.write({ [changed]: 'y', [appended]: 'y' })
     expected.set(changed, node.revision).set(appended, node.revision)
     for (let n = 0; n < 20; n += 1) node.write({ [`other/${n}`]: 'x' })

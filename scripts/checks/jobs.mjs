@@ -49,7 +49,8 @@ const TOOL_JOBS = Object.entries({
  * @returns {readonly Job[]}
  */
 export function releaseJobs() {
-  const [files, vitest] = [testFiles(), 'npx vitest run --mode long']
+  const files = testFiles()
+  const vitest = 'npx vitest run --mode long'
   const cheap = files.filter((file) => tierOf(file) !== 'release')
   const groups = [...new Set(cheap.map(suiteOf))].map((suite) => {
     const own = cheap.filter((file) => suiteOf(file) === suite)

@@ -64,7 +64,8 @@ async function check(jobs) {
     if (failures) process.stdout.write(`\n=== failed tests\n${failures}`)
     process.stdout.write(`\n=== summary after ${process.uptime().toFixed(0)} s\n`)
   }
-  const [passed, others] = [jobs.filter((job) => journal.hasPassed(job)), jobs.filter((job) => !journal.hasPassed(job))]
+  const passed = jobs.filter((job) => journal.hasPassed(job))
+  const others = jobs.filter((job) => !journal.hasPassed(job))
   for (const job of [...passed, ...others]) process.stdout.write(`${journal.describe(job)}\n`)
   process.stdout.write(`jobs: ${passed.length} passed, ${others.length} failed or unfinished\n`)
   if (isWholeRelease && journal.isDirty) fail('The checkout has changed during the run. Repeat the command.')

@@ -29,7 +29,8 @@ export async function runJobs(jobs, journal, logs) {
   /** @param {Job} job */
   const run = async (job) => {
     process.stdout.write(`=== ${job.name}\n`)
-    const [log, beganMs] = [join(logs, `${job.name.replaceAll('/', '-')}.log`), performance.now()]
+    const log = join(logs, `${job.name.replaceAll('/', '-')}.log`)
+    const beganMs = performance.now()
     const output = job.isParallel ? openSync(log, 'w') : 'inherit'
     const env = { ...process.env, TEST_SEED: job.suite === 'merge' ? undefined : String(seeds.get(job)) }
     const child = spawn('bash', ['-c', job.command], { env, stdio: ['ignore', output, output], detached: true })

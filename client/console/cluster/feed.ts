@@ -26,7 +26,8 @@ export const samples = signal<readonly Sample[]>([])
  * `SHOWN_MS_MIN` to `HISTORY_MS`.
  */
 export const shownTime = computed(() => {
-  const [first, last] = [samples.value.at(0)?.timeMs ?? 0, samples.value.at(-1)?.timeMs ?? 0]
+  const first = samples.value.at(0)?.timeMs ?? 0
+  const last = samples.value.at(-1)?.timeMs ?? 0
   return { fromMs: Math.min(first, last - SHOWN_MS_MIN), toMs: last }
 })
 /** The error that is currently interrupting the feed. */

@@ -51,7 +51,8 @@ const EVENTS = 'created|updated|modified|deleted|opened|closed|started|finished|
 const TIME_NAME = new RegExp(
   `(^|_)(at|date|timestamp|ts|deadline|since|until)$|^(last_)?((start_|end_)?time|(${EVENTS})(_time|_on)?)$`,
 )
-const [YEAR_2000_MS, YEAR_2100_MS] = [Date.UTC(2000, 0), Date.UTC(2100, 0)]
+const YEAR_2000_MS = Date.UTC(2000, 0)
+const YEAR_2100_MS = Date.UTC(2100, 0)
 
 /**
  * Formats a number as a time, if its name suggests a time and it counts the seconds or milliseconds from 1970 to a date

@@ -15,7 +15,8 @@ const DISTANCE_MAX = 1_000
 /** Compares two texts line by line. The diff is empty if the texts are equal, and is not guaranteed to be minimal. */
 export function diffLines(before: string, after: string): readonly DiffLine[] {
   if (before === after) return []
-  const [old, now] = [before.split('\n'), after.split('\n')]
+  const old = before.split('\n')
+  const now = after.split('\n')
   const lines: DiffLine[] = []
   for (let [i, j] = [0, 0]; i < old.length || j < now.length; ) {
     const [nextI, nextJ] = nearestMatch(old, now, i, j)

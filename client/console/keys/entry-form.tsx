@@ -52,7 +52,8 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
   const [chosenView, setView] = useState<Format | null>(null)
   const views = useMemo(() => viewsOf(fields), [fields.format, fields.text])
   const view = chosenView !== null && views.includes(chosenView) ? chosenView : fields.format
-  const [oldType, newType] = [typeOf(latest.json), typeOf(toJson(fields).trim())]
+  const oldType = typeOf(latest.json)
+  const newType = typeOf(toJson(fields).trim())
   const expiresMs = expiryToSave(expiry, entry.expiresMs, latest.expiresMs, Date.now())
   const canSave = hasWork && fault === null && expiresMs !== undefined && !isBusy
 

@@ -97,7 +97,9 @@ export function EntryRows({ table, folder }: { readonly table: EntryTable; reado
   const { name, layout, rows, link, columns } = table
   const selected = currentUrlState().key
   const shown = (kind: Column['kind']) => columns.filter((column) => column.kind === kind && !isHidden(column))
-  const [parts, fields, others] = [shown('key'), shown('field'), shown('other')]
+  const parts = shown('key')
+  const fields = shown('field')
+  const others = shown('other')
   const all = [...parts, { ...link, look: `pinned ${link.look}` }, ...fields, ...others]
   return (
     <Table caption={name} columns={all.map(({ name, look }) => [name, look])}>

@@ -21,7 +21,8 @@ export function isNumber(part: string): boolean {
 export function abbreviateAll(texts: readonly string[]): readonly string[] {
   const all = texts.map((text) => text.match(IDENTIFIER.test(text) ? /-?\w{1,8}/g : /.[\p{L}\p{N}]{0,15}/gsu) ?? [])
   return texts.map((text, row) => {
-    const [words = [], isIdentifier] = [all[row], IDENTIFIER.test(text)]
+    const words = all[row] ?? []
+    const isIdentifier = IDENTIFIER.test(text)
     if (!isIdentifier && text.length <= LENGTH_MAX) return text
     const forks = [0, ...all.map((other) => words.findIndex((word, at) => word !== other[at]))]
     const end = isIdentifier ? words.length : Math.max(...forks)

@@ -96,7 +96,8 @@ export class Tree {
   async load(folder: string = TOP, isRetry = false): Promise<void> {
     const level = this.#levels.get(folder) ?? this.#createLevel(folder)
     if (level.isLoading || level.searches.length === 0 || (level.problem !== null && !isRetry)) return
-    const [readsBefore, sizeBefore] = [level.reads, level.items.size]
+    const readsBefore = level.reads
+    const sizeBefore = level.items.size
     this.#change(level, { isLoading: true, problem: null })
     const startMs = performance.now()
     const isSearch = folder === TOP && this.text !== ''

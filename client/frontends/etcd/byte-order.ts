@@ -63,7 +63,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
  * character with code point `FIRST_ESCAPE`. `bytes` must start with a byte that needs escaping, such as NUL.
  */
 function firstCharacterAfter(bytes: Buffer): string {
-  let [low, high] = [1, FIRST_ESCAPE]
+  let low = 1
+  let high = FIRST_ESCAPE
   while (low < high) {
     const middle = (low + high) >> 1
     if (Buffer.from(characterFrom(middle)).compare(bytes) < 0) low = middle + 1

@@ -77,7 +77,8 @@ function matchSwap({ compare, success, failure }: TxnRequest): Swap | undefined 
     key.equals(comparison.key) && !rangeEnd?.length
   if (comparison.target !== Target.MOD || comparison.result !== Sign.EQUAL || !isSameKey(comparison)) return undefined
 
-  const [write, read] = [success[0]?.request, failure[0]?.request]
+  const write = success[0]?.request
+  const read = failure[0]?.request
   if (read !== undefined && (read.$case !== 'requestRange' || !isSameKey(read.value) || read.value.revision > 0n)) {
     return undefined
   }

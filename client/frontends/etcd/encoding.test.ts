@@ -5,7 +5,8 @@ import { encodeLine, encodeResponse } from './encoding.ts'
 import { watchResponse } from './watch-responses.ts'
 
 test.each([encodeLine, encodeResponse])('only equal watch responses share their encoding (%#)', (encode) => {
-  const [put, deletion] = [Event.fromJSON({}), Event.fromJSON({ type: 'DELETE' })]
+  const put = Event.fromJSON({})
+  const deletion = Event.fromJSON({ type: 'DELETE' })
   const encoded = (fields = {}) => encode(WatchResponse, { ...watchResponse(1n, 1), events: [put, put], ...fields })
   expect(encoded()).toBe(encoded())
   const events = [{ events: [put, put, put] }, { events: [put, deletion] }]

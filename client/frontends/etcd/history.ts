@@ -100,7 +100,9 @@ export class History {
     const canShorten = mayShorten && limit < Infinity && request.sortTarget === SortTarget.KEY
     const counts = excluded.length === 0 ? this.#remainingCounts() : undefined
     const knownCount = counts?.get(countCacheKey(at, request.key, request.rangeEnd))
-    let [revision, count, hasHiddenLeases] = [at, knownCount ?? 0, false]
+    let revision = at
+    let count = knownCount ?? 0
+    let hasHiddenLeases = false
     let current: number | undefined
     let entries: KeyValue[] = []
 

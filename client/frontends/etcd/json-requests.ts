@@ -15,7 +15,10 @@ const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
  */
 export async function* parseRequests(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
   let parts: Buffer[] = []
-  let [bytes, depth, isInString, isEscaped] = [0, 0, false, false]
+  let bytes = 0
+  let depth = 0
+  let isInString = false
+  let isEscaped = false
   for await (const chunk of body) {
     let start = 0
     for (let at = 0; at < chunk.length; at += 1) {
@@ -27,7 +30,9 @@ export async function* parseRequests(body: AsyncIterable<Buffer>, type: Codec<un
       else if (byte === OPEN) depth += 1
       else if (byte === CLOSE && --depth <= 0) {
         yield parse(Buffer.concat([...parts, chunk.subarray(start, at + 1)]).toString(), type)
-        ;[parts, bytes, start] = [[], 0, at + 1]
+        parts = []
+        bytes = 0
+        start = at + 1
       }
     }
     parts.push(chunk.subarray(start))

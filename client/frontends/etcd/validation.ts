@@ -95,7 +95,8 @@ function checkWrites(branch: readonly RequestOp[]): Writes {
   }
   for (const { request } of branch) {
     if (request?.$case !== 'requestTxn') continue
-    const [success, failure] = [checkWrites(request.value.success), checkWrites(request.value.failure)]
+    const success = checkWrites(request.value.success)
+    const failure = checkWrites(request.value.failure)
     // A key that is put in both branches is not a duplicate, because only one branch runs.
     for (const key of new Set([...success.puts, ...failure.puts])) addPut(key)
     writes.deletes.push(...success.deletes, ...failure.deletes)

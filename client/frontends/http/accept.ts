@@ -6,10 +6,14 @@ const WEIGHT = /;\s*q=([\d.]+)/i
  * the first type listed. A browser's first choice is HTML, so this returns false and the browser gets JSON.
  */
 export function prefersRaw(accept: string): boolean {
-  let [preferred, highest] = ['', 0]
+  let preferred = ''
+  let highest = 0
   for (const range of accept.split(',')) {
     const weight = Number(WEIGHT.exec(range)?.[1] ?? 1)
-    if (weight > highest) [preferred, highest] = [range, weight]
+    if (weight > highest) {
+      preferred = range
+      highest = weight
+    }
   }
   return RAW_TYPE.test(preferred)
 }

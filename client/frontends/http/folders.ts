@@ -78,7 +78,8 @@ function rowOf({ key, value, expiresMs, owner }: FoundEntry, cellLength: number,
 function parseFilter(filter: string): (value: WireValue) => boolean {
   if (filter === '') return () => true
   const colon = filter.indexOf(':', 1)
-  const [name, part] = [colon < 0 ? null : filter.slice(0, colon).trimEnd(), filter.slice(colon + 1).trimStart()]
+  const name = colon < 0 ? null : filter.slice(0, colon).trimEnd()
+  const part = filter.slice(colon + 1).trimStart()
   const contains = (value: WireValue, text: string) =>
     jsonOf(value).toLowerCase().includes(JSON.stringify(text).slice(1, -1).toLowerCase())
   return (value) => {

@@ -25,7 +25,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
   context.suspect(read.at, (literals) => {
     const name = String(literals[key.slot])
     if (!endsWithSeparator(name)) return undefined
-    const [prefix, rest] = [codeOf(read.key, literals), codeOf(next.operand, literals)]
+    const prefix = codeOf(read.key, literals)
+    const rest = codeOf(next.operand, literals)
     return `this reads the key "${abbreviate(name)}" and adds ${rest} to its value; write ${read.type} (${prefix} + ${rest})`
   })
 }
@@ -77,7 +78,8 @@ function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Cont
  */
 function missingPrefix(prefix: Literal, after: Literal, context: Context): void {
   context.suspect(after.at, (literals) => {
-    const [start, key] = [String(literals[prefix.slot]), literals[after.slot]]
+    const start = String(literals[prefix.slot])
+    const key = literals[after.slot]
     if (typeof key !== 'string' || key === '' || key.startsWith(start)) return undefined
     return `after takes a whole key, unlike from and to, but this key does not begin with the prefix ${codeOf(prefix, literals)}`
   })

@@ -51,7 +51,8 @@ function misplacedDefault({ operands: [left, right] }: Logic, context: Context):
     // Do not warn if the whole right-hand side is a plausible default value, as in `name ?? "user " + id`.
     const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
     if (!isPlain || isPlausible) return undefined
-    const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
+    const a = codeOf(left, literals)
+    const b = codeOf(first, literals)
     return `?? is applied after ${operator}, as in ${a} ?? (${b} ${operator} ...); write (${a} ?? ${b}) ${operator} ...`
   })
 }
@@ -109,7 +110,8 @@ function constantComparison({ left, operator, right, at }: Comparison, { suspect
   if (operator !== '==' && operator !== '!=') return
   if (kindOf(left, []) === undefined || kindOf(right, []) === undefined) return
   suspect(at, (literals) => {
-    const [a, b] = [kindOf(left, literals), kindOf(right, literals)]
+    const a = kindOf(left, literals)
+    const b = kindOf(right, literals)
     if (a === undefined || b === undefined || a === b) return undefined
     // Outside modules, the language treats `null == ""` as true, so comparing null with a string is legitimate.
     if ([a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
@@ -123,7 +125,8 @@ function integerDivision({ first, terms: [next] }: Product, context: Context): v
   if (next?.operator !== '/' || first.type !== 'literal' || next.operand.type !== 'literal') return
   const { slot } = next.operand
   context.suspect(next.at, (literals) => {
-    const [a, b] = [literals[first.slot], literals[slot]]
+    const a = literals[first.slot]
+    const b = literals[slot]
     if (typeof a !== 'bigint' || typeof b !== 'bigint' || b === 0n || a % b === 0n) return undefined
     return `ints are rounded towards zero, so this is ${a / b}; write ${a}.0 / ${b}`
   })

@@ -19,7 +19,8 @@ export function statements(node: TreeNode, context: Context): void {
 /** Reports the first unreachable statement after a `return`, `abort`, `break` or `continue`. */
 export function unreachable(block: Block, context: Context): void {
   const index = block.findIndex(({ type }) => JUMPS.has(type))
-  const [jump, next] = [block[index], block[index + 1]]
+  const jump = block[index]
+  const next = block[index + 1]
   // Do not report a `get` statement. Even an unreachable one has an effect: its key appears in the program's result.
   if (jump === undefined || next === undefined || next.type === 'getStatement') return
   context.suspect(next.at, () => `this never runs, because it comes after ${jump.type}`)

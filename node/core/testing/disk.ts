@@ -146,7 +146,8 @@ export class Disk {
   }
 
   #dropAbsent({ behind, through, upTo }: WholeRange, present: ReadonlySet<number>): void {
-    const [from, to] = [Number(behind), through === '' ? Number.POSITIVE_INFINITY : Number(through)]
+    const from = Number(behind)
+    const to = through === '' ? Number.POSITIVE_INFINITY : Number(through)
     for (const [key, { slot, body }] of this.rows) {
       if (body !== null && key > from && key <= to && slot <= upTo && !present.has(key)) this.rows.delete(key)
     }

@@ -207,7 +207,8 @@ export class World {
     const lines = new Map<string, string[]>()
     for (const message of messages) {
       this.seen.add(`message ${message.body.type}`)
-      const [from, to] = [nameOf(message.from), nameOf(message.to)]
+      const from = nameOf(message.from)
+      const to = nameOf(message.to)
       const receiver = this.nodes.find(({ name }) => name === to)
       const isLost = this.cuts.has(`${from}->${to}`) || receiver === undefined || receiver.core === null
       if (!isLost) this.network.push(message)

@@ -110,7 +110,8 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
 
 function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeContext): Result | Change {
   const { leveledModule, expectedHash, unchangedSince } = request
-  const [module, syntax] = [moduleIn(request), syntaxOf(request)]
+  const module = moduleIn(request)
+  const syntax = syntaxOf(request)
   if (module === undefined || (leveledModule !== undefined && syntax === undefined))
     return failed('invalid_argument', NO_MODULE)
   const isLarge = module.packed !== undefined || module.programs.length > MODULE_LIMITS.unpacked.exportsMax

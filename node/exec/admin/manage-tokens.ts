@@ -41,7 +41,8 @@ export function changeTokens(
   const rejection = checkAdminAccess(tokens, caller, context)
   if (rejection !== null) return respondWhenChosen(rejection)
   const all: readonly Token[] = tokens?.all ?? []
-  const [{ requestId }, applied] = [request, tokens?.requestIds ?? []]
+  const { requestId } = request
+  const applied = tokens?.requestIds ?? []
   const isRetry = requestId !== undefined && applied.includes(requestId)
   if (request.type === 'list' || isRetry) return respondWhenChosen(tokenListResponse(tokens, layers.revision))
   const restoring = checkNotRestoring(leaderState)

@@ -62,7 +62,8 @@ function run(cluster: LoneCluster, text: string): Response | undefined {
 describe('restoring a backup', () => {
   it('is not restarted by a retry after an undo, nor undone by the retry of an earlier undo', () => {
     const cluster = new LoneCluster().lead()
-    const [first, undo] = [chunk(0, 2, { requestId: 1 }), { requestId: 2 }]
+    const first = chunk(0, 2, { requestId: 1 })
+    const undo = { requestId: 2 }
     expect(submitChunk(cluster, first)).toBe(2)
     expect(submitChunk(cluster, undo)).toBe(0)
     expect(submitChunk(cluster, first)).toContain('undone by another command')

@@ -3,7 +3,8 @@ import { RESTORE_REVISIONS } from '../../../proto/util/revisions.ts'
 import { revisionForRestore } from './restored-revision.ts'
 
 const NOW_MS = Date.parse('2027-01-04T00:00Z')
-const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
+const MINUTE_MS = 60_000
+const DAY_MS = 86_400_000
 const restore = (revision: number, timeMs: number, nowMs: number, own = 0) =>
   revisionForRestore(own, { revision, timeMs }, nowMs, false)
 

@@ -26,7 +26,8 @@ export function checkEntryFeatures(
   view: ReadView,
   memberBelow: MemberBelow,
 ): Failure | null {
-  let [expires, hasOwners] = [false, false]
+  let expires = false
+  let hasOwners = false
   for (const { expiresMs, owner } of entries) {
     expires ||= expiresMs !== undefined
     hasOwners ||= owner !== undefined

@@ -28,7 +28,8 @@ export class Backlog {
 
   /** Adds a new request. Returns false if too many are waiting. */
   add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
-    const [queue, bytes] = [this.#queueFor(why, nowMs), requestBytes(request)]
+    const queue = this.#queueFor(why, nowMs)
+    const bytes = requestBytes(request)
     if (!this.capacity.tryReserve(request.session, bytes, queue.headroom(request))) return false
     queue.push({ request, respond, program, bytes, parsed: null })
     return true

@@ -301,7 +301,8 @@ export class Executor {
 
   /** Compiles stored programs in the background, in every mode. Call this on every tick. */
   warmUp(nowMs: number): void {
-    const [view, warm] = [this.#view, this.warm]
+    const view = this.#view
+    const warm = this.warm
     const orNull = <T>(read: () => T) => unlessDamaged(read, () => null)
     const hasModules = view.features.has('modules')
     // A scan would merge the store's whole backlog in one step.

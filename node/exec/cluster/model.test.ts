@@ -75,7 +75,8 @@ interface LogicalRequest {
 }
 
 function textOf(program: number, key: number, token: string): string {
-  const [own, other] = [KEYS[key] ?? 'a', KEYS[(key + 1) % 3] ?? 'b']
+  const own = KEYS[key] ?? 'a'
+  const other = KEYS[(key + 1) % 3] ?? 'b'
   if (program < 4) return `get ${own}; get ${other}; append ${own} ${token}`
   if (program === 4) return `append ${own} ${token}; append ${other} ${token}`
   if (program === 5) return `get ${own}; abort no; put ${own} x`

@@ -226,7 +226,8 @@ describe('consecutive reads', () => {
 })
 
 describe('work that is not charged for value size', () => {
-  const [ADMIN, WRITER] = [callerWith('admin'), callerWith('writer')]
+  const ADMIN = callerWith('admin')
+  const WRITER = callerWith('writer')
   const VALUE = `"${'x'.repeat(1_000)}"`
 
   /**
@@ -235,7 +236,8 @@ describe('work that is not charged for value size', () => {
    */
   async function maxReadsPerTurn(leader: TestLeader, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view
-    let [reads, most] = [0, 0]
+    let reads = 0
+    let most = 0
     leader.view.get = (key) => {
       reads += 1
       return get(key)

@@ -24,7 +24,8 @@ const DECLARATIONS = `module app;
 key task("task", org: string, id: string): {state: string, points: int?};
 index byState of task(org, state) count(org, state) sum(points);`
 const [BY_STATE = ''] = compileModule(DECLARATIONS).indexes.map(definitionOf)
-const [ENTRY, COUNTER] = [`${CATALOG_KEY}/1/sa\0sopen\0task/a/1`, `${CATALOG_KEY}/1#sa\0sopen\0`]
+const ENTRY = `${CATALOG_KEY}/1/sa\0sopen\0task/a/1`
+const COUNTER = `${CATALOG_KEY}/1#sa\0sopen\0`
 const TOTALS = 'return [byState("a", "open").count, byState("a", "open").sum];'
 
 useDeclarations(DECLARATIONS)
@@ -46,7 +47,8 @@ async function compare(
   limit = 2,
   between = async (_: number): Promise<unknown> => null,
 ): Promise<number> {
-  let [steps, differences] = [0, 0]
+  let steps = 0
+  let differences = 0
   for (let after: string | undefined = ''; after !== undefined; steps += 1) {
     expect(steps).toBeLessThan(100)
     const report = await step(action, BY_STATE, { repairs, after, limit })

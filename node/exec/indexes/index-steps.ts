@@ -40,7 +40,8 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
   const differences: Difference[] = []
   const expected: (readonly [entry: string, key: string])[] = []
   const values = new Map<string, Value>()
-  let [count, bytes] = [0, 0]
+  let count = 0
+  let bytes = 0
   let last: string | null = null
   const from = maxKey(successorKey(after), FIRST_USER_KEY)
   for (const [key, record] of layers.scan(recordPrefix(index.definition), from)) {
@@ -72,7 +73,8 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
   })
   readAll(holders, (holder) => void layers.get(holder))
   for (const [entry, key] of expected) {
-    const [found = null, value = null] = [stored.get(entry), values.get(key)]
+    const found = stored.get(entry) ?? null
+    const value = values.get(key) ?? null
     if (found === value) continue
     const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
     if (holder !== undefined && matchEntry(index, holder, layers.get(holder)?.value ?? null, entry).isMatch) {

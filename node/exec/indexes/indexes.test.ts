@@ -286,7 +286,8 @@ describe('limits', () => {
 
   it.each(['expires', 'is deleted'])('hold for the largest records when their owner %s', async (how) => {
     // The long names make the entries larger than one decree.
-    const [records, name] = [8, 'n'.repeat(600)]
+    const records = 8
+    const name = 'n'.repeat(600)
     await build([BY_TAG])
     await run('put "lease" 1 ttl 1000;')
     for (let n = 0; n < records; n += 1)

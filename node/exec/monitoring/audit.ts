@@ -23,7 +23,8 @@ export function withAudit(
   const { audit } = context.options
   if (audit === undefined || writes.size === 0) return respond
   const { caller, kind } = work.request
-  const [timeMs, revision] = [context.timeMs(layers.building.timeMs), layers.revision + 1]
+  const timeMs = context.timeMs(layers.building.timeMs)
+  const revision = layers.revision + 1
   const token = caller === undefined || tokens === null ? null : (tokens.of(caller)?.name ?? 'a data directory')
   const isStored = kind.type === 'call'
   const program = isStored ? kind.name : (work.program?.name ?? null)

@@ -29,7 +29,8 @@ export function withFailureCount(
   // A migration exceeds limits on purpose, to find the size of its batches.
   if (!isByName && program.endsWith(`.${MIGRATION_PROGRAM}`)) return respond
   // The wrapper lives until the batch is chosen, and must not keep the whole execution in memory.
-  const [hasRun, redactedPosition] = [ran !== null, ran?.redactedPosition]
+  const hasRun = ran !== null
+  const redactedPosition = ran?.redactedPosition
   return (response, encoded) => {
     if (response.type === 'failed' && !ORDINARY_CODES.has(response.code) && !isWrongGuess(kind, response)) {
       const { code, position = redactedPosition } = response

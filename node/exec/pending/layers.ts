@@ -466,7 +466,8 @@ export class Layers implements ProgramView {
     this.#applied = applied
     this.#fromTop = null
     while (this.#chosen[0] !== undefined && (this.#chosen[0].slot ?? 0) <= applied) {
-      const [{ slot, revision }, stored] = [this.#chosen[0], this.view.revision]
+      const { slot, revision } = this.#chosen[0]
+      const stored = this.view.revision
       assert(revision <= stored, 'the store contains a batch before its layer is dropped', { slot, revision, stored })
       this.#chosen.shift()
     }

@@ -71,7 +71,8 @@ test('scans merge the store and all layers in code point order, and skip deleted
 test('large programs with a new shape are parsed off-thread, and each gets its own result or error', async () => {
   const leader = await createTestLeader()
   const large = (literal: string) => `${differentStatements(60)} put "large" get "large" + ${literal};`
-  const [first, second] = [leader.submit(large('"a"')), leader.submit(large('"b"'))]
+  const first = leader.submit(large('"a"'))
+  const second = leader.submit(large('"b"'))
   const fails = leader.submit(large('1').replace('get "large"', '"no"'))
   const wrong = leader.submit(`${large('"c"')} put "large";`)
   const small = leader.submit('put "small" 1;')

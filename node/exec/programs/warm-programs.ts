@@ -83,7 +83,8 @@ export class WarmPrograms {
 
   /** Takes all entries under `SUMMARY_PREFIX`, or null if they cannot be read. */
   update(summaries: Iterable<readonly [string, { revision: number; value: Value }]> | null, nowMs: number): void {
-    const [removed, bytes] = [new Set(summaries && this.#stored.keys()), this.#bytes]
+    const removed = new Set(summaries && this.#stored.keys())
+    const bytes = this.#bytes
     for (const [key, { revision, value }] of summaries ?? []) {
       const name = key.slice(SUMMARY_PREFIX.length)
       const known = this.#stored.get(name)
@@ -153,7 +154,8 @@ export class WarmPrograms {
   #compile(warm: WarmModule, module: StoredModule, index: number): BackgroundJob | null {
     const name = module.programs[index]?.name ?? ''
     const text = programText(module, index, limits.programBytesMax) ?? ''
-    const [known, earlier] = [this.get(text), this.#stored.get(module.name)?.programs.get(name)]
+    const known = this.get(text)
+    const earlier = this.#stored.get(module.name)?.programs.get(name)
     this.#release(warm, name)
     if (known === undefined && this.#bytes >= this.#bytesMax) {
       warm.isPartial = true

@@ -129,7 +129,8 @@ describe('tokens', () => {
     push('a', 1, 1_000, token('busy'))
     push('q', 1, 1_000, token('quiet'))
     push('a', 2, 1_000, token('busy'))
-    const [first] = [waiting.removeFirst(0), waiting.removeFirst(0)]
+    const first = waiting.removeFirst(0)
+    waiting.removeFirst(0)
     if (first !== undefined) waiting.putBack(first)
     expect(drain(waiting)).toEqual(['a1', 'a2'])
   })

@@ -260,7 +260,9 @@ test('each batch drops a limited number of sessions and leaves the rest for late
 })
 
 test('sessions are dropped as fast as they are opened', () => {
-  const [perCall, calls, callsUntilIdle] = [1_500, rounds(60, 24), 5]
+  const perCall = 1_500
+  const calls = rounds(60, 24)
+  const callsUntilIdle = 5
   const cluster = new LoneCluster({ oneShotIdleMs: 10 * callsUntilIdle }).lead()
   for (let call = 0; call < calls; call += 1) {
     for (let n = 0; n < perCall; n += 1) cluster.run(`x${call * perCall + n}`, 1, 'put a A')
@@ -299,7 +301,8 @@ test('a full session still accepts its oldest unacknowledged request', () => {
   cluster.decree()
   cluster.run('s1', 2, 'put a A', { acked: 1 })
   cluster.run('s1', 3, 'put a B', { acked: 1 })
-  const [next, oldest] = [cluster.run('s1', 4, 'put a C', { acked: 1 }), cluster.run('s1', 1, 'put a D', { acked: 1 })]
+  const next = cluster.run('s1', 4, 'put a C', { acked: 1 })
+  const oldest = cluster.run('s1', 1, 'put a D', { acked: 1 })
   cluster.decree()
   expect(next.responses).toMatchObject([{ type: 'failed', code: 'overloaded', outcome: 'none' }])
   expect(oldest.responses).toMatchObject([{ type: 'committed' }])

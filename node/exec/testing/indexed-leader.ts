@@ -11,7 +11,8 @@ import type { AdminRequest } from '../admin/administer.ts'
 import type { Respond, Response } from '../requests.ts'
 import { createTestLeader, type TestLeader } from './lead.ts'
 
-export const [ADMIN, SERVICE] = [callerWith('admin secret'), callerWith('service secret')]
+export const ADMIN = callerWith('admin secret')
+export const SERVICE = callerWith('service secret')
 
 export const COMMITTED = { type: 'committed' }
 
@@ -79,7 +80,8 @@ export const keysUnder = (prefix: string) => Array.from(leader.view.scan(prefix,
 export function lose(lost: string): void {
   const { view } = leader
   for (const read of [view.get, view.scan]) if (vi.isMockFunction(read)) read.mockRestore()
-  const [get, scan] = [view.get.bind(view), view.scan.bind(view)]
+  const get = view.get.bind(view)
+  const scan = view.scan.bind(view)
   const revision = get(lost)?.revision
   const check = (key: string): void => {
     if (key === lost && get(key)?.revision === revision)

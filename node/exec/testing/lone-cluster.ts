@@ -44,7 +44,8 @@ export class LoneCluster {
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view
     const onRespondError = (error: unknown): void => void this.faults.push(error)
-    let [uuids, workMs] = [0, 0]
+    let uuids = 0
+    let workMs = 0
     const host: ExecutorHost = {
       clockMs: () => (this.knowsClocks ? this.wallClockMs : null),
       memberBelow: () => this.lagging,

@@ -51,7 +51,8 @@ export class MergedView implements ReadView {
   get rowCounts(): RecordCounts {
     const entries = [...this.entries.values()].filter(({ value }) => value !== null).length
     const sessions = [...this.sessions.values()].filter(({ dropped }) => !dropped).length
-    const [tombstones, expiredSessions] = [this.entries.size - entries, this.sessions.size - sessions]
+    const tombstones = this.entries.size - entries
+    const expiredSessions = this.sessions.size - sessions
     return { entries, tombstones, sessions, expiredSessions }
   }
 

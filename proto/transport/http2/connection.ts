@@ -417,7 +417,8 @@ export class Http2Connection implements StreamConnection {
     const wasReady = this.isReady
     if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(FRAME_HEADER_BYTES))
     for (let at = 0; at < payload.length; at += 6) {
-      const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
+      const id = payload.readUInt16BE(at)
+      const value = payload.readUInt32BE(at + 2)
       checkSetting(id, value)
       if (id === INITIAL_WINDOW_SIZE) this.#streamWindow = value
       if (id === HEADER_TABLE_SIZE && value < DEFAULT_TABLE_BYTES)

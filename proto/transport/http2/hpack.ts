@@ -98,7 +98,8 @@ function decodeHuffman(coded: Buffer): Buffer {
    * `bits` is the number of bits read so far for the current Huffman code. Once the code is complete, `rank` is its
    * index among the codes of the same length.
    */
-  let [bits, rank] = [0, 0]
+  let bits = 0
+  let rank = 0
   for (const byte of coded) {
     for (let shift = 7; shift >= 0; shift -= 1) {
       bits += 1
