@@ -12,5 +12,5 @@ export {
 } from './caller.ts'
 export type { ClientCertificate, ClientObserver, ConnectedClient } from './client-observer.ts'
 export { isGrant, isName } from './grants.ts'
-export { idOfToken, isValid, type Rights, type Token, type TokenGuard } from './token.ts'
+export { INVALID_TOKEN_MESSAGE, idOfToken, isValid, type Rights, type Token, type TokenGuard } from './token.ts'
 export { ACCESS_KEY, Tokens } from './tokens.ts'

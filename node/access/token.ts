@@ -78,3 +78,7 @@ export function guardOf({ read, write, call = [], isAdmin }: Rights): TokenGuard
     rights,
   }
 }
+
+/** The message omits which reason applies, because the caller is not authenticated. */
+export const INVALID_TOKEN_MESSAGE =
+  'the access token is not valid: it was revoked or suspended, has expired, or never existed'

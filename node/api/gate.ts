@@ -1,6 +1,13 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
-import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
+import {
+  ANONYMOUS,
+  type Caller,
+  callerOf,
+  type Gatekeeper,
+  type Holder,
+  INVALID_TOKEN_MESSAGE,
+} from '../access/index.ts'
 import { type AdminCall, DISCONNECTED, describeAdminCall } from './admin-log.ts'
 import type { Rejection } from './response-stream.ts'
 
@@ -303,7 +310,7 @@ const NO_TOKEN: Rejection = {
 }
 const INVALID_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
-  details: 'the access token is not valid: it was revoked or suspended, has expired, or never existed.',
+  details: `${INVALID_TOKEN_MESSAGE}.`,
 }
 /** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
 const RIGHTS_CHANGED: Rejection = {

@@ -37,7 +37,6 @@ import {
   DEFAULT_EXECUTOR_OPTIONS,
   type HeldResponse,
   isRead,
-  type LogFailure,
   overloadedFailure,
   PARSER_EXITED,
   Preparation,
@@ -74,10 +73,8 @@ export interface EngineOptions extends ConnectorOptions {
   readonly onError?: (error: unknown) => void
   /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
-  /** Logs how often a program has failed. */
-  readonly logFailures?: LogFailure
-  /** Logs overload, and problems with the callers' credentials. */
-  readonly logLoad?: (fields: object, message: string) => void
+  /** Logs failing programs, overload, and problems with the callers' credentials. */
+  readonly logWarning?: (fields: object, message: string) => void
   readonly audit?: ((write: AuditedWrite) => void) | undefined
   /** Returns `auditLostMs` for the status. */
   readonly auditLostMs?: () => number | undefined
@@ -98,7 +95,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
   readonly callers = new CallerLoads({
     tokens: () => this.#tokens,
-    warn: (fields, message) => this.#options.logLoad?.(fields, message),
+    warn: (fields, message) => this.#options.logWarning?.(fields, message),
     nowMs: () => this.nowMs(),
     wallClockMs: () => Date.now(),
   })
@@ -155,7 +152,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#parser = new Parser(onError)
     this.#warm = new WarmPrograms(new Compiler(new ProgramCache(0)), storedCacheBytes)
     const compiler = new Compiler(new ProgramCache(programCacheBytes), this.#warm)
-    this.#monitor = new ProgramMonitor(options.logFailures, () => this.nowMs())
+    this.#monitor = new ProgramMonitor(options.logWarning, () => this.nowMs())
     this.#preparation = new Preparation(compiler, this.#capacity, {
       failures: this.#monitor.failures,
       warm: this.#warm,

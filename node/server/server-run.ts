@@ -222,8 +222,7 @@ export class ServerRun {
       warn: (warning) => log.warn({}, warning),
       audit: this.#audit?.add,
       auditLostMs: () => this.#audit?.lostMs || undefined,
-      logLoad: (fields, message) => log.warn(fields, message),
-      logFailures: (fields, message) => log.warn(fields, message),
+      logWarning: (fields, message) => log.warn(fields, message),
       logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
       onError: (error) => log.error({ err: error }, 'a database transaction failed'),
     })

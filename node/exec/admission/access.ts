@@ -1,6 +1,6 @@
 import { LOST, orLost } from '../../../lang/index.ts'
 import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
-import { ACCESS_KEY, type Caller, isValid, type TokenGuard, Tokens } from '../../access/index.ts'
+import { ACCESS_KEY, type Caller, INVALID_TOKEN_MESSAGE, isValid, type TokenGuard, Tokens } from '../../access/index.ts'
 import { withSubject } from '../../codec/result.ts'
 import type { Layers } from '../pending/layers.ts'
 import { type Failure, failed } from '../requests.ts'
@@ -57,8 +57,5 @@ export function checkAdminAccess(
 }
 
 const NO_TOKEN = withSubject(failed('not_allowed', 'this cluster can only be used with an access token'), TOKEN_SUBJECT)
-const INVALID_TOKEN = withSubject(
-  failed('not_allowed', 'the access token is not valid: it was revoked or suspended, has expired, or never existed'),
-  TOKEN_SUBJECT,
-)
+const INVALID_TOKEN = withSubject(failed('not_allowed', INVALID_TOKEN_MESSAGE), TOKEN_SUBJECT)
 const NOT_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')

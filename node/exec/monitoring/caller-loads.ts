@@ -68,8 +68,6 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   readonly programs = new Map<string, { calls: number; cost: number }>()
   listClients: ClientObserver['listClients'] = () => []
   readonly #host: Host
-  readonly #nowMs: () => number
-  readonly #wallClockMs: () => number
   /** By hash. They are separate, so that a crowd of addresses cannot displace them. */
   readonly #tokens = new Lru<Tally>(TOKENS_MAX)
   readonly #others = new Lru<Tally>(OTHERS_MAX)
@@ -80,9 +78,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
 
   constructor(host: Host) {
     this.#host = host
-    this.#nowMs = host.nowMs
-    this.#wallClockMs = host.wallClockMs
-    this.#tickedAtMs = this.#nowMs()
+    this.#tickedAtMs = this.#host.nowMs()
     this.#checkedAtMs = this.#tickedAtMs
     this.#overload = new OverloadPeriod(() => this.#findHeaviest(), host.warn)
   }
@@ -104,7 +100,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   overloaded(count: number): void {
-    if (count > 0) this.#overload.add(count, this.#nowMs())
+    if (count > 0) this.#overload.add(count, this.#host.nowMs())
   }
 
   responded({ caller, kind }: Request, response: Response): void {
@@ -131,12 +127,12 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     const token = this.#host.tokens()?.of(caller)
     // The tally keeps the token's name, by which a later revocation is recognized.
     const tally = this.#tallyOf(caller)
-    return token === undefined ? this.#isRevoked(tally) : !isValid(token, this.#wallClockMs)
+    return token === undefined ? this.#isRevoked(tally) : !isValid(token, this.#host.wallClockMs)
   }
 
   /** Call this at least once per second. */
   tick(): void {
-    const nowMs = this.#nowMs()
+    const nowMs = this.#host.nowMs()
     if (nowMs - this.#tickedAtMs < TICK_MS) return
     this.#tickedAtMs = nowMs
     this.#overload.tick(nowMs)
@@ -150,11 +146,11 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   get status(): Pick<LoadStatus, 'callers' | 'overload'> {
-    return { callers: this.#list().map(([, load]) => load), overload: this.#overload.status(this.#nowMs()) }
+    return { callers: this.#list().map(([, load]) => load), overload: this.#overload.status(this.#host.nowMs()) }
   }
 
   #reject(tally: Tally): void {
-    const nowMs = this.#nowMs()
+    const nowMs = this.#host.nowMs()
     if (nowMs - (tally.rejectedAtMs ?? nowMs) > REJECTION_GAP_MS) tally.rejectedRecently = 0
     tally.rejected += 1
     tally.rejectedRecently += 1
@@ -218,13 +214,13 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     const { id, kind, name, hash, calls, cost, failed, rejected, program, rejectedAtMs } = tally
     const token = this.#host.tokens()?.of({ hash })
     const credential = tally.certificate ?? token
-    const isUsed = token ? this.#nowMs() - tally.usedAtMs < UNUSED_MS : connections > 0
+    const isUsed = token ? this.#host.nowMs() - tally.usedAtMs < UNUSED_MS : connections > 0
     let problem = ''
     if (kind === 'address') problem = rejected > 0 ? 'missing' : ''
     else if (credential === undefined)
       problem = this.#isRevoked(tally) ? 'revoked' : rejected > 0 && name === '' ? 'unknown' : ''
     else if (token?.isSuspended) problem = 'suspended'
-    else if (!isValid(credential, this.#wallClockMs)) problem = 'expired'
+    else if (!isValid(credential, this.#host.wallClockMs)) problem = 'expired'
     else if (isUsed && this.#isExpiring(credential)) problem = 'expiring'
     return {
       ...{ id, kind, name, calls, cost, failed, rejected, connections, problem },
@@ -232,13 +228,14 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       label: hash && idOfToken({ hash }),
       program: program ? reportedText(program) : program === null ? '(range reads)' : '',
       expiresMs: credential?.expiresMs ?? undefined,
-      rejectedAgoMs: rejectedAtMs === undefined ? undefined : this.#nowMs() - rejectedAtMs,
+      rejectedAgoMs: rejectedAtMs === undefined ? undefined : this.#host.nowMs() - rejectedAtMs,
     }
   }
 
   #isExpiring({ createdMs, expiresMs }: { readonly createdMs: number; readonly expiresMs: number | null }): boolean {
     return (
-      expiresMs !== null && expiresMs - this.#wallClockMs() < Math.min(EXPIRING_MS_MAX, (expiresMs - createdMs) / 4)
+      expiresMs !== null &&
+      expiresMs - this.#host.wallClockMs() < Math.min(EXPIRING_MS_MAX, (expiresMs - createdMs) / 4)
     )
   }
 
@@ -262,7 +259,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     )
     for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
       const caller = { [kind]: name || undefined }
-      const minutesLeft = Math.round(((expiresMs ?? 0) - this.#wallClockMs()) / 60_000)
+      const minutesLeft = Math.round(((expiresMs ?? 0) - this.#host.wallClockMs()) / 60_000)
       const count = rejected - tally.loggedRejected
       if (problem === 'expiring') this.#host.warn({ ...caller, minutesLeft }, 'the credentials of a client expire soon')
       else this.#host.warn({ ...caller, problem, count }, 'rejected the credentials of a client')
