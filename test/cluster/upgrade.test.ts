@@ -173,6 +173,52 @@ async function calendars({ modules }: Admin, servers: readonly string[], token: 
   }
 }
 
+/** Resumes from a position of the old release, and from the latest position, which either release may have reported. */
+async function watchPositions(db: Database): Promise<Feature> {
+  const keys: string[] = []
+  /** Returns the batches up to `revision`. */
+  const follow = async (after: string | number, revision: number) => {
+    const batches = []
+    for await (const batch of db.watch('app/seen/', { after })) {
+      batches.push(batch)
+      if (batch.revision >= revision) break
+    }
+    return batches
+  }
+  const first = (await follow(0, (await db.put('app/seen/before', 1)).revision)).at(-1)!.position
+  expect(first).toMatch(/^\d+@[0-9a-f]{64}$/)
+  let latest = first
+  const use = async () => {
+    const key = `app/seen/${keys.length}`
+    keys.push(key)
+    const { revision } = await db.put(key, 1)
+    for (const after of [latest, first]) {
+      const batches = await follow(after, revision)
+      expect(batches.filter(({ reset }) => reset)).toEqual([])
+      const seen = batches.flatMap(({ changes }) => changes.map((change) => change.key))
+      expect(seen.toSorted()).toEqual(after === first ? keys.toSorted() : [key])
+      latest = batches.at(-1)!.position
+    }
+  }
+  return { use, finish: use }
+}
+
+/** A module with `try` needs a newer disk format, so it must wait until the last node has been upgraded. */
+function caughtAborts({ modules }: Admin, servers: readonly string[], token: string, isMixed: () => boolean): Feature {
+  const source = 'module caught; export program run(): int { try { put "undone" 1; abort 1; } catch _ {} return 7; }'
+  return {
+    async use() {
+      if (isMixed()) await expect(modules.deploy(source)).rejects.toThrow('runs a version without try')
+    },
+    async finish() {
+      await modules.deploy(source)
+      await using db = await connect({ servers, token })
+      expect((await db.call('caught.run')).value).toBe(7)
+      expect(await db.has('undone')).toBe(false)
+    },
+  }
+}
+
 /** Writes new keys during and after `step`, and waits until the watch has reported them. */
 type WhileWriting = (step: Promise<unknown>) => Promise<void>
 
@@ -235,6 +281,7 @@ it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
     const { secret: token } = await admin.tokens.add({ name: 'app', read: prefixes, write: prefixes })
     await using db = await connect({ servers, token })
     const isAtLeast = (first: typeof version) => RELEASED.indexOf(version) >= RELEASED.indexOf(first)
+    let upgraded = 0
     const features = [
       await restrictedToken(admin, servers),
       await expiringKey(db),
@@ -243,6 +290,8 @@ it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
       ...(version === '78228cdf' ? [] : [await storedModule(admin, servers)]),
       ...(isAtLeast('0.6.0') ? [await counters(admin, servers, secret)] : []),
       ...(isAtLeast('0.7.0') ? [await calendars(admin, servers, secret)] : []),
+      ...(isAtLeast('0.8.0') ? [await watchPositions(db)] : []),
+      ...(version === '0.8.0' ? [caughtAborts(admin, servers, secret, () => upgraded < servers.length)] : []),
     ]
 
     await withWatch(db, async (whileWriting) => {
@@ -255,6 +304,7 @@ it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
         await waitFor(`${node} to be ready to stop`, async () => (await admin.readyToStop(node)).ready)
         await whileWriting(cluster.kill(node, 'SIGTERM').then((status) => expect(status).toBe(0)))
         await start(node)
+        upgraded += 1
         // First the upgraded node leads, and then a node that still runs the old release.
         for (const leader of servers.slice(index, index + 2)) await useWithLeader(leader)
       }
