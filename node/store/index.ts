@@ -31,11 +31,11 @@ export {
   type Session,
   withAttributes,
 } from './format/rows.ts'
-export { BulkLoad } from './lmdb/bulk-load.ts'
-export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
-export { Salvage } from './lmdb/salvage.ts'
-export { beginStaging, type Staging } from './lmdb/staging.ts'
+export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/repair/damage.ts'
+export { Salvage } from './lmdb/repair/salvage.ts'
+export { BulkLoad } from './lmdb/replace/bulk-load.ts'
+export { beginStaging, type Staging } from './lmdb/replace/staging.ts'
 export { hasData, lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export type { Backend, OpenBackend, Pair } from './memory/backend.ts'
 export { createStorage } from './memory/backend-storage.ts'

@@ -20,9 +20,9 @@ import {
   pageSizeIn,
   removeManifest,
 } from '../testing/damage.ts'
-import { PageFile } from './pages.ts'
-import { Salvage } from './salvage.ts'
-import { checkStructure } from './structure.ts'
+import { PageFile } from './pages/pages.ts'
+import { checkStructure } from './pages/structure.ts'
+import { Salvage } from './repair/salvage.ts'
 import { LmdbTables } from './tables.ts'
 
 const KEYS = Array.from({ length: 400 }, (_, n) => `key-${1000 + n}`)

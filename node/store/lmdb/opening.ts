@@ -6,12 +6,12 @@ import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum
 import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory/directory.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import type { Table } from '../tables.ts'
-import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './compaction.ts'
-import { checkSpaceForCopy, conversionOf } from './conversion.ts'
 import { loadOpen } from './library.ts'
-import { PAGE_BYTES } from './meta.ts'
-import { unpaddedKey } from './padding.ts'
+import { PAGE_BYTES } from './pages/meta.ts'
+import { unpaddedKey } from './pages/padding.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
+import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './replace/compaction.ts'
+import { checkSpaceForCopy, conversionOf } from './replace/conversion.ts'
 import { type Convert, FREE_RUNS_MAX, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const

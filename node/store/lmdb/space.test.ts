@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { openLmdbStore, type Store } from '../index.ts'
 import { marks, merge } from '../testing/conformance.ts'
-import { COPY_DIRECTORY, DATA_FILE } from './compaction.ts'
-import { PageFile } from './pages.ts'
+import { PageFile } from './pages/pages.ts'
+import { COPY_DIRECTORY, DATA_FILE } from './replace/compaction.ts'
 import { LmdbTables } from './tables.ts'
 
 const KEYS = 2_000

@@ -22,7 +22,7 @@ import { encodePatch, hashState, openLmdbStore, StoreError } from '../index.ts'
 import type { Table } from '../tables.ts'
 import { changeFile, removeManifest } from '../testing/damage.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
-import { paddedKey } from './padding.ts'
+import { paddedKey } from './pages/padding.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const

@@ -7,8 +7,8 @@ import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../format/node-state.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
 import { ABORT, readFresh } from './library.ts'
-import { FormatMark, paddedKey, unmarked } from './padding.ts'
-import { rowBytes } from './page.ts'
+import { FormatMark, paddedKey, unmarked } from './pages/padding.ts'
+import { rowBytes } from './pages/page.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
 export type StoredRows = Database<Uint8Array, Uint8Array>

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import type { FileTable } from '../checked/checksum.ts'
-import { paddedKey } from '../lmdb/padding.ts'
+import { paddedKey } from '../lmdb/pages/padding.ts'
 import type { StoredRows } from '../lmdb/tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const

@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { damageIn, markDamaged, openLmdbStore, StoreError, setAside, WriteError, wasSetAside } from '../index.ts'
-import { merge } from '../testing/conformance.ts'
+import { damageIn, markDamaged, openLmdbStore, StoreError, setAside, WriteError, wasSetAside } from '../../index.ts'
+import { merge } from '../../testing/conformance.ts'
 
 describe('damaged data', () => {
   let directory: string

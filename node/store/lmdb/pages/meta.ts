@@ -1,5 +1,5 @@
 import { fstatSync, readSync } from 'node:fs'
-import { isBadSector } from '../errors.ts'
+import { isBadSector } from '../../errors.ts'
 
 // Validates the two meta pages at the start of an lmdb file. lmdb does not validate them itself, so a damaged meta page
 // can make it crash or read pages that do not exist.

@@ -1,12 +1,12 @@
-import { LIMITS } from '../../shared/limits.ts'
-import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum.ts'
-import { Listing } from '../checked/listing.ts'
-import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
-import type { Manifest } from '../checked/manifest.ts'
-import { StoreError } from '../errors.ts'
-import type { Pausable, Row } from '../tables.ts'
-import type { PageFile } from './pages.ts'
-import type { Structure } from './structure.ts'
+import { LIMITS } from '../../../shared/limits.ts'
+import { FILE_TABLES, type FileTable, verifyChecksum } from '../../checked/checksum.ts'
+import { Listing } from '../../checked/listing.ts'
+import { type LoadedManifest, loadManifest } from '../../checked/loading.ts'
+import type { Manifest } from '../../checked/manifest.ts'
+import { StoreError } from '../../errors.ts'
+import type { Pausable, Row } from '../../tables.ts'
+import type { PageFile } from '../pages/pages.ts'
+import type { Structure } from '../pages/structure.ts'
 
 /** Like `loadManifest`, for a file whose structure may be damaged. The last argument is the result of `checkAndLoad`. */
 export function* recoverManifest(

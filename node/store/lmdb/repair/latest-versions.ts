@@ -1,7 +1,7 @@
-import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
-import { NumberColumn } from '../../shared/number-column.ts'
-import { Listing } from '../checked/listing.ts'
-import { runToCompletion, textOf } from '../tables.ts'
+import { type Keyed, mergeScans } from '../../../shared/merge-scans.ts'
+import { NumberColumn } from '../../../shared/number-column.ts'
+import { Listing } from '../../checked/listing.ts'
+import { runToCompletion, textOf } from '../../tables.ts'
 
 /** A position in the data file, an encoded row from the log, or the reason why a key has neither. */
 export type Source = number | Uint8Array | 'deleted' | 'damaged'

@@ -1,7 +1,7 @@
 import { closeSync, existsSync, openSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../../proto/util/reason.ts'
-import { StoreError } from '../errors.ts'
+import { reasonOf } from '../../../../proto/util/reason.ts'
+import { StoreError } from '../../errors.ts'
 import { checkMetaPages } from './meta.ts'
 
 // Some damaged data files make lmdb crash the process instead of throwing an error. The functions in this file detect

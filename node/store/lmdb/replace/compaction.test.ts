@@ -2,10 +2,10 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type FileRow, sealedRow, verifyChecksum } from '../checked/checksum.ts'
+import { type FileRow, sealedRow, verifyChecksum } from '../../checked/checksum.ts'
+import { openLmdbTables } from '../opening.ts'
+import type { LmdbTables } from '../tables.ts'
 import { COPY_DIRECTORY, isCompactionDue } from './compaction.ts'
-import { openLmdbTables } from './opening.ts'
-import type { LmdbTables } from './tables.ts'
 
 const MIB = 1024 ** 2
 const ROWS = 4_000

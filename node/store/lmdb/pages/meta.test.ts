@@ -2,7 +2,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { openLmdbStore } from '../index.ts'
+import { openLmdbStore } from '../../index.ts'
 import { checkMetaPages } from './meta.ts'
 
 describe('the meta pages of a data file', () => {

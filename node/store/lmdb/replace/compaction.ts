@@ -1,9 +1,9 @@
 import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MiB, sizeText } from '../../../proto/util/size.ts'
-import { diskSpaceAt, OWNER_ONLY, syncDirectory } from '../directory/directory.ts'
-import type { TableBytes } from '../tables.ts'
+import { MiB, sizeText } from '../../../../proto/util/size.ts'
+import { diskSpaceAt, OWNER_ONLY, syncDirectory } from '../../directory/directory.ts'
+import type { TableBytes } from '../../tables.ts'
 
 /** lmdb's name for its data file. */
 export const DATA_FILE = 'data.mdb'

@@ -1,7 +1,7 @@
-import { NumberColumn } from '../../shared/number-column.ts'
-import { FILE_TABLES } from '../checked/checksum.ts'
-import { Manifest } from '../checked/manifest.ts'
-import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
+import { NumberColumn } from '../../../shared/number-column.ts'
+import { FILE_TABLES } from '../../checked/checksum.ts'
+import { Manifest } from '../../checked/manifest.ts'
+import { type Pausable, type Row, TABLES, type Table } from '../../tables.ts'
 import { checkMetaPages, HEADER_BYTES, META_PAGES, type Meta } from './meta.ts'
 import {
   BIG_VALUE,

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openLmdbStore } from '../index.ts'
-import { hashOf, marks, merge } from '../testing/conformance.ts'
+import { openLmdbStore } from '../../index.ts'
+import { hashOf, marks, merge } from '../../testing/conformance.ts'
 
 describe('the digest that 0.2.0 leaves at shutdown', () => {
   let directory: string

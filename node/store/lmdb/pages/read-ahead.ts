@@ -1,4 +1,4 @@
-import type { FileTable } from '../checked/checksum.ts'
+import type { FileTable } from '../../checked/checksum.ts'
 import { PAGE_BYTES, read } from './meta.ts'
 import { paddedKey } from './padding.ts'
 import type { PageFile } from './pages.ts'

@@ -1,12 +1,12 @@
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { prepareDirectory, syncDirectory } from '../directory/directory.ts'
-import { lockDirectory } from '../directory/lock.ts'
-import { StoreError } from '../errors.ts'
-import { isSegmentFile } from '../wal/files.ts'
-import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
+import { prepareDirectory, syncDirectory } from '../../directory/directory.ts'
+import { lockDirectory } from '../../directory/lock.ts'
+import { StoreError } from '../../errors.ts'
+import { isSegmentFile } from '../../wal/files.ts'
+import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
+import { checkDirectoryContents, hasData, STAGING_DIRECTORY } from '../store.ts'
 import { DATA_FILE } from './compaction.ts'
-import { checkDirectoryContents, hasData, STAGING_DIRECTORY } from './store.ts'
 
 export type Staging = Awaited<ReturnType<typeof beginStaging>>
 

@@ -1,12 +1,12 @@
-import { nextTurn } from '../../../proto/util/timers.ts'
-import { NumberColumn } from '../../shared/number-column.ts'
-import { checksumOf, type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
-import type { Manifest } from '../checked/manifest.ts'
-import { type Pausable, type Row, TABLES, type Table } from '../tables.ts'
+import { nextTurn } from '../../../../proto/util/timers.ts'
+import { NumberColumn } from '../../../shared/number-column.ts'
+import { checksumOf, type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../../checked/checksum.ts'
+import type { Manifest } from '../../checked/manifest.ts'
+import { type Pausable, type Row, TABLES, type Table } from '../../tables.ts'
+import { type Copy, writeCopy } from '../opening.ts'
+import type { PageFile } from '../pages/pages.ts'
+import { inSteps } from '../steps.ts'
 import { removeCopy } from './compaction.ts'
-import { type Copy, writeCopy } from './opening.ts'
-import type { PageFile } from './pages.ts'
-import { inSteps } from './steps.ts'
 
 /** The amount of data to copy in one turn of the event loop, which takes a few milliseconds. */
 const BYTES_PER_TURN = 128 * 1024

@@ -1,6 +1,6 @@
-import { appendChecksum, type FileChange, type FileTable, verifyChecksum } from '../checked/checksum.ts'
-import { PADDED_FORMAT, STATE_KEY } from '../format/node-state.ts'
-import type { Row } from '../tables.ts'
+import { appendChecksum, type FileChange, type FileTable, verifyChecksum } from '../../checked/checksum.ts'
+import { PADDED_FORMAT, STATE_KEY } from '../../format/node-state.ts'
+import type { Row } from '../../tables.ts'
 
 // lmdb can fail to split a branch page in which very short keys lie next to long ones, so short keys are stored with
 // padding. Checksums and the manifest cover the original key. See "Page splits" in docs/internals/formats.md.

@@ -2,9 +2,9 @@ import { closeSync, createReadStream, createWriteStream, openSync } from 'node:f
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as after } from 'node:timers/promises'
-import { isMissing, OWNER_ONLY_FILE, prepareDirectory } from '../directory/directory.ts'
-import { lockDirectory } from '../directory/lock.ts'
-import type { DurableStore } from '../durable-store.ts'
+import { isMissing, OWNER_ONLY_FILE, prepareDirectory } from '../../directory/directory.ts'
+import { lockDirectory } from '../../directory/lock.ts'
+import type { DurableStore } from '../../durable-store.ts'
 import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { fstatSync } from 'node:fs'
-import type { FileTable } from '../checked/checksum.ts'
-import type { Row } from '../tables.ts'
+import type { FileTable } from '../../checked/checksum.ts'
+import type { Row } from '../../tables.ts'
 import { HEADER_BYTES, META_PAGES, type Meta, metaAt, newestMeta, pageBytesOf, read } from './meta.ts'
 import { unmarked, unpaddedKey } from './padding.ts'
 import {

@@ -1,11 +1,17 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { DAMAGED_DIRECTORY, diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
-import { lockDirectory } from '../directory/lock.ts'
-import { StoreError, WriteError } from '../errors.ts'
-import { isSegmentFile } from '../wal/files.ts'
-import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
-import { DATA_FILE } from './compaction.ts'
+import {
+  DAMAGED_DIRECTORY,
+  diskSpaceAt,
+  OWNER_ONLY,
+  OWNER_ONLY_FILE,
+  syncDirectory,
+} from '../../directory/directory.ts'
+import { lockDirectory } from '../../directory/lock.ts'
+import { StoreError, WriteError } from '../../errors.ts'
+import { isSegmentFile } from '../../wal/files.ts'
+import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
+import { DATA_FILE } from '../replace/compaction.ts'
 
 /** The marker file that a node writes when it detects damaged data at runtime. */
 export const DAMAGE_MARKER_FILE = 'damage-found'

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../../proto/util/reason.ts'
-import { OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { reasonOf } from '../../../../proto/util/reason.ts'
+import { OWNER_ONLY_FILE } from '../../directory/directory.ts'
 
 /** Contains one character for each of the latest runs that did not close the store, including the current run. */
 export const CRASH_RECORD_FILE = 'unfinished-runs'
