@@ -1,18 +1,12 @@
 import { MiB, sizeText } from '../../proto/util/size.ts'
 import type { NodeId } from '../core/index.ts'
-import { UNMEASURED, type Usage } from '../store/index.ts'
+import { RESERVE_BYTES_MAX, reserveOf, UNMEASURED, type Usage } from '../store/index.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
 
 /** Thresholds that determine when a node's storage counts as full or nearly full. */
 export const CAPACITY = {
-  /**
-   * The amount of space to keep free on the file system. Below this threshold, the node rejects writes that need more
-   * space. On a file system smaller than 1 GiB, the threshold is a quarter of the total size instead.
-   *
-   * The free space is needed for the write-ahead log (160 MiB at most), for checkpoints, and for writes that arrive
-   * before all nodes have learned of the shortage.
-   */
-  freeBytesMin: 256 * MiB,
+  /** The space to keep free on a file system of at least 1 GiB. See `reserveOf`. */
+  freeBytesMin: RESERVE_BYTES_MAX,
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
@@ -176,8 +170,8 @@ interface SpaceLimit {
 }
 
 function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
-  const { usedBytes, reusableBytes, slackBytes = 0, freeBytes, diskBytes, logReserveBytes = 0 } = usage
-  const reservedBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
+  const { usedBytes, reusableBytes, slackBytes = 0, freeBytes, logReserveBytes = 0 } = usage
+  const reservedBytes = reserveOf(usage)
   const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
   const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - reservedBytes

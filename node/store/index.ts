@@ -1,5 +1,6 @@
 export type { ComparisonResult, UnequalRow } from './checked/compare-rows.ts'
 export { mergeCopies, withoutSlotsUpTo } from './checked/damage.ts'
+export { RESERVE_BYTES_MAX, reserveOf } from './directory/space.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,

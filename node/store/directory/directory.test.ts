@@ -40,12 +40,8 @@ vi.mock('node:fs', async (importOriginal) => {
 // Test files share a module cache. Clear the cache now, so that the imports below use the mock. Clear it again after
 // the tests, so that the mock does not leak into other test files.
 vi.resetModules()
-const {
-  diskFullHint: lackOfRoom,
-  isMissing,
-  prepareDirectory,
-  checkFreeSpace: rejectFull,
-} = await import('./directory.ts')
+const { isMissing, prepareDirectory } = await import('./directory.ts')
+const { diskFullHint: lackOfRoom, checkFreeSpace: rejectFull } = await import('./space.ts')
 const { StoreError } = await import('../errors.ts')
 afterAll(() => {
   vi.resetModules()

@@ -7,10 +7,7 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  rmSync,
-  statfsSync,
   statSync,
-  writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
@@ -142,59 +139,4 @@ export function syncDirectory(path: string): void {
   } finally {
     closeSync(descriptor)
   }
-}
-
-/** The temporary file that we write to check for free disk space. */
-export const SPACE_CHECK_FILE = 'room.tmp'
-
-/** The size of `SPACE_CHECK_FILE`. It is slightly more than lmdb needs to open a new environment. */
-const SPACE_CHECK_BYTES = 256 * 1024
-
-/**
- * Throws a StoreError with the code `unusable` if the directory has no free space.
- *
- * On a full disk, writing to lmdb's memory-mapped files kills the process with no error message. So we try writing an
- * ordinary file first. This also detects quotas and process limits.
- */
-export function checkFreeSpace(directory: string): void {
-  const file = join(directory, SPACE_CHECK_FILE)
-  try {
-    writeFileSync(file, Buffer.alloc(SPACE_CHECK_BYTES), { mode: OWNER_ONLY_FILE })
-  } catch (thrown) {
-    const message = `the data directory ${directory} has no space for ${SPACE_CHECK_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
-    throw new StoreError('unusable', message, thrown)
-  } finally {
-    rmSync(file, { force: true })
-  }
-}
-
-/**
- * Returns the disk space available to this process and the total size of the file system. Both are infinite if the file
- * system reports no sizes, as is the case for some network file systems.
- */
-export function diskSpaceAt(directory: string): { readonly freeBytes: number; readonly diskBytes: number } {
-  try {
-    const { bavail, blocks, bsize } = statfsSync(directory)
-    if (blocks > 0) return { freeBytes: bavail * bsize, diskBytes: blocks * bsize }
-  } catch {
-    // If the free space is unknown, assume that there is enough. If the disk is in fact full, a later write will fail.
-  }
-  return { freeBytes: Number.POSITIVE_INFINITY, diskBytes: Number.POSITIVE_INFINITY }
-}
-
-/**
- * With less free space than this, a failed write was probably caused by a full disk. A commit with a large decree needs
- * about this much space.
- */
-const FREE_BYTES_MIN = 16 * 1024 * 1024
-
-/**
- * Returns a hint to append to a write error if the disk is nearly full, or an empty string otherwise. The hint is
- * needed because lmdb reports every incomplete write as an I/O error, without mentioning disk space.
- */
-export function diskFullHint(directory: string): string {
-  // A failing disk may be unable to report its free space. `diskSpaceAt` then returns infinity, so no hint is added.
-  const { freeBytes } = diskSpaceAt(directory)
-  if (freeBytes >= FREE_BYTES_MIN) return ''
-  return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; free up space and start the node again`
 }

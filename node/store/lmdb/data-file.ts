@@ -6,7 +6,7 @@ import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
-import { diskSpaceAt } from '../directory/directory.ts'
+import { checkReserve, diskSpaceAt, hasSpaceFor } from '../directory/space.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
@@ -20,7 +20,7 @@ import { checkAndLoad, checkStructure } from './pages/structure.ts'
 import type { DataFileEvents } from './progress.ts'
 import { CRASHES_MAX, CrashRecord } from './repair/crash-record.ts'
 import { recoverManifest } from './repair/recover-manifest.ts'
-import { checkReserve, DATA_FILE, FREE_BYTES_MIN, installCopy } from './replace/compaction.ts'
+import { DATA_FILE, installCopy } from './replace/compaction.ts'
 import { checkSpaceForCopy } from './replace/conversion.ts'
 import { rewrite } from './replace/rewrite.ts'
 import { ScratchFile } from './scratch-file.ts'
@@ -249,7 +249,7 @@ export class DataFile implements RowFile {
   ): void {
     const { place, lmdb } = this
     // The copy must not make the cluster reject writes. A node that is already full may use half of its reserve.
-    const reserveShare = diskSpaceAt(place).freeBytes < FREE_BYTES_MIN ? 1 / 2 : 1
+    const reserveShare = hasSpaceFor(0, diskSpaceAt(place)) ? 1 : 1 / 2
     const pause = async (): Promise<void> => {
       await nextTurn()
       compaction.signal.throwIfAborted()

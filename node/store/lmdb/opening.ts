@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import type { open } from 'lmdb'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum.ts'
-import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { diskSpaceAt } from '../directory/space.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import type { Table } from '../tables.ts'
 import { loadOpen } from './library.ts'
@@ -58,7 +59,7 @@ export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot):
 /** Writes a compacted copy of the data file if that would save enough space. Returns null if no copy was written. */
 async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<Copy | null> {
   const bytes = tables.bytes()
-  if (!isCompactionDue(bytes, diskSpaceAt(tables.place).freeBytes)) return null
+  if (!isCompactionDue(bytes, diskSpaceAt(tables.place))) return null
   onCompaction(bytes.reusable, null)
   try {
     return await copyTables(tables, requireIntact)

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { NumberColumn } from '../../shared/number-column.ts'
 import type { Scratch } from '../checked/undo-log.ts'
 import { OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { checkReserve } from '../directory/space.ts'
 import { read } from './pages/meta.ts'
-import { checkReserve } from './replace/compaction.ts'
 
 /** This much stays in memory, so that a short snapshot needs no file, and works on a full disk. */
 const BUFFERED_BYTES_MAX = 2 ** 20

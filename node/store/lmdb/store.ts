@@ -4,17 +4,15 @@ import { reasonOf } from '../../../proto/util/reason.ts'
 import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import {
-  checkFreeSpace,
   DAMAGED_DIRECTORY,
-  diskSpaceAt,
   inodeOf,
   isMissing,
   OWNER_ONLY_FILE,
   prepareDirectory,
   restrictToOwner,
-  SPACE_CHECK_FILE,
 } from '../directory/directory.ts'
 import { isLockFile, type Lock, lockDirectory } from '../directory/lock.ts'
+import { checkFreeSpace, diskSpaceAt, SPACE_CHECK_FILE } from '../directory/space.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
 import { readState, type StoreLog } from '../format/node-state.ts'

@@ -1,13 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import {
-  DAMAGED_DIRECTORY,
-  diskSpaceAt,
-  OWNER_ONLY,
-  OWNER_ONLY_FILE,
-  syncDirectory,
-} from '../../directory/directory.ts'
+import { DAMAGED_DIRECTORY, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
 import { lockDirectory } from '../../directory/lock.ts'
+import { diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { StoreError, WriteError } from '../../errors.ts'
 import { isSegmentFile } from '../../wal/files.ts'
 import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
@@ -47,12 +42,6 @@ export function wasSetAside(directory: string): boolean {
 }
 
 /**
- * Damaged files are kept only if the free disk space exceeds twice their size plus this margin. That leaves room for
- * the node's new data and for other uses of the disk.
- */
-const FREE_BYTES_MIN = 512 * 2 ** 20
-
-/**
  * Clears the damaged files out of a data directory, so that a new store can be opened. The files are moved into a
  * subdirectory, where they replace any files from an earlier call. If keeping the files would leave too little space
  * for the new store, they are deleted instead.
@@ -82,7 +71,8 @@ export async function setAside(directory: string): Promise<string | null> {
       bytes += statSync(join(place, name)).size
       renameSync(join(place, name), join(aside, name))
     }
-    const hasRoom = diskSpaceAt(place).freeBytes >= 2 * bytes + FREE_BYTES_MIN
+    // The factors leave space for the node's new data, and for other uses of the disk.
+    const hasRoom = hasSpaceFor(2 * bytes, diskSpaceAt(place), 2)
     // If space is short, delete the damaged files, but keep the empty directory as a marker for `wasSetAside`.
     if (!hasRoom) for (const name of readdirSync(aside)) rmSync(join(aside, name))
     syncDirectory(aside)

@@ -3,6 +3,7 @@ import { assert } from '../../../core/assert.ts'
 import { BlockBuilder } from '../../checked/block.ts'
 import { checksumOf, type FileRow, sealedRow, storedChecksum } from '../../checked/checksum.ts'
 import { Manifest, rowOfBlock } from '../../checked/manifest.ts'
+import { checkReserve } from '../../directory/space.ts'
 import { readState, stateChange } from '../../format/node-state.ts'
 import type { PatchEntry } from '../../format/patch.ts'
 import { encodeEntry, lifetimeOf } from '../../format/rows.ts'
@@ -14,7 +15,7 @@ import type { Table } from '../../tables.ts'
 import { openDataFile } from '../data-file.ts'
 import { openTables } from '../opening.ts'
 import type { LmdbTables } from '../tables.ts'
-import { beginCopy, checkReserve, finishCopy, installCopy } from './compaction.ts'
+import { beginCopy, finishCopy, installCopy } from './compaction.ts'
 
 /**
  * The entries count as the writes of the cluster's first decree. The real decree is deleted, so a new member cannot replay it,

@@ -97,7 +97,8 @@ describe('a data file', () => {
 })
 
 describe('isCompactionDue', () => {
-  const ROOMY = 10_000 * MIB
+  const ROOMY = { freeBytes: 10_000 * MIB, diskBytes: 20_000 * MIB }
+  const SMALL = { freeBytes: 200 * MIB, diskBytes: 400 * MIB }
 
   it.each([
     ['there is little to reclaim', { used: 0, reusable: 3 * MIB }, ROOMY, false],
@@ -105,8 +106,15 @@ describe('isCompactionDue', () => {
     ['a small file wastes under 10%', { used: 100 * MIB, reusable: 9 * MIB }, ROOMY, false],
     ['a large file is half empty', { used: 1_000 * MIB, reusable: 1_001 * MIB }, ROOMY, true],
     ['a large file is mostly full', { used: 1_000 * MIB, reusable: 900 * MIB }, ROOMY, false],
-    ['the copy would fill the disk', { used: 100 * MIB, reusable: 200 * MIB }, 300 * MIB, false],
-  ])('decides correctly when %s', (_, bytes, freeBytes, isDue) => {
-    expect(isCompactionDue(bytes, freeBytes)).toBe(isDue)
+    [
+      'the copy would fill the disk',
+      { used: 100 * MIB, reusable: 200 * MIB },
+      { ...ROOMY, freeBytes: 300 * MIB },
+      false,
+    ],
+    ['the copy leaves a quarter of a small disk free', { used: 100 * MIB, reusable: 50 * MIB }, SMALL, true],
+    ['the copy leaves less of a small disk free', { used: 101 * MIB, reusable: 50 * MIB }, SMALL, false],
+  ])('decides correctly when %s', (_, bytes, space, isDue) => {
+    expect(isCompactionDue(bytes, space)).toBe(isDue)
   })
 })

@@ -1,8 +1,9 @@
 import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MiB, sizeText } from '../../../../proto/util/size.ts'
-import { diskSpaceAt, OWNER_ONLY, syncDirectory } from '../../directory/directory.ts'
+import { MiB } from '../../../../proto/util/size.ts'
+import { OWNER_ONLY, syncDirectory } from '../../directory/directory.ts'
+import { type DiskSpace, hasSpaceFor } from '../../directory/space.ts'
 import type { TableBytes } from '../../tables.ts'
 
 /** lmdb's name for its data file. */
@@ -18,26 +19,13 @@ export const COPY_DIRECTORY = 'compacted.tmp'
 const REUSABLE_BYTES_MIN = 4 * MiB
 /** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
 const SMALL_FILE_BYTES_MAX = 128 * MiB
-/** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
-export const FREE_BYTES_MIN = 256 * MiB
-
-/**
- * Throws unless the free space is `factor` times the amount below which a node rejects writes. The data file's free pages count
- * too, but the log needs some space outside it.
- */
-export function checkReserve(directory: string, factor: number, reusableBytes = 0): void {
-  const { freeBytes, diskBytes } = diskSpaceAt(directory)
-  const neededBytes = factor * Math.min(FREE_BYTES_MIN, diskBytes / 4)
-  if (freeBytes < Math.max(neededBytes - reusableBytes, neededBytes / 4))
-    throw new Error(`only ${sizeText(freeBytes)} of disk space is left, which the node needs as its reserve`)
-}
 
 /**
  * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system. The
  * only way to shrink the file is to copy it without those pages.
  */
-export function isCompactionDue({ used, reusable }: TableBytes, freeBytes: number): boolean {
-  if (reusable < REUSABLE_BYTES_MIN || freeBytes < used + FREE_BYTES_MIN) return false
+export function isCompactionDue({ used, reusable }: TableBytes, space: DiskSpace): boolean {
+  if (reusable < REUSABLE_BYTES_MIN || !hasSpaceFor(used, space)) return false
   return reusable > (used > SMALL_FILE_BYTES_MAX ? used : used / 10)
 }
 

@@ -3,7 +3,8 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nextTurn } from '../../../../proto/util/timers.ts'
 import { loadManifest, RowVerifier } from '../../checked/loading.ts'
-import { diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
+import { OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
+import { checkReserve, diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { closedError, StoreError } from '../../errors.ts'
 import type { Pausable, Tables } from '../../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
@@ -12,7 +13,7 @@ import { META_PAGES, read } from '../pages/meta.ts'
 import { PageFile } from '../pages/pages.ts'
 import { checkAndLoad } from '../pages/structure.ts'
 import { inSteps } from '../steps.ts'
-import { checkReserve, DATA_FILE, FREE_BYTES_MIN } from './compaction.ts'
+import { DATA_FILE } from './compaction.ts'
 
 /** The temporary directory for a data file that another member is sending. */
 export const RECEIVED_DIRECTORY = 'received.tmp'
@@ -74,7 +75,7 @@ export class ReceivedDataFile implements ReceivedFile {
   #discarding: Promise<void> | undefined
 
   static async create(home: string, bytes: number, replacing: () => void): Promise<ReceivedDataFile> {
-    if (diskSpaceAt(home).freeBytes < bytes + FREE_BYTES_MIN)
+    if (!hasSpaceFor(bytes, diskSpaceAt(home)))
       throw new StoreError('unusable', `the disk of ${home} has no space for a file of ${bytes} bytes.`)
     mkdirSync(join(home, RECEIVED_DIRECTORY), { recursive: true, mode: OWNER_ONLY })
     const handle = await open(join(home, RECEIVED_DIRECTORY, DATA_FILE), 'w+', OWNER_ONLY_FILE)
