@@ -79,7 +79,7 @@ export async function openStore(
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }
-    const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), loop)
+    const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), { loop })
     const checkpointer = new Checkpointer(opened.tables, opened.log, host, options, recovered)
     await new Promise<void>((resolve, reject) => {
       setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))
@@ -541,7 +541,7 @@ export class DurableStore {
 
   async #runCooperatively<T>(work: Pausable<T>): Promise<T> {
     try {
-      return await runInTurns(work, this.#loop)
+      return await runInTurns(work, { loop: this.#loop })
     } catch (thrown) {
       throw unreadable(`a record in ${this.#place}`, thrown)
     }

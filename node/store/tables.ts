@@ -1,5 +1,7 @@
+import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { decodeString } from '../../proto/wire/wire-text.ts'
 import { asBuffer } from '../codec/records.ts'
+import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 
 /**
  * The tables that a store needs in addition to its log. Rows are sorted bytewise by key and are changed by atomic
@@ -191,12 +193,31 @@ export function runToCompletion<T>(work: Pausable<T>): T {
   }
 }
 
-/** Runs `work`, and continues after each pause in the turn of the event loop that `loop` schedules. */
-export async function runInTurns<T>(work: Pausable<T>, loop: { soon(run: () => void): void }): Promise<T> {
+export interface TurnOptions {
+  /** Default: the real event loop. */
+  readonly loop?: EventLoop
+  /** The time budget of each turn. The default, 0, runs one step per turn, which suits steps of a millisecond or more. */
+  readonly turnMs?: number
+  /** Called before the work continues in a new turn. If it throws, the work stops. */
+  readonly check?: (() => void) | undefined
+}
+
+/** The `turnMs` of a pass over a data file, whose steps are single pages. */
+export const PASS_TURN_MS = 5
+
+/** Runs `work`, and lets the event loop run whenever a turn's budget is spent. */
+export async function runInTurns<T>(
+  work: Pausable<T>,
+  { loop = EVENT_LOOP, turnMs = 0, check }: TurnOptions = {},
+): Promise<T> {
+  const budget = new TimeBudget(turnMs, loop.workClock).renew()
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
+    if (!budget.charge()) continue
     await new Promise<void>((resolve) => loop.soon(resolve))
+    check?.()
+    budget.renew()
   }
 }
 

@@ -1,7 +1,6 @@
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { nextTurn } from '../../../proto/util/timers.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
@@ -9,6 +8,7 @@ import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.
 import { checkReserve, diskSpaceAt, hasSpaceFor } from '../directory/space.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
+import { PASS_TURN_MS, runInTurns } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { LoadedTwiceError } from './library.ts'
 import { type Copy, openLmdbTables, openTables } from './opening.ts'
@@ -24,7 +24,6 @@ import { DATA_FILE, installCopy } from './replace/compaction.ts'
 import { checkSpaceForCopy } from './replace/conversion.ts'
 import { rewrite } from './replace/rewrite.ts'
 import { ScratchFile } from './scratch-file.ts'
-import { inSteps } from './steps.ts'
 import type { LmdbTables } from './tables.ts'
 
 /** What a complete check has established about a data file. */
@@ -94,7 +93,7 @@ export async function openDataFile(
 }
 
 function reading<T>(what: string, work: Pausable<T>): Promise<T> {
-  return inSteps(work).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
+  return runInTurns(work, { turnMs: PASS_TURN_MS }).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
 }
 
 /**
@@ -232,7 +231,7 @@ export class DataFile implements RowFile {
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = this.#headerFault() ?? (await inSteps(checkStructure(pages))).fault
+      const fault = this.#headerFault() ?? (await runInTurns(checkStructure(pages), { turnMs: PASS_TURN_MS })).fault
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
@@ -250,8 +249,7 @@ export class DataFile implements RowFile {
     const { place, lmdb } = this
     // The copy must not make the cluster reject writes. A node that is already full may use half of its reserve.
     const reserveShare = hasSpaceFor(0, diskSpaceAt(place)) ? 1 : 1 / 2
-    const pause = async (): Promise<void> => {
-      await nextTurn()
+    const check = (): void => {
       compaction.signal.throwIfAborted()
       checkReserve(place, reserveShare)
     }
@@ -262,7 +260,7 @@ export class DataFile implements RowFile {
         'compacting the data',
       )
       return rewrite(place, new PageFile(this.descriptor, lmdb.pageBytes), manifest, unwritten, {
-        pause,
+        check,
         needsAllRows: true,
       })
     }

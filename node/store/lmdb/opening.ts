@@ -7,6 +7,7 @@ import { OWNER_ONLY_FILE } from '../directory/directory.ts'
 import { diskSpaceAt } from '../directory/space.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import type { Table } from '../tables.ts'
+import { runInTurns } from '../tables.ts'
 import { loadOpen } from './library.ts'
 import { PAGE_BYTES } from './pages/meta.ts'
 import { unpaddedKey } from './pages/padding.ts'
@@ -104,7 +105,7 @@ async function copyTables(tables: LmdbTables, convert: Convert): Promise<Copy> {
  * process crashes if the first commit to such a copy frees many pages.
  */
 function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<Copy> {
-  return writeCopy(directory, (copy) => copy.copy(snapshot, convert))
+  return writeCopy(directory, (copy) => runInTurns(copy.copy(snapshot, convert)))
 }
 
 /** Creates a new data file, which `fill` populates. Call `installCopy` afterwards. */

@@ -1,11 +1,10 @@
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { nextTurn } from '../../../proto/util/timers.ts'
 import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../checked/checksum.ts'
 import { diskFullHint } from '../directory/space.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../format/node-state.ts'
-import { type Row, type TableBytes, walk } from '../tables.ts'
+import { type Pausable, type Row, type TableBytes, walk } from '../tables.ts'
 import { ABORT, readFresh } from './library.ts'
 import { FormatMark, paddedKey, unmarked } from './pages/padding.ts'
 import { rowBytes } from './pages/page.ts'
@@ -212,11 +211,11 @@ export class LmdbTables {
    * Copies all rows from a snapshot into these tables, and packs the pages as densely as possible. The tables must be
    * empty. If `convert` is null, rows are copied without verifying their checksums, so a damaged row stays damaged.
    */
-  async copy(snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
+  *copy(snapshot: LmdbSnapshot, convert: Convert | null): Pausable<void> {
     for (const table of FILE_TABLES) {
       for (const rows of walk(snapshot, table, new Uint8Array())) {
         this.append(convert?.(table, rows) ?? rows.map((row) => ({ table, ...row })))
-        await nextTurn()
+        yield
       }
     }
   }

@@ -1,11 +1,10 @@
-import { nextTurn } from '../../../../proto/util/timers.ts'
 import { NumberColumn } from '../../../shared/number-column.ts'
 import { checksumOf, type FileChange, type FileRow, storedChecksum, verifyChecksum } from '../../checked/checksum.ts'
 import type { Manifest } from '../../checked/manifest.ts'
-import { type Pausable, type Row, TABLES, type Table } from '../../tables.ts'
+import { PASS_TURN_MS, type Pausable, type Row, runInTurns, TABLES, type Table } from '../../tables.ts'
 import { type Copy, writeCopy } from '../opening.ts'
 import type { PageFile } from '../pages/pages.ts'
-import { inSteps } from '../steps.ts'
+import type { LmdbTables } from '../tables.ts'
 import { removeCopy } from './compaction.ts'
 
 /** The amount of data to copy in one turn of the event loop, which takes a few milliseconds. */
@@ -14,8 +13,8 @@ const BYTES_PER_TURN = 128 * 1024
 const UNRELIABLE = 'The disk does not read the data file reliably, so a copy would lack good records.'
 
 interface RewriteOptions {
-  /** Awaited every few milliseconds. The rewrite stops if it rejects. */
-  readonly pause?: () => Promise<unknown>
+  /** Called every few milliseconds. The rewrite stops if it throws. */
+  readonly check?: () => void
   /** Whether to read only the current trees, and to fail instead of omitting a row that cannot be read. */
   readonly needsAllRows?: boolean
 }
@@ -39,29 +38,35 @@ export async function rewrite(
   pages: PageFile,
   manifest: Manifest,
   unwritten: readonly FileChange[],
-  { pause = nextTurn, needsAllRows = false }: RewriteOptions = {},
+  { check, needsAllRows = false }: RewriteOptions = {},
 ): Promise<Copy> {
-  const sources = await inSteps(findSources(pages, manifest, unwritten, needsAllRows), pause)
+  const sources = await runInTurns(findSources(pages, manifest, unwritten, needsAllRows), {
+    turnMs: PASS_TURN_MS,
+    check,
+  })
+  const rows = sortedRows(pages, manifest, unwritten, sources, needsAllRows)
   try {
-    const written = await writeCopy(directory, async (copy) => {
-      const rows: FileRow[] = []
-      let bytes = 0
-      for (const row of sortedRows(pages, manifest, unwritten, sources, needsAllRows)) {
-        rows.push(row)
-        bytes += row.key.length + row.value.length
-        if (bytes < BYTES_PER_TURN) continue
-        copy.append(rows.splice(0))
-        bytes = 0
-        await pause()
-      }
-      copy.append(rows)
-    })
+    const written = await writeCopy(directory, (copy) => runInTurns(appendAll(copy, rows), { check }))
     if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
     return written
   } catch (thrown) {
     removeCopy(directory)
     throw thrown
   }
+}
+
+function* appendAll(copy: LmdbTables, rows: Iterable<FileRow>): Pausable<void> {
+  const batch: FileRow[] = []
+  let bytes = 0
+  for (const row of rows) {
+    batch.push(row)
+    bytes += row.key.length + row.value.length
+    if (bytes < BYTES_PER_TURN) continue
+    copy.append(batch.splice(0))
+    bytes = 0
+    yield
+  }
+  copy.append(batch)
 }
 
 function* findSources(

@@ -1,18 +1,17 @@
 import { fstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { nextTurn } from '../../../../proto/util/timers.ts'
 import { loadManifest, RowVerifier } from '../../checked/loading.ts'
 import { OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
 import { checkReserve, diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { closedError, StoreError } from '../../errors.ts'
 import type { Pausable, Tables } from '../../tables.ts'
+import { PASS_TURN_MS, runInTurns } from '../../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
 import { type DataFile, openDataFile, trustOnce, type Verified } from '../data-file.ts'
 import { META_PAGES, read } from '../pages/meta.ts'
 import { PageFile } from '../pages/pages.ts'
 import { checkAndLoad } from '../pages/structure.ts'
-import { inSteps } from '../steps.ts'
 import { DATA_FILE } from './compaction.ts'
 
 /** The temporary directory for a data file that another member is sending. */
@@ -117,8 +116,10 @@ export class ReceivedDataFile implements ReceivedFile {
     const place = this.#directory
     const pages = new PageFile(this.#handle.fd)
     this.#pages = pages
-    const run = <T>(work: Pausable<T>) =>
-      inSteps(work, () => (this.#discarding === undefined ? nextTurn() : Promise.reject(closedError(place))))
+    const check = (): void => {
+      if (this.#discarding !== undefined) throw closedError(place)
+    }
+    const run = <T>(work: Pausable<T>) => runInTurns(work, { turnMs: PASS_TURN_MS, check })
     const verifier = new RowVerifier()
     const { fault, blocks, entryBytes } = await run(checkAndLoad(pages, (table, row) => verifier.add(table, row)))
     if (fault !== null) throw new StoreError('corrupt', `the data file in ${place} ${fault}.`)
