@@ -47,7 +47,7 @@ export class DirectoryRestore {
     const restored = request.from + patch.entries.size
     if (restored < request.entries) return restored
     await this.#load.finish()
-    this.#staging.install()
+    await this.#staging.install()
     return restored
   }
 

@@ -1,5 +1,6 @@
 export type { ComparisonResult, UnequalRow } from './checked/compare-rows.ts'
 export { mergeCopies, withoutSlotsUpTo } from './checked/damage.ts'
+export { hasData } from './directory/directory.ts'
 export { RESERVE_BYTES_MAX, reserveOf } from './directory/space.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
@@ -37,7 +38,7 @@ export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/repair/dama
 export { Salvage } from './lmdb/repair/salvage.ts'
 export { BulkLoad } from './lmdb/replace/bulk-load.ts'
 export { beginStaging, type Staging } from './lmdb/replace/staging.ts'
-export { hasData, lmdbStorage, openLmdbStore } from './lmdb/store.ts'
+export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export type { Backend, OpenBackend, Pair } from './memory/backend.ts'
 export { createStorage } from './memory/backend-storage.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory/memory-store.ts'

@@ -24,6 +24,9 @@ const GROUP_AND_OTHER_BITS = 0o077
  */
 const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 
+/** lmdb's name for its data file. */
+export const DATA_FILE = 'data.mdb'
+
 /** Damaged files are set aside in this subdirectory of the data directory. */
 export const DAMAGED_DIRECTORY = 'damaged'
 
@@ -123,6 +126,11 @@ export function inodeOf(path: string): number | null | undefined {
 /** Whether the file is known not to exist. */
 export function isMissing(path: string): boolean {
   return inodeOf(path) === null
+}
+
+/** Whether the directory may contain a data file. */
+export function hasData(directory: string): boolean {
+  return !isMissing(join(directory, DATA_FILE))
 }
 
 /**

@@ -5,6 +5,7 @@ import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
+import { DATA_FILE } from '../directory/directory.ts'
 import { checkReserve, diskSpaceAt, hasSpaceFor } from '../directory/space.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { Pausable, TableBytes } from '../tables.ts'
@@ -20,7 +21,6 @@ import { checkAndLoad, checkStructure } from './pages/structure.ts'
 import type { DataFileEvents } from './progress.ts'
 import { CRASHES_MAX, CrashRecord } from './repair/crash-record.ts'
 import { recoverManifest } from './repair/recover-manifest.ts'
-import { DATA_FILE, installCopy } from './replace/compaction.ts'
 import { checkSpaceForCopy } from './replace/conversion.ts'
 import { rewrite } from './replace/rewrite.ts'
 import { ScratchFile } from './scratch-file.ts'
@@ -104,7 +104,7 @@ async function checkAtStartup(
   directory: string,
   isCrashing: boolean,
   events: Partial<DataFileEvents>,
-): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Copy>> {
+): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Pick<Copy, 'entryBytes'>>> {
   // Without a log, the file is new or belongs to another application.
   if (!readdirSync(directory).some(isSegmentFile)) return {}
   const path = join(directory, DATA_FILE)
@@ -120,7 +120,7 @@ async function checkAtStartup(
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       checkSpaceForRewrite(directory, pages)
       const copy = await rewrite(directory, pages, manifest, [])
-      installCopy(directory)
+      copy.replacement.install()
       return { blocks: manifest, wasRewritten: true, entryBytes: copy.entryBytes }
     } catch (thrown) {
       if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
@@ -271,9 +271,9 @@ export class DataFile implements RowFile {
   }
 
   /** Continues with a rewritten file, which includes the changes in `unwritten`. */
-  async #install({ entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
+  async #install({ replacement, entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
     this.isBeingReplaced = true
-    installCopy(this.place)
+    replacement.install()
     // lmdb identifies an open environment by its lock file, so the new file needs a new one.
     rmSync(join(this.place, 'lock.mdb'), { force: true })
     const old = this.lmdb

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { rounds } from '../../../test/support/rounds.ts'
 import type { FileChange } from '../checked/checksum.ts'
+import { DATA_FILE } from '../directory/directory.ts'
 import { openTables } from './opening.ts'
-import { DATA_FILE } from './replace/compaction.ts'
 
 /** Half of these leave one free page each. The long form also exceeds lmdb's default limit of 50,000 runs. */
 const DOCUMENTS = rounds(110_000, 14_000)

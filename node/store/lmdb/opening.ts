@@ -12,8 +12,9 @@ import { loadOpen } from './library.ts'
 import { PAGE_BYTES } from './pages/meta.ts'
 import { unpaddedKey } from './pages/padding.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
-import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './replace/compaction.ts'
+import { isCompactionDue } from './replace/compaction.ts'
 import { checkSpaceForCopy, conversionOf } from './replace/conversion.ts'
+import { Replacement } from './replace/replacement.ts'
 import { type Convert, FREE_RUNS_MAX, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -40,21 +41,23 @@ export async function openLmdbTables(
     throw thrown
   }
   await tables.close()
-  installCopy(directory)
+  copy.replacement.install()
   const reopened = await openTables(directory)
   reopened.entryBytes = copy.entryBytes
   return reopened
 }
 
-/** What is known about a finished copy of the data file. */
-export type Copy = Pick<LmdbTables, 'entryBytes'>
+/** A finished copy of the data file, which is ready to be installed. */
+export interface Copy {
+  readonly replacement: Replacement
+  readonly entryBytes: LmdbTables['entryBytes']
+}
 
 /** Recreates a data file that was deleted while open, by writing a snapshot of the tables to the original path. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
-  const { place } = tables
   checkSpaceForCopy(tables, 'rewriting the data')
-  await copySnapshot(place, snapshot, null)
-  installCopy(place)
+  const copy = await copySnapshot(tables.place, snapshot, null)
+  copy.replacement.install()
 }
 
 /** Writes a compacted copy of the data file if that would save enough space. Returns null if no copy was written. */
@@ -65,7 +68,6 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
   try {
     return await copyTables(tables, requireIntact)
   } catch (thrown) {
-    removeCopy(tables.place)
     onCompaction(bytes.reusable, thrown)
     return null
   }
@@ -85,7 +87,6 @@ async function convertTables(tables: LmdbTables, convert: Convert): Promise<Copy
   try {
     return await copyTables(tables, convert)
   } catch (thrown) {
-    removeCopy(tables.place)
     const message = `the data in ${tables.place} cannot be converted from version 0.1.0: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
@@ -108,17 +109,19 @@ function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Conver
   return writeCopy(directory, (copy) => runInTurns(copy.copy(snapshot, convert)))
 }
 
-/** Creates a new data file, which `fill` populates. Call `installCopy` afterwards. */
+/** Creates a new data file, which `fill` populates. If that fails, the file is deleted. */
 export async function writeCopy(directory: string, fill: (copy: LmdbTables) => Promise<void>): Promise<Copy> {
-  // Open the copy with syncing disabled. An unfinished copy is never used, so one sync at the end is enough.
-  const copy = await openTables(beginCopy(directory), true)
+  const replacement = Replacement.begin(directory)
   try {
-    await fill(copy)
-  } finally {
-    await copy.close()
+    // Open the copy with syncing disabled. An unfinished copy is never used, so one sync at the end is enough.
+    const copy = await openTables(replacement.directory, true)
+    await fill(copy).finally(() => copy.close())
+    await replacement.finish()
+    return { replacement, entryBytes: copy.entryBytes }
+  } catch (thrown) {
+    replacement.discard()
+    throw thrown
   }
-  await finishCopy(directory)
-  return copy
 }
 
 /** Opens an lmdb environment whose structure is known to be intact. */

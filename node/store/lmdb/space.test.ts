@@ -2,10 +2,11 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, sta
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { DATA_FILE } from '../directory/directory.ts'
 import { openLmdbStore, type Store } from '../index.ts'
 import { marks, merge } from '../testing/conformance.ts'
 import { PageFile } from './pages/pages.ts'
-import { COPY_DIRECTORY, DATA_FILE } from './replace/compaction.ts'
+import { COPY_DIRECTORY } from './replace/replacement.ts'
 import { LmdbTables } from './tables.ts'
 
 const KEYS = 2_000

@@ -5,8 +5,9 @@ import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import {
   DAMAGED_DIRECTORY,
+  DATA_FILE,
+  hasData,
   inodeOf,
-  isMissing,
   OWNER_ONLY_FILE,
   prepareDirectory,
   restrictToOwner,
@@ -26,9 +27,9 @@ import type { DataFileEvents } from './progress.ts'
 import { CRASH_RECORD_FILE } from './repair/crash-record.ts'
 import { DAMAGE_MARKER_FILE, throwIfMarkedDamaged } from './repair/damage.ts'
 import { checkDigest } from './repair/digest.ts'
-import { COPY_DIRECTORY, DATA_FILE, removeCopy } from './replace/compaction.ts'
+import { COPY_DIRECTORY, RECEIVED_DIRECTORY, Replacement, STAGING_DIRECTORY } from './replace/replacement.ts'
 import { keepSaved, openSaved } from './replace/saved.ts'
-import { offerDataFile, RECEIVED_DIRECTORY, ReceivedDataFile, removeReceived } from './replace/transfer.ts'
+import { offerDataFile, ReceivedDataFile } from './replace/transfer.ts'
 
 /**
  * Opens a store in `directory`, creating the directory if necessary. The directory stays locked until the store is
@@ -59,9 +60,7 @@ async function openDirectory(
     await checkDigest(path)
     // An interrupted compaction may have filled the disk with a partial copy of the data file. Remove the copy before
     // checking for free space.
-    removeCopy(path)
-    removeReceived(path)
-    rmSync(join(path, STAGING_DIRECTORY), { recursive: true, force: true })
+    Replacement.removeLeftovers(path)
     checkFreeSpace(path)
     const fail = (failure: unknown): void => failed(hasData(path) ? failure : filesMovedError(path))
     const data = await openDataFile(path, options, fail)
@@ -202,10 +201,6 @@ function createOpenStorage(
   }
 }
 
-export function hasData(path: string): boolean {
-  return !isMissing(join(path, DATA_FILE))
-}
-
 /**
  * Creates an error reporting that a running node's files were moved. The node must stop, because a second process could
  * open the files in their new location.
@@ -235,9 +230,6 @@ const IGNORED_FILES = new Set([
   'lost+found',
   '.DS_Store',
 ])
-
-/** The subdirectory in which a restore builds the store. See `beginStaging`. */
-export const STAGING_DIRECTORY = 'restoring.tmp'
 
 /** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
 export function checkDirectoryContents(path: string, { isExpectedFile }: Partial<LmdbStoreOptions>): void {

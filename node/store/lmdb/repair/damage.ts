@@ -1,12 +1,11 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { DAMAGED_DIRECTORY, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
+import { DAMAGED_DIRECTORY, DATA_FILE, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
 import { lockDirectory } from '../../directory/lock.ts'
 import { diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { StoreError, WriteError } from '../../errors.ts'
 import { isSegmentFile } from '../../wal/files.ts'
 import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
-import { DATA_FILE } from '../replace/compaction.ts'
 
 /** The marker file that a node writes when it detects damaged data at runtime. */
 export const DAMAGE_MARKER_FILE = 'damage-found'

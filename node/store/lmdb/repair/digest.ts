@@ -1,9 +1,9 @@
 import { createReadStream, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { syncDirectory } from '../../directory/directory.ts'
+import { DATA_FILE, syncDirectory } from '../../directory/directory.ts'
 import { StoreError, unreadable } from '../../errors.ts'
-import { COPY_DIRECTORY, DATA_FILE } from '../replace/compaction.ts'
+import { COPY_DIRECTORY } from '../replace/replacement.ts'
 
 // Releases up to 0.2.0 have no manifest, but write a digest of the whole data file at shutdown. Verifying the digest
 // ensures that the first manifest is built from undamaged rows.

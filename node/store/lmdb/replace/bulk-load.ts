@@ -15,7 +15,7 @@ import type { Table } from '../../tables.ts'
 import { openDataFile } from '../data-file.ts'
 import { openTables } from '../opening.ts'
 import type { LmdbTables } from '../tables.ts'
-import { beginCopy, finishCopy, installCopy } from './compaction.ts'
+import { Replacement } from './replacement.ts'
 
 /**
  * The entries count as the writes of the cluster's first decree. The real decree is deleted, so a new member cannot replay it,
@@ -32,7 +32,7 @@ type Base = Awaited<ReturnType<typeof readBase>>
  * that expire or have an owner stay in memory.
  */
 export class BulkLoad {
-  readonly #directory: string
+  readonly #replacement: Replacement
   readonly #base: Base
   readonly #file: LmdbTables
   readonly #features: Set<FeatureName>
@@ -42,11 +42,13 @@ export class BulkLoad {
   #closing: Promise<void> | undefined
 
   static async open(directory: string): Promise<BulkLoad> {
-    return new BulkLoad(directory, await readBase(directory), await openTables(beginCopy(directory), true))
+    const base = await readBase(directory)
+    const replacement = Replacement.begin(directory)
+    return new BulkLoad(replacement, base, await openTables(replacement.directory, true))
   }
 
-  private constructor(directory: string, base: Base, file: LmdbTables) {
-    this.#directory = directory
+  private constructor(replacement: Replacement, base: Base, file: LmdbTables) {
+    this.#replacement = replacement
     this.#base = base
     this.#file = file
     this.#features = new Set(base.state.features)
@@ -80,8 +82,8 @@ export class BulkLoad {
     for (const row of this.#remainingRows()) if (rows.push(row) === ROWS_PER_COMMIT) this.#write(rows.splice(0))
     this.#write(rows)
     await this.close()
-    await finishCopy(this.#directory)
-    installCopy(this.#directory)
+    await this.#replacement.finish()
+    this.#replacement.install()
   }
 
   close(): Promise<void> {
@@ -106,7 +108,7 @@ export class BulkLoad {
   }
 
   #write(rows: readonly FileRow[]): void {
-    checkReserve(this.#directory, 1)
+    checkReserve(this.#replacement.directory, 1)
     this.#file.append(rows)
   }
 }

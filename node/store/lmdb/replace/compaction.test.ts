@@ -5,7 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type FileRow, sealedRow, verifyChecksum } from '../../checked/checksum.ts'
 import { openLmdbTables } from '../opening.ts'
 import type { LmdbTables } from '../tables.ts'
-import { COPY_DIRECTORY, isCompactionDue } from './compaction.ts'
+import { isCompactionDue } from './compaction.ts'
+import { COPY_DIRECTORY } from './replacement.ts'
 
 const MIB = 1024 ** 2
 const ROWS = 4_000

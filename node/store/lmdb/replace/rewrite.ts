@@ -5,7 +5,6 @@ import { PASS_TURN_MS, type Pausable, type Row, runInTurns, TABLES, type Table }
 import { type Copy, writeCopy } from '../opening.ts'
 import type { PageFile } from '../pages/pages.ts'
 import type { LmdbTables } from '../tables.ts'
-import { removeCopy } from './compaction.ts'
 
 /** The amount of data to copy in one turn of the event loop, which takes a few milliseconds. */
 const BYTES_PER_TURN = 128 * 1024
@@ -30,8 +29,6 @@ interface Sources {
 /**
  * Writes a copy of the data file in `directory`, with every row in `pages` or `unwritten` that the manifest lists. The old
  * trees are not needed, so a damaged branch page loses nothing, and even a copy in a free page can supply a row.
- *
- * Call `installCopy` afterwards.
  */
 export async function rewrite(
   directory: string,
@@ -45,14 +42,10 @@ export async function rewrite(
     check,
   })
   const rows = sortedRows(pages, manifest, unwritten, sources, needsAllRows)
-  try {
-    const written = await writeCopy(directory, (copy) => runInTurns(appendAll(copy, rows), { check }))
+  return writeCopy(directory, async (copy) => {
+    await runInTurns(appendAll(copy, rows), { check })
     if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
-    return written
-  } catch (thrown) {
-    removeCopy(directory)
-    throw thrown
-  }
+  })
 }
 
 function* appendAll(copy: LmdbTables, rows: Iterable<FileRow>): Pausable<void> {

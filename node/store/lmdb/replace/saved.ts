@@ -2,10 +2,10 @@ import { closeSync, createReadStream, createWriteStream, openSync } from 'node:f
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as after } from 'node:timers/promises'
-import { isMissing, OWNER_ONLY_FILE, prepareDirectory } from '../../directory/directory.ts'
+import { DATA_FILE, isMissing, OWNER_ONLY_FILE, prepareDirectory } from '../../directory/directory.ts'
 import { lockDirectory } from '../../directory/lock.ts'
 import type { DurableStore } from '../../durable-store.ts'
-import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
+import { Replacement } from './replacement.ts'
 
 /**
  * A replacement for a deleted data file. The open descriptor keeps the data readable even if the replacement is deleted
@@ -71,10 +71,11 @@ async function restoreFiles(directory: string, { descriptor, writeLog }: SavedDa
   const lock = await lockDirectory(directory)
   try {
     await writeLog()
-    const copy = createWriteStream(join(beginCopy(directory), DATA_FILE), { mode: OWNER_ONLY_FILE })
+    const replacement = Replacement.begin(directory)
+    const copy = createWriteStream(replacement.file, { mode: OWNER_ONLY_FILE })
     await pipeline(createReadStream('', { fd: descriptor, start: 0, autoClose: false }), copy)
-    await finishCopy(directory)
-    installCopy(directory)
+    await replacement.finish()
+    replacement.install()
   } finally {
     await lock.unlock()
   }

@@ -1,12 +1,12 @@
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { prepareDirectory, syncDirectory } from '../../directory/directory.ts'
+import { hasData, prepareDirectory } from '../../directory/directory.ts'
 import { lockDirectory } from '../../directory/lock.ts'
 import { StoreError } from '../../errors.ts'
 import { isSegmentFile } from '../../wal/files.ts'
 import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
-import { checkDirectoryContents, hasData, STAGING_DIRECTORY } from '../store.ts'
-import { DATA_FILE } from './compaction.ts'
+import { checkDirectoryContents } from '../store.ts'
+import { Replacement, STAGING_DIRECTORY } from './replacement.ts'
 
 export type Staging = Awaited<ReturnType<typeof beginStaging>>
 
@@ -16,20 +16,16 @@ export type Staging = Awaited<ReturnType<typeof beginStaging>>
  */
 export async function beginStaging(home: string) {
   prepareDirectory(home)
-  const [lock, path] = [await lockDirectory(home), join(home, STAGING_DIRECTORY)]
-  const logFilesIn = (directory: string) =>
-    readdirSync(directory).filter((name) => isSegmentFile(name) || name === SYNC_MARK_FILE)
-  const clear = (): void => {
-    if (hasData(home) || !existsSync(path)) return
-    for (const name of logFilesIn(home)) rmSync(join(home, name))
-    for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true })
-  }
-  const remove = (): void => rmSync(path, { recursive: true })
+  const lock = await lockDirectory(home)
+  const path = join(home, STAGING_DIRECTORY)
   const wasInterrupted = existsSync(path)
+  let replacement: Replacement
   try {
     if (hasData(home)) throw new StoreError('unusable', `a node has stored data in ${home} meanwhile.`)
-    if (wasInterrupted) clear()
+    if (wasInterrupted) removeLog(home)
     else checkDirectoryContents(home, {})
+    replacement = Replacement.begin(home, STAGING_DIRECTORY)
+    // This makes the subdirectory durable.
     prepareDirectory(path)
   } catch (thrown) {
     await lock.unlock()
@@ -40,21 +36,29 @@ export async function beginStaging(home: string) {
     /** Whether an earlier restore has left the subdirectory behind. */
     wasInterrupted,
     /** Moves the closed store into the data directory. The data file comes last, and completes the restore. */
-    install: (): void => {
-      for (const name of [...logFilesIn(path), DATA_FILE]) {
-        renameSync(join(path, name), join(home, name))
-        syncDirectory(home)
-      }
-      remove()
+    install: async (): Promise<void> => {
+      await replacement.finish()
+      replacement.install(logFilesIn(path))
     },
-    undo: remove,
+    undo: (): void => replacement.discard(),
     /** Frees the space of an unfinished store, and unlocks the directory. */
     close: async (): Promise<void> => {
       try {
-        clear()
+        if (hasData(home) || !existsSync(path)) return
+        removeLog(home)
+        replacement.clear()
       } finally {
         await lock.unlock()
       }
     },
   }
+}
+
+function logFilesIn(directory: string): string[] {
+  return readdirSync(directory).filter((name) => isSegmentFile(name) || name === SYNC_MARK_FILE)
+}
+
+/** Deletes the files that an interrupted `install` has already moved. */
+function removeLog(home: string): void {
+  for (const name of logFilesIn(home)) rmSync(join(home, name))
 }

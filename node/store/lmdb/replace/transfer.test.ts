@@ -8,7 +8,7 @@ import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '..
 import { flipBitIn } from '../../testing/damage.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
 import { openLmdbStore } from '../store.ts'
-import { RECEIVED_DIRECTORY } from './transfer.ts'
+import { RECEIVED_DIRECTORY } from './replacement.ts'
 
 const NEW_NODE = '0000000000000042'
 const PART_BYTES = 10_000

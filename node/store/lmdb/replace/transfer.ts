@@ -1,8 +1,8 @@
-import { fstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { fstatSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { loadManifest, RowVerifier } from '../../checked/loading.ts'
-import { OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../../directory/directory.ts'
+import { DATA_FILE, OWNER_ONLY_FILE } from '../../directory/directory.ts'
 import { checkReserve, diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { closedError, StoreError } from '../../errors.ts'
 import type { Pausable, Tables } from '../../tables.ts'
@@ -12,10 +12,7 @@ import { type DataFile, openDataFile, trustOnce, type Verified } from '../data-f
 import { META_PAGES, read } from '../pages/meta.ts'
 import { PageFile } from '../pages/pages.ts'
 import { checkAndLoad } from '../pages/structure.ts'
-import { DATA_FILE } from './compaction.ts'
-
-/** The temporary directory for a data file that another member is sending. */
-export const RECEIVED_DIRECTORY = 'received.tmp'
+import { RECEIVED_DIRECTORY, Replacement } from './replacement.ts'
 
 /** A received file is synced in steps of this size, because one large sync would stall all other users of the disk. */
 const UNSYNCED_BYTES_MAX = 2 * 2 ** 20
@@ -55,14 +52,10 @@ export function offerDataFile({ lmdb, descriptor, place }: DataFile): OfferedFil
   }
 }
 
-export function removeReceived(directory: string): void {
-  rmSync(join(directory, RECEIVED_DIRECTORY), { recursive: true, force: true })
-}
-
 /** A data file that arrives from another member. */
 export class ReceivedDataFile implements ReceivedFile {
   readonly #home: string
-  readonly #directory: string
+  readonly #replacement: Replacement
   readonly #handle: FileHandle
   readonly #bytes: number
   /** Called before the file takes the place of the node's own. */
@@ -76,14 +69,20 @@ export class ReceivedDataFile implements ReceivedFile {
   static async create(home: string, bytes: number, replacing: () => void): Promise<ReceivedDataFile> {
     if (!hasSpaceFor(bytes, diskSpaceAt(home)))
       throw new StoreError('unusable', `the disk of ${home} has no space for a file of ${bytes} bytes.`)
-    mkdirSync(join(home, RECEIVED_DIRECTORY), { recursive: true, mode: OWNER_ONLY })
-    const handle = await open(join(home, RECEIVED_DIRECTORY, DATA_FILE), 'w+', OWNER_ONLY_FILE)
-    return new ReceivedDataFile(home, handle, bytes, replacing)
+    const replacement = Replacement.begin(home, RECEIVED_DIRECTORY)
+    const handle = await open(replacement.file, 'w+', OWNER_ONLY_FILE)
+    return new ReceivedDataFile(home, replacement, handle, bytes, replacing)
   }
 
-  private constructor(home: string, handle: FileHandle, bytes: number, replacing: () => void) {
+  private constructor(
+    home: string,
+    replacement: Replacement,
+    handle: FileHandle,
+    bytes: number,
+    replacing: () => void,
+  ) {
     this.#home = home
-    this.#directory = join(home, RECEIVED_DIRECTORY)
+    this.#replacement = replacement
     this.#handle = handle
     this.#bytes = bytes
     this.#replacing = replacing
@@ -103,9 +102,9 @@ export class ReceivedDataFile implements ReceivedFile {
   }
 
   async open(): Promise<Tables> {
-    const verifying = Promise.all([this.#verify(), this.#handle.sync()])
+    const verifying = Promise.all([this.#verify(), this.#replacement.finish()])
     this.#opening = verifying.then(async ([verified]) => ({
-      ...(await openDataFile(this.#directory, {}, () => undefined, verified)),
+      ...(await openDataFile(this.#replacement.directory, {}, () => undefined, verified)),
       verified,
     }))
     return (await this.#opening).tables
@@ -113,7 +112,7 @@ export class ReceivedDataFile implements ReceivedFile {
 
   /** lmdb trusts its pages, so the file is read without lmdb first. */
   async #verify(): Promise<Verified> {
-    const place = this.#directory
+    const place = this.#replacement.directory
     const pages = new PageFile(this.#handle.fd)
     this.#pages = pages
     const check = (): void => {
@@ -131,15 +130,14 @@ export class ReceivedDataFile implements ReceivedFile {
   async install(): Promise<void> {
     const opened = await this.#opening
     await this.#close()
-    if (opened === undefined) throw closedError(this.#directory)
+    if (opened === undefined) throw closedError(this.#replacement.directory)
     this.#replacing()
-    renameSync(join(this.#directory, DATA_FILE), join(this.#home, DATA_FILE))
-    syncDirectory(this.#home)
+    this.#replacement.install()
     trustOnce(this.#home, { ...opened.verified, entryBytes: opened.file.lmdb.entryBytes })
   }
 
   discard(): Promise<void> {
-    this.#discarding ??= this.#close().finally(() => removeReceived(this.#home))
+    this.#discarding ??= this.#close().finally(() => this.#replacement.discard())
     return this.#discarding
   }
 
