@@ -5,6 +5,7 @@ import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
 import {
+  type CarryOver,
   type DataFileEvents,
   damageIn,
   markDamaged,
@@ -35,6 +36,7 @@ export async function openData(
   onSync: (ms: number) => void,
   onDeleted: (failure: unknown) => void,
   whenRebuildable: () => Promise<void>,
+  carryOver: CarryOver,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
   // Never replace a custom storage backend, because only the application that supplied it can clear it.
@@ -48,12 +50,13 @@ export async function openData(
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const callbacks = {
+  const options = {
     ...logRewrites(log),
     onConversion: logConversion(log),
     onCompaction: logCompaction(log),
     onSync,
     onDeleted,
+    carryOver,
     isExpectedFile: (name: string) => isAuditFile(name, dataDirectory, settings.auditLog),
   }
   const replace = async (): Promise<string> => {
@@ -61,7 +64,7 @@ export async function openData(
     const kept = await setAside(dataDirectory)
     return `; the damaged files ${kept === null ? 'were deleted for lack of space' : `are now in ${kept}`}`
   }
-  return openOrReplace(() => openLmdbStore(dataDirectory, callbacks), replace, settings, log)
+  return openOrReplace(() => openLmdbStore(dataDirectory, options), replace, settings, log)
 }
 
 /**

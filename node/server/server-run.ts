@@ -12,7 +12,15 @@ import { connectPeers, grpcPeers, type PeerTransportFactory } from '../peer/inde
 import { Node } from '../runtime/node.ts'
 import { postgresUrlOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { VERSION } from '../shared/version.ts'
-import { damageIn, ReplacedError, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
+import {
+  CarryOver,
+  damageIn,
+  ReplacedError,
+  RewrittenError,
+  type Store,
+  StoreError,
+  WriteError,
+} from '../store/index.ts'
 import { type AuditLog, openAuditLog } from './audit-log.ts'
 import { ClientServer, type ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
@@ -60,6 +68,7 @@ export class ServerRun {
   /** The latest restart, for which `stop` must wait. */
   #restarting: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
+  readonly #carryOver = new CarryOver()
   /** Whether there is a leader to handle requests. Always true for a PostgreSQL gateway, which needs no leader. */
   #hasLeader = () => true
   /** The node's id; null before its first start. */
@@ -134,7 +143,8 @@ export class ServerRun {
         await waiting.close()
       }
     }
-    const store = await openData(settings, log, onSync, (failure) => this.#onFilesDeleted(failure), whenRebuildable)
+    const onDeleted = (failure: unknown): void => this.#onFilesDeleted(failure)
+    const store = await openData(settings, log, onSync, onDeleted, whenRebuildable, this.#carryOver)
     // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {
@@ -259,7 +269,9 @@ export class ServerRun {
    * safe to call after a failure. If one resource cannot be released, this still releases the rest and then rejects.
    */
   async end(): Promise<void> {
-    await this.#release(() => this.stop()).finally(() => this.#metrics?.close())
+    await this.#release(() => this.stop())
+      .finally(() => this.#carryOver.release())
+      .finally(() => this.#metrics?.close())
   }
 
   async #release(stop: () => Promise<void>): Promise<void> {

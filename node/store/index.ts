@@ -37,6 +37,7 @@ export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/repair/damage.ts'
 export { Salvage } from './lmdb/repair/salvage.ts'
 export { BulkLoad } from './lmdb/replace/bulk-load.ts'
+export { CarryOver } from './lmdb/replace/carry-over.ts'
 export { beginStaging, type Staging } from './lmdb/replace/staging.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export type { Backend, OpenBackend, Pair } from './memory/backend.ts'

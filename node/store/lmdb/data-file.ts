@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
@@ -21,35 +21,11 @@ import { checkAndLoad, checkStructure } from './pages/structure.ts'
 import type { DataFileEvents } from './progress.ts'
 import { CRASHES_MAX, CrashRecord } from './repair/crash-record.ts'
 import { recoverManifest } from './repair/recover-manifest.ts'
+import type { Verified } from './replace/carry-over.ts'
 import { checkSpaceForCopy } from './replace/conversion.ts'
 import { rewrite } from './replace/rewrite.ts'
 import { ScratchFile } from './scratch-file.ts'
 import type { LmdbTables } from './tables.ts'
-
-/** What a complete check has established about a data file. */
-export interface Verified {
-  readonly manifest: Manifest
-  readonly entryBytes: Copy['entryBytes']
-}
-
-/** The file that `trustOnce` has described, until the next file is opened. */
-let trusted: { readonly identity: string; readonly verified: Verified } | null = null
-
-/** Lets the next `openDataFile` skip the checks of a file that this process has just verified. */
-export function trustOnce(directory: string, verified: Verified): void {
-  trusted = { identity: identityOf(directory), verified }
-}
-
-function identityOf(directory: string): string {
-  const stats = statSync(join(directory, DATA_FILE), { bigint: true, throwIfNoEntry: false })
-  return [directory, stats?.ino, stats?.mtimeNs].join()
-}
-
-function takeTrusted(directory: string): Verified | null {
-  const verified = trusted?.identity === identityOf(directory) ? trusted.verified : null
-  trusted = null
-  return verified
-}
 
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
@@ -60,7 +36,7 @@ export async function openDataFile(
   directory: string,
   events: Partial<DataFileEvents>,
   failed: (failure: unknown) => void,
-  verified = takeTrusted(directory),
+  verified: Verified | null = null,
 ): Promise<{ readonly file: DataFile; readonly tables: CheckedTables }> {
   throwIfUnopenable(directory)
   const crashes = new CrashRecord(directory)

@@ -9,6 +9,7 @@ import { RewrittenError, StoreError } from '../../errors.ts'
 import type { OpenStorage, Storage } from '../../storage.ts'
 import { hashOf, marks, merge } from '../../testing/conformance.ts'
 import { lmdbStorage, openLmdbStore } from '../store.ts'
+import { CarryOver } from './carry-over.ts'
 
 const IDENTITY = '0123456789abcdef'
 const isNotLockFile = (path: string) => !path.includes('held-by-')
@@ -17,6 +18,7 @@ const promise = (counter: number) => ({ type: 'promised', ballot: { counter, nod
 describe('a store whose files are deleted while it is open', () => {
   let parent: string
   let directory: string
+  const carryOver = new CarryOver()
   const onDeleted = vi.fn()
 
   beforeEach(() => {
@@ -25,9 +27,12 @@ describe('a store whose files are deleted while it is open', () => {
     onDeleted.mockClear()
   })
 
-  afterEach(() => rmSync(parent, { recursive: true }))
+  afterEach(() => {
+    carryOver.release()
+    rmSync(parent, { recursive: true })
+  })
 
-  async function fill(storage = lmdbStorage(directory)): Promise<Store> {
+  async function fill(storage = lmdbStorage(directory, { carryOver })): Promise<Store> {
     const store = await openStore(storage, { onDeleted })
     await store.write([{ type: 'identity', id: IDENTITY }])
     await store.write([merge(1, { entries: { a: 'A', m: 'M' }, sessions: { s1: {} } }), marks(1), promise(7)])
@@ -37,14 +42,14 @@ describe('a store whose files are deleted while it is open', () => {
   /** Wraps the lmdb storage so that the result of each `open` call is appended to the given array. */
   const spied = (opened: OpenStorage[]): Storage => ({
     open: async (failed) => {
-      const one = await lmdbStorage(directory).open(failed)
+      const one = await lmdbStorage(directory, { carryOver }).open(failed)
       opened.push(one)
       return one
     },
   })
 
-  async function expectAll(hash: string): Promise<void> {
-    const store = await openLmdbStore(directory)
+  async function expectAll(hash: string, options = {}): Promise<void> {
+    const store = await openLmdbStore(directory, options)
     expect(await hashOf(store)).toBe(hash)
     expect(store.restored).toMatchObject({ identity: IDENTITY, marks: { applied: 1 } })
     // The store never acknowledged the promise for ballot 8, so it is allowed to lose that write.
@@ -93,7 +98,7 @@ describe('a store whose files are deleted while it is open', () => {
   })
 
   it('detects the loss of a segment that is needed only for the next startup', async () => {
-    const store = await openLmdbStore(directory, { onDeleted, firstSegmentBytes: 4096, segmentBytes: 4096 })
+    const store = await openLmdbStore(directory, { onDeleted, carryOver, firstSegmentBytes: 4096, segmentBytes: 4096 })
     await store.write([{ type: 'identity', id: IDENTITY }])
     const segment = (number: number) => join(directory, `journal-${number}`)
     for (let slot = 1; !existsSync(segment(3)); slot++) await store.write([merge(slot, { entries: { a: 'A' } })])
@@ -152,7 +157,8 @@ describe('a store whose files are deleted while it is open', () => {
     await rewritten(store)
     await store.close()
     rmSync(directory, { recursive: true })
-    await expectAll(hash)
+    await expectAll(hash, { carryOver })
+    expect(carryOver.saved).toBeNull()
   })
 
   it('rewrites its files if they are deleted during the final checkpoint on close', async () => {

@@ -1,13 +1,15 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { DurableStore as Store } from '../../durable-store.ts'
 import { ReplacedError } from '../../errors.ts'
 import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '../../testing/conformance.ts'
 import { flipBitIn } from '../../testing/damage.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
+import { PageFile } from '../pages/pages.ts'
 import { openLmdbStore } from '../store.ts'
+import { CarryOver } from './carry-over.ts'
 import { RECEIVED_DIRECTORY } from './replacement.ts'
 
 const NEW_NODE = '0000000000000042'
@@ -16,13 +18,17 @@ const PART_BYTES = 10_000
 let parent: string
 let source: Store
 let receiver: Store
+let carryOver: CarryOver
 
 const entries = (value: string) => Object.fromEntries(Array.from({ length: 500 }, (_, n) => [`k${n}`, `${value} ${n}`]))
-const open = (name: string) => openLmdbStore(join(parent, name), { offeredBytesMin: 0 })
+const open = (name: string, carryOver = new CarryOver()) =>
+  openLmdbStore(join(parent, name), { offeredBytesMin: 0, carryOver })
 
 beforeEach(async () => {
   parent = mkdtempSync(join(tmpdir(), 'decree-transfer-'))
-  ;[source, receiver] = await Promise.all([open('source'), open('receiver')])
+  carryOver = new CarryOver()
+  source = await open('source')
+  receiver = await open('receiver', carryOver)
   const formed = { type: 'formed', config: CONFIG } as const
   await source.write([{ type: 'identity', id: NODE }, formed, merge(1, { entries: entries('first') }), marks(1, 1)])
   await source.write([accepted(2, decree(2), 7)])
@@ -61,7 +67,7 @@ it('a node gets the rows as of the offer, and keeps its own identity, promise an
   await receiver.close()
   // The second start cannot rely on the checks that the transfer has made.
   for (const slot of [2, 3]) {
-    receiver = await open('receiver')
+    receiver = await open('receiver', carryOver)
     expect(receiver.restored).toMatchObject({ identity: NEW_NODE, promised: ballot(3), accepted: null })
     expect(receiver.restored.marks).toMatchObject({ complete: slot - 1, floor: 1 })
     expect(await hashOf(receiver)).toBe(hash)
@@ -69,6 +75,20 @@ it('a node gets the rows as of the offer, and keeps its own identity, promise an
     await receiver.write([merge(slot), marks(slot, 1)])
     await receiver.close()
   }
+})
+
+it.each([
+  ['skips the checks of the installed file', false],
+  ['checks the installed file if it has changed', true],
+])('the next opening %s', async (_, isChanged) => {
+  await receiver.installFile(await copy(await source.offerFile()))
+  await receiver.close()
+  if (isChanged) utimesSync(join(parent, 'receiver', 'data.mdb'), 1, 1)
+  const pageReads = vi.spyOn(PageFile.prototype, 'rows')
+  onTestFinished(() => pageReads.mockRestore())
+  receiver = await open('receiver', carryOver)
+  expect(pageReads.mock.calls.length > 0).toBe(isChanged)
+  expect(carryOver.takeVerified(join(parent, 'receiver'))).toBeNull()
 })
 
 it('a file with a damaged row is rejected, and the store keeps working', async () => {

@@ -8,10 +8,11 @@ import { closedError, StoreError } from '../../errors.ts'
 import type { Pausable, Tables } from '../../tables.ts'
 import { PASS_TURN_MS, runInTurns } from '../../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
-import { type DataFile, openDataFile, trustOnce, type Verified } from '../data-file.ts'
+import { type DataFile, openDataFile } from '../data-file.ts'
 import { META_PAGES, read } from '../pages/meta.ts'
 import { PageFile } from '../pages/pages.ts'
 import { checkAndLoad } from '../pages/structure.ts'
+import type { CarryOver, Verified } from './carry-over.ts'
 import { RECEIVED_DIRECTORY, Replacement } from './replacement.ts'
 
 /** A received file is synced in steps of this size, because one large sync would stall all other users of the disk. */
@@ -52,40 +53,38 @@ export function offerDataFile({ lmdb, descriptor, place }: DataFile): OfferedFil
   }
 }
 
+/** The store that receives a file. */
+interface Receiver {
+  readonly file: DataFile
+  readonly carryOver: CarryOver
+}
+
 /** A data file that arrives from another member. */
 export class ReceivedDataFile implements ReceivedFile {
-  readonly #home: string
+  readonly #receiver: Receiver
   readonly #replacement: Replacement
   readonly #handle: FileHandle
   readonly #bytes: number
-  /** Called before the file takes the place of the node's own. */
-  readonly #replacing: () => void
   #unsyncedBytes = 0
   #pages: PageFile | null = null
   #opening: Promise<Awaited<ReturnType<typeof openDataFile>> & { readonly verified: Verified }> | undefined
   #closing: Promise<void> | undefined
   #discarding: Promise<void> | undefined
 
-  static async create(home: string, bytes: number, replacing: () => void): Promise<ReceivedDataFile> {
+  static async create(receiver: Receiver, bytes: number): Promise<ReceivedDataFile> {
+    const home = receiver.file.place
     if (!hasSpaceFor(bytes, diskSpaceAt(home)))
       throw new StoreError('unusable', `the disk of ${home} has no space for a file of ${bytes} bytes.`)
     const replacement = Replacement.begin(home, RECEIVED_DIRECTORY)
     const handle = await open(replacement.file, 'w+', OWNER_ONLY_FILE)
-    return new ReceivedDataFile(home, replacement, handle, bytes, replacing)
+    return new ReceivedDataFile(receiver, replacement, handle, bytes)
   }
 
-  private constructor(
-    home: string,
-    replacement: Replacement,
-    handle: FileHandle,
-    bytes: number,
-    replacing: () => void,
-  ) {
-    this.#home = home
+  private constructor(receiver: Receiver, replacement: Replacement, handle: FileHandle, bytes: number) {
+    this.#receiver = receiver
     this.#replacement = replacement
     this.#handle = handle
     this.#bytes = bytes
-    this.#replacing = replacing
   }
 
   get verified(): number {
@@ -94,7 +93,8 @@ export class ReceivedDataFile implements ReceivedFile {
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
     const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, offset)
-    if (bytesWritten < bytes.length) throw new StoreError('unusable', `the disk of ${this.#home} is full.`)
+    if (bytesWritten < bytes.length)
+      throw new StoreError('unusable', `the disk of ${this.#receiver.file.place} is full.`)
     this.#unsyncedBytes += bytesWritten
     if (this.#unsyncedBytes < UNSYNCED_BYTES_MAX) return
     this.#unsyncedBytes = 0
@@ -131,9 +131,10 @@ export class ReceivedDataFile implements ReceivedFile {
     const opened = await this.#opening
     await this.#close()
     if (opened === undefined) throw closedError(this.#replacement.directory)
-    this.#replacing()
+    const { file, carryOver } = this.#receiver
+    file.isBeingReplaced = true
     this.#replacement.install()
-    trustOnce(this.#home, { ...opened.verified, entryBytes: opened.file.lmdb.entryBytes })
+    carryOver.trust(file.place, { ...opened.verified, entryBytes: opened.file.lmdb.entryBytes })
   }
 
   discard(): Promise<void> {
