@@ -121,7 +121,7 @@ const LAYERS = {
     'lmdb',
     'redis',
     'memory',
-    '{durable-store,checkpointer,state-overlay}.ts',
+    '{durable-store,deletion-recovery,checkpointer,state-overlay}.ts',
     'transfer',
     '{merged,checked,recent-decrees.ts}',
     'format',

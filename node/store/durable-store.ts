@@ -3,15 +3,8 @@ import { reasonOf } from '../../proto/util/reason.ts'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
-import {
-  closedError,
-  ReplacedError,
-  RewrittenError,
-  SnapshotLimitError,
-  StoreError,
-  unreadable,
-  WriteError,
-} from './errors.ts'
+import { type DeletionOptions, DeletionRecovery, type RecoveringStore, type RetryWrite } from './deletion-recovery.ts'
+import { closedError, ReplacedError, SnapshotLimitError, StoreError, unreadable, WriteError } from './errors.ts'
 import { type ChunkRead, readChunk } from './format/chunk.ts'
 import { positionOf } from './format/cursor.ts'
 import type { OpenStorage, Storage } from './storage.ts'
@@ -23,18 +16,9 @@ import type { MergedRows } from './transfer/merged-rows.ts'
 import { type StoreSnapshot, takeSnapshot } from './transfer/snapshot.ts'
 import { STORE_ID_BYTES } from './wal/frame.ts'
 
-export interface DurableStoreOptions extends CheckpointerOptions {
+export interface DurableStoreOptions extends CheckpointerOptions, DeletionOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
-  /**
-   * Setting this callback enables recovery from deleted data files. Deleted files remain readable while they are open,
-   * so the store copies their contents to new files. The store then stops with a RewrittenError and must be reopened.
-   *
-   * The callback receives null when the deletion is detected, and an error after each failed recovery attempt.
-   */
-  readonly onDeleted: (failure: unknown) => void
-  /** The delay between attempts to recover deleted files (see `onDeleted`), in ms. Default 10 s. */
-  readonly saveAgainMs: number
   /** The store offers its data file only if it holds this many bytes. Default 32 MiB; less is quickly sent as rows. */
   readonly offeredBytesMin: number
   /** Generates the 16-byte id of a new store. */
@@ -46,7 +30,6 @@ const OFFERED_BYTES_MIN = 32 * 2 ** 20
 const OFFERED_REUSABLE_MAX = 3
 /** The checkpoint for a new node gives way to clients for at most this long. */
 const OFFER_PATIENCE_MS = 25_000
-const SAVE_RETRY_DELAY_MS = 10_000
 /** Every write must be recorded for each open snapshot. */
 const SNAPSHOTS_MAX = 100
 
@@ -109,12 +92,7 @@ export class DurableStore {
   readonly #place: string
   readonly #loop: EventLoop
   readonly #options: Partial<DurableStoreOptions>
-  #isDeleted = false
-  #saving: Promise<boolean> | null = null
-  /** Failed table writes that are waiting to be retried. See `#tolerateFailure`. */
-  readonly #pendingRetries: (() => void)[] = []
-  /** Callbacks that cancel scheduled retries. */
-  readonly #retryTimers = new Set<() => void>()
+  readonly #deletion: DeletionRecovery
   /** The `reject` functions of operations in progress, called if the disk fails. */
   readonly #writing = new Set<(error: Error) => void>()
   /** The error with which new writes are rejected, or null while the store still accepts writes. */
@@ -145,6 +123,13 @@ export class DurableStore {
     this.restored = checkpointer.overlay.restored
     this.view = checkpointer.overlay.view
     this.merged = checkpointer.overlay.merged
+    const store: RecoveringStore = {
+      hasFailed: () => this.#hasFailed,
+      loseLog: () => this.#loseLog(),
+      checkpoint: (act) => this.#checkpoint(act),
+      fail: (thrown) => this.fail(thrown),
+    }
+    this.#deletion = new DeletionRecovery(storage, store, options, loop)
   }
 
   /**
@@ -277,7 +262,7 @@ export class DurableStore {
 
   /** Whether the store can take another member's data file. It must have no data and no vote to lose. */
   get mayReceiveFile(): boolean {
-    const isWorking = this.#terminalError === null && !this.#isDeleted
+    const isWorking = this.#terminalError === null && !this.#deletion.isDeleted
     return isWorking && this.#storage.transfer !== undefined && this.checkpointer.overlay.isBlank
   }
 
@@ -340,7 +325,7 @@ export class DurableStore {
     if (this.#closing !== null) throw closedError(this.#place)
     // Throwing here lets a node detect a storage failure even while it is not writing.
     if (this.#hasFailed) throw this.#terminalError
-    if (this.#detectDeletion()) void this.#saveUntilDone()
+    this.#deletion.check()
     const measure = (): Usage => {
       const { used, reusable, slack = 0 } = this.#storage.tables.bytes()
       const usedBytes = used - slack + this.checkpointer.bytesBehind
@@ -361,7 +346,7 @@ export class DurableStore {
   async compact(signal: AbortSignal): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> {
     const { tables } = this.#storage
     if (tables.compact === undefined) throw new Error('this node has no data file')
-    if (this.#terminalError !== null || this.#isDeleted) throw closedError(this.#place)
+    if (this.#terminalError !== null || this.#deletion.isDeleted) throw closedError(this.#place)
     if (this.mayReceiveFile) throw new Error('this node has no data yet')
     if (this.#compaction !== null) throw new Error('a compaction is already in progress')
     const compaction = new AbortController()
@@ -386,9 +371,9 @@ export class DurableStore {
     return this.#closing
   }
 
-  /** Rejects all pending and future writes after a storage failure, unless `#tolerateFailure` lets us continue. */
+  /** Rejects all pending and future writes after a storage failure, unless `DeletionRecovery` tolerates it. */
   fail(thrown: unknown, again?: RetryWrite): void {
-    if (again !== undefined && this.#tolerateFailure(thrown, again)) return
+    if (again !== undefined && this.#deletion.tolerate(thrown, again)) return
     const error = writeError(this.#place, thrown)
     this.#hasFailed = true
     this.#terminalError ??= error
@@ -399,77 +384,11 @@ export class DurableStore {
     this.#onIdle?.()
   }
 
-  /**
-   * Returns whether the store should keep running after a failed write.
-   *
-   * A failure is normally fatal. However, if someone has deleted our open files, we must copy the tables to new files
-   * before exiting, or the data would be lost. In that case, we retry failed writes to the tables. We ignore failed
-   * writes to the log, because the copy does not need the log.
-   */
-  #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
-    if (this.#detectDeletion()) void this.#saveUntilDone()
-    if (!this.#isDeleted) return false
-    if (again === null) return true
-    // If the disk is full, the retries could continue forever. Do not make `close` wait for them.
-    if (this.#closing !== null) return false
-    if (this.#pendingRetries.length === 0) {
-      this.#options.onDeleted?.(thrown)
-      this.#scheduleRetry(() => {
-        for (const repeat of this.#pendingRetries.splice(0)) repeat()
-      })
-    }
-    this.#pendingRetries.push(again)
-    return true
-  }
-
-  /**
-   * Checks whether the store's files have been deleted. If so, the log is gone too, and we stop reporting writes as
-   * durable. Returns true only on the first detection.
-   */
-  #detectDeletion(): boolean {
-    const { onDeleted } = this.#options
-    if (this.#isDeleted || onDeleted === undefined || this.#storage.isDeleted?.() !== true) return false
-    this.#isDeleted = true
+  /** The log was deleted, so the writes in progress will never finish. */
+  #loseLog(): void {
     this.#compaction?.abort(closedError(this.#place))
     this.checkpointer.loseLog()
-    onDeleted(null)
-    // The log was deleted, so the writes in progress will never finish. Wake `close` if it is waiting for them.
     this.#onIdle?.()
-    return true
-  }
-
-  /**
-   * Copies the data from the deleted files to new ones, retrying until the copy succeeds. The copy may miss the latest
-   * writes, but those were never reported as durable.
-   */
-  async #saveUntilDone(): Promise<void> {
-    if (this.#closing !== null || this.#hasFailed) return
-    if (await this.#trySave())
-      return this.fail(new RewrittenError(`the deleted files in ${this.#place} were rewritten.`))
-    this.#scheduleRetry(() => void this.#saveUntilDone())
-  }
-
-  /** Calls `run` after the retry delay, unless the store is closed by then. */
-  #scheduleRetry(run: () => void): void {
-    const prevent = this.#loop.later(this.#options.saveAgainMs ?? SAVE_RETRY_DELAY_MS, () => {
-      this.#retryTimers.delete(prevent)
-      run()
-    })
-    this.#retryTimers.add(prevent)
-  }
-
-  #trySave(): Promise<boolean> {
-    const save = async (): Promise<void> => this.#storage.save?.((act) => this.#checkpoint(act))
-    this.#saving ??= save().then(
-      () => true,
-      (thrown: unknown) => {
-        this.#saving = null
-        if (thrown instanceof StoreError && thrown.code === 'locked') this.fail(thrown)
-        else this.#options.onDeleted?.(thrown)
-        return false
-      },
-    )
-    return this.#saving
   }
 
   #finishOperation(reject: (error: Error) => void): void {
@@ -480,20 +399,20 @@ export class DurableStore {
   async #close(): Promise<void> {
     this.#terminalError ??= closedError(this.#place)
     this.#compaction?.abort(this.#terminalError)
-    for (const prevent of this.#retryTimers) prevent()
+    this.#deletion.stopRetrying()
     const { lost } = this.#storage
     // If the received file cannot be deleted now, the next start deletes it.
     const drained = this.#drain().then(() => Promise.allSettled([this.discardFile()]))
     await (lost === undefined ? drained : Promise.race([lost, drained]))
     this.checkpointer.end()
-    await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.checkpointer.hasUnsavedWrites)
+    await this.#storage.close(!this.#hasFailed && !this.#deletion.isDeleted && !this.checkpointer.hasUnsavedWrites)
   }
 
   /** Waits for all operations in progress, then writes a final checkpoint unless `checkpointsOnClose` is false. */
   async #drain(): Promise<void> {
-    this.#detectDeletion()
+    this.#deletion.check()
     this.flush()
-    if (this.#writing.size > 0 && !this.#isDeleted) {
+    if (this.#writing.size > 0 && !this.#deletion.isDeleted) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve
       })
@@ -501,12 +420,12 @@ export class DurableStore {
     await Promise.allSettled([...this.#reads])
     for (const snapshot of this.#snapshots) snapshot.release()
     if (this.#hasFailed) return
-    if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.checkpointer.hasUnsavedWrites) {
+    if (this.#options.checkpointsOnClose !== false && !this.#deletion.isDeleted && this.checkpointer.hasUnsavedWrites) {
       // If the checkpoint fails, nothing is lost, because the log still contains all writes.
       await this.#checkpoint(() => undefined).catch(() => undefined)
-      this.#detectDeletion()
+      this.#deletion.check()
     }
-    if (this.#isDeleted) await this.#trySave()
+    if (this.#deletion.isDeleted) await this.#deletion.trySave()
   }
 
   /**
@@ -554,6 +473,3 @@ function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof StoreError) return new WriteError(thrown.message, { cause: thrown })
   return new WriteError(`a write to ${place} failed: ${reasonOf(thrown)}.`, { cause: thrown })
 }
-
-/** A callback that retries a failed table write. Null for log writes, which are not retried. */
-type RetryWrite = (() => void) | null

@@ -431,8 +431,8 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'writes are still logged to deleted files',
-    'node/store/durable-store.ts',
-    '    this.checkpointer.loseLog()\n    onDeleted(null)',
+    'node/store/deletion-recovery.ts',
+    '    this.#store.loseLog()\n    onDeleted(null)',
     '    onDeleted(null)',
   ),
   mutant(
