@@ -14,6 +14,7 @@ export interface Verified {
  * too. The file is not modified until the store is reopened.
  */
 export interface SavedDataFile {
+  readonly directory: string
   readonly descriptor: number
   /** The path of the log's only segment. */
   readonly segment: string
@@ -40,14 +41,14 @@ export class CarryOver {
     return trusted?.identity === identityOf(directory) ? trusted.verified : null
   }
 
-  get saved(): SavedDataFile | null {
-    return this.#saved
+  savedIn(directory: string): SavedDataFile | null {
+    return this.#saved?.directory === directory ? this.#saved : null
   }
 
   /** Holds a data file open that has just been installed, so that `openSaved` can recover its data if it is deleted. */
   keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
     this.release()
-    this.#saved = { descriptor: openSync(join(directory, DATA_FILE), 'r'), segment, writeLog }
+    this.#saved = { directory, descriptor: openSync(join(directory, DATA_FILE), 'r'), segment, writeLog }
   }
 
   /** Closes the saved file. Idempotent. */

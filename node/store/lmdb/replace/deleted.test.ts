@@ -158,7 +158,7 @@ describe('a store whose files are deleted while it is open', () => {
     await store.close()
     rmSync(directory, { recursive: true })
     await expectAll(hash, { carryOver })
-    expect(carryOver.saved).toBeNull()
+    expect(carryOver.savedIn(directory)).toBeNull()
   })
 
   it('rewrites its files if they are deleted during the final checkpoint on close', async () => {

@@ -141,7 +141,7 @@ export async function openSaved(
   open: () => Promise<DurableStore>,
   failed: (why: unknown) => void = () => undefined,
 ): Promise<DurableStore> {
-  const data = carryOver.saved
+  const data = carryOver.savedIn(directory)
   if (data === null) return open()
   let isReplaced = false
   const isLost = (): boolean => isReplaced || isMissing(join(directory, DATA_FILE)) || isMissing(data.segment)

@@ -31,6 +31,8 @@ export class Replacement {
   /** Creates the subdirectory of `home`, or empties it. */
   static begin(home: string, subdirectory: Subdirectory = COPY_DIRECTORY): Replacement {
     const replacement = new Replacement(home, subdirectory)
+    // The staging directory marks an unfinished restore, so it must not disappear even for a moment.
+    if (subdirectory !== STAGING_DIRECTORY) rmSync(replacement.directory, { recursive: true, force: true })
     if (existsSync(replacement.directory)) replacement.clear()
     else mkdirSync(replacement.directory, { mode: OWNER_ONLY })
     return replacement
@@ -48,7 +50,7 @@ export class Replacement {
     this.file = join(this.directory, DATA_FILE)
   }
 
-  /** Makes the new file durable, which can take long. Whoever writes to the file afterwards must sync it again. */
+  /** Makes the new file durable, which can take long. Later writes to the file must sync themselves. */
   async finish(): Promise<void> {
     const handle = await open(this.file, 'r+')
     try {

@@ -42,10 +42,10 @@ export async function rewrite(
     check,
   })
   const rows = sortedRows(pages, manifest, unwritten, sources, needsAllRows)
-  return writeCopy(directory, async (copy) => {
-    await runInTurns(appendAll(copy, rows), { check })
-    if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
-  })
+  const written = await writeCopy(directory, (copy) => runInTurns(appendAll(copy, rows), { check }))
+  if (!pages.hasSeenOutage()) return written
+  written.replacement.discard()
+  throw new Error(UNRELIABLE)
 }
 
 function* appendAll(copy: LmdbTables, rows: Iterable<FileRow>): Pausable<void> {
