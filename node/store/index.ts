@@ -1,5 +1,7 @@
 export type { ComparisonResult, UnequalRow } from './checked/compare-rows.ts'
 export { mergeCopies, withoutSlotsUpTo } from './checked/damage.ts'
+export { hasData } from './directory/directory.ts'
+export { RESERVE_BYTES_MAX, reserveOf } from './directory/space.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,
@@ -31,12 +33,13 @@ export {
   type Session,
   withAttributes,
 } from './format/rows.ts'
-export { BulkLoad } from './lmdb/bulk-load.ts'
-export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
-export { Salvage } from './lmdb/salvage.ts'
-export { beginStaging, type Staging } from './lmdb/staging.ts'
-export { hasData, lmdbStorage, openLmdbStore } from './lmdb/store.ts'
+export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/repair/damage.ts'
+export { Salvage } from './lmdb/repair/salvage.ts'
+export { BulkLoad } from './lmdb/replace/bulk-load.ts'
+export { CarryOver } from './lmdb/replace/carry-over.ts'
+export { beginStaging, type Staging } from './lmdb/replace/staging.ts'
+export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export type { Backend, OpenBackend, Pair } from './memory/backend.ts'
 export { createStorage } from './memory/backend-storage.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory/memory-store.ts'

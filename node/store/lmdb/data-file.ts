@@ -1,56 +1,30 @@
-import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { nextTurn } from '../../../proto/util/timers.ts'
 import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
-import { diskSpaceAt } from '../directory/directory.ts'
+import { DATA_FILE } from '../directory/directory.ts'
+import { checkReserve, diskSpaceAt, hasSpaceFor } from '../directory/space.ts'
 import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
-import type { Pausable, TableBytes } from '../tables.ts'
+import { PASS_TURN_MS, type Pausable, runInTurns, type TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
-import { checkReserve, DATA_FILE, FREE_BYTES_MIN, installCopy } from './compaction.ts'
-import { checkSpaceForCopy } from './conversion.ts'
-import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
 import { LoadedTwiceError } from './library.ts'
-import { checkMetaPages, readHeader } from './meta.ts'
 import { type Copy, openLmdbTables, openTables } from './opening.ts'
-import { PageFile } from './pages.ts'
-import { throwIfUnopenable } from './probe.ts'
+import { checkMetaPages, readHeader } from './pages/meta.ts'
+import { PageFile } from './pages/pages.ts'
+import { throwIfUnopenable } from './pages/probe.ts'
+import { ReadAhead } from './pages/read-ahead.ts'
+import { checkAndLoad, checkStructure } from './pages/structure.ts'
 import type { DataFileEvents } from './progress.ts'
-import { ReadAhead } from './read-ahead.ts'
-import { recoverManifest } from './recover-manifest.ts'
-import { rewrite } from './rewrite.ts'
+import { CRASHES_MAX, CrashRecord } from './repair/crash-record.ts'
+import { recoverManifest } from './repair/recover-manifest.ts'
+import type { Verified } from './replace/carry-over.ts'
+import { checkSpaceForCopy } from './replace/conversion.ts'
+import { rewrite } from './replace/rewrite.ts'
 import { ScratchFile } from './scratch-file.ts'
-import { inSteps } from './steps.ts'
-import { checkAndLoad, checkStructure } from './structure.ts'
 import type { LmdbTables } from './tables.ts'
-
-/** What a complete check has established about a data file. */
-export interface Verified {
-  readonly manifest: Manifest
-  readonly entryBytes: Copy['entryBytes']
-}
-
-/** The file that `trustOnce` has described, until the next file is opened. */
-let trusted: { readonly identity: string; readonly verified: Verified } | null = null
-
-/** Lets the next `openDataFile` skip the checks of a file that this process has just verified. */
-export function trustOnce(directory: string, verified: Verified): void {
-  trusted = { identity: identityOf(directory), verified }
-}
-
-function identityOf(directory: string): string {
-  const stats = statSync(join(directory, DATA_FILE), { bigint: true, throwIfNoEntry: false })
-  return [directory, stats?.ino, stats?.mtimeNs].join()
-}
-
-function takeTrusted(directory: string): Verified | null {
-  const verified = trusted?.identity === identityOf(directory) ? trusted.verified : null
-  trusted = null
-  return verified
-}
 
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
@@ -61,7 +35,7 @@ export async function openDataFile(
   directory: string,
   events: Partial<DataFileEvents>,
   failed: (failure: unknown) => void,
-  verified = takeTrusted(directory),
+  verified: Verified | null = null,
 ): Promise<{ readonly file: DataFile; readonly tables: CheckedTables }> {
   throwIfUnopenable(directory)
   const crashes = new CrashRecord(directory)
@@ -94,7 +68,7 @@ export async function openDataFile(
 }
 
 function reading<T>(what: string, work: Pausable<T>): Promise<T> {
-  return inSteps(work).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
+  return runInTurns(work, { turnMs: PASS_TURN_MS }).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
 }
 
 /**
@@ -105,7 +79,7 @@ async function checkAtStartup(
   directory: string,
   isCrashing: boolean,
   events: Partial<DataFileEvents>,
-): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Copy>> {
+): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Pick<Copy, 'entryBytes'>>> {
   // Without a log, the file is new or belongs to another application.
   if (!readdirSync(directory).some(isSegmentFile)) return {}
   const path = join(directory, DATA_FILE)
@@ -121,7 +95,7 @@ async function checkAtStartup(
       events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       checkSpaceForRewrite(directory, pages)
       const copy = await rewrite(directory, pages, manifest, [])
-      installCopy(directory)
+      copy.replacement.install()
       return { blocks: manifest, wasRewritten: true, entryBytes: copy.entryBytes }
     } catch (thrown) {
       if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
@@ -232,7 +206,7 @@ export class DataFile implements RowFile {
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = this.#headerFault() ?? (await inSteps(checkStructure(pages))).fault
+      const fault = this.#headerFault() ?? (await runInTurns(checkStructure(pages), { turnMs: PASS_TURN_MS })).fault
       if (fault === null && !this.lmdb.hasFailed) return
       this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
@@ -249,9 +223,8 @@ export class DataFile implements RowFile {
   ): void {
     const { place, lmdb } = this
     // The copy must not make the cluster reject writes. A node that is already full may use half of its reserve.
-    const reserveShare = diskSpaceAt(place).freeBytes < FREE_BYTES_MIN ? 1 / 2 : 1
-    const pause = async (): Promise<void> => {
-      await nextTurn()
+    const reserveShare = hasSpaceFor(0, diskSpaceAt(place)) ? 1 : 1 / 2
+    const check = (): void => {
       compaction.signal.throwIfAborted()
       checkReserve(place, reserveShare)
     }
@@ -262,7 +235,7 @@ export class DataFile implements RowFile {
         'compacting the data',
       )
       return rewrite(place, new PageFile(this.descriptor, lmdb.pageBytes), manifest, unwritten, {
-        pause,
+        check,
         needsAllRows: true,
       })
     }
@@ -273,9 +246,9 @@ export class DataFile implements RowFile {
   }
 
   /** Continues with a rewritten file, which includes the changes in `unwritten`. */
-  async #install({ entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
+  async #install({ replacement, entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
     this.isBeingReplaced = true
-    installCopy(this.place)
+    replacement.install()
     // lmdb identifies an open environment by its lock file, so the new file needs a new one.
     rmSync(join(this.place, 'lock.mdb'), { force: true })
     const old = this.lmdb

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { rounds } from '../../../test/support/rounds.ts'
 import type { FileChange } from '../checked/checksum.ts'
-import { DATA_FILE } from './compaction.ts'
+import { DATA_FILE } from '../directory/directory.ts'
 import { openTables } from './opening.ts'
 
 /** Half of these leave one free page each. The long form also exceeds lmdb's default limit of 50,000 runs. */
