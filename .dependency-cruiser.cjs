@@ -26,7 +26,7 @@ const MAY_IMPORT = {
   // The files directly in node/: the entry point, and adapters between its subdirectories.
   node: [...NODE_BASICS, 'node/{server,settings}', 'node/{access,store}/index.ts', 'type node/engine'],
   'node/core': [],
-  'node/shared': ['proto', ...VALUES, ...RECORDS],
+  'node/shared': ['proto', 'node/core/assert.ts', ...VALUES, ...RECORDS],
   'node/codec': NODE_BASICS,
   'node/access': ['proto', ...VALUES],
   'node/store': [...NODE_BASICS, 'node/access', 'node/core/{assert,invariants}.ts'],

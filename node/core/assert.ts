@@ -5,5 +5,10 @@
  * @param values the values to include in the error message
  */
 export function assert(condition: boolean, invariant: string, values: object): asserts condition {
-  if (!condition) throw new Error(`assertion failed: ${invariant}; ${JSON.stringify(values)}`)
+  if (!condition) violated(invariant, values)
+}
+
+/** Fails like `assert`. A hot path tests its invariant itself, so that it collects the values only after a failure. */
+export function violated(invariant: string, values: object): never {
+  throw new Error(`assertion failed: ${invariant}; ${JSON.stringify(values)}`)
 }

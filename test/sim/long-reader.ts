@@ -1,6 +1,7 @@
+import { latin1Of } from '../../node/shared/bytes.ts'
 import type { Scratch } from '../../node/store/checked/undo-log.ts'
 import { SnapshotLimitError } from '../../node/store/errors.ts'
-import { latin1Of, type Snapshot, type Tables } from '../../node/store/tables.ts'
+import type { Snapshot, Tables } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { Witness } from './witness.ts'

@@ -10,7 +10,6 @@ import {
   type Table,
   UNKNOWN_ROW,
 } from '../tables.ts'
-import type { Item } from './block.ts'
 import {
   type FileChange,
   type FileTable,
@@ -20,6 +19,7 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
+import type { Item } from './listing.ts'
 import { Manifest, SUMMARY_KEY, summaryOf } from './manifest.ts'
 import { reconcile } from './reconcile.ts'
 
@@ -49,7 +49,9 @@ export function* loadManifest(place: string, rowsOf: RowsOf, blocks?: Manifest):
   const listed = blocks ?? (yield* Manifest.load(rowsOf('manifest')))
   // After a downgrade, an earlier release changes the rows without updating the manifest.
   const isNew = predatesManifest(stored(STATE_KEY)) || (summary === null && listed.counts.state === 0)
-  if (!isNew && listed.summary === summary) return { manifest: listed, changes: [], isNew }
+  // Several outdated blocks can overlap, and still add up to the summary.
+  const hadOverlaps = yield* listed.dropOverlaps()
+  if (!isNew && !hadOverlaps && listed.summary === summary) return { manifest: listed, changes: [], isNew }
 
   const stateRows = state === null ? [] : [sealedRow('state', STATE_KEY, state)]
   if (isNew) {

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Random } from '../../../test/support/random.ts'
-import { SEED } from '../../../test/support/rounds.ts'
+import { rounds, SEED } from '../../../test/support/rounds.ts'
+import { seek, withItem, withoutItem } from '../../shared/byte-map/block.ts'
 import { runToCompletion } from '../tables.ts'
-import { seek, withItem, withoutItem } from './block.ts'
 import type { Listing } from './listing.ts'
 import { Manifest } from './manifest.ts'
 
@@ -36,6 +36,7 @@ it('behaves like a sorted map, even after being stored', () => {
         for (const [key, checksum] of changes) {
           expect(manifest.get('entries', bytesOf(key))).toBe(model.get(key))
           manifest.set('entries', bytesOf(key), checksum)
+          manifest.verify()
           if (checksum === undefined) model.delete(key)
           else model.set(key, checksum)
         }
@@ -45,6 +46,7 @@ it('behaves like a sorted map, even after being stored', () => {
         }
         const { summary } = manifest
         manifest = runToCompletion(Manifest.load(Array.from(stored, ([key, value]) => ({ key: bytesOf(key), value }))))
+        manifest.verify()
         expect(manifest.summary).toBe(summary)
         expect(list(manifest.of('entries'))).toEqual(sorted())
         const range = sorted().filter(([key]) => key >= from && key < to)
@@ -77,7 +79,7 @@ it('encodes a block in the same way, whatever the order of the changes', () => {
   const changed = (block: Buffer, [key, checksum]: readonly [string, number | undefined]): Buffer => {
     const bytes = bytesOf(key)
     const place = seek(block, bytes)
-    const rest = place.checksum === undefined ? block : withoutItem(block, place, bytes, splicing(block))
+    const rest = place.value === undefined ? block : withoutItem(block, place, bytes, splicing(block))
     return checksum === undefined ? rest : withItem(rest, seek(rest, bytes), bytes, checksum, splicing(rest))
   }
   fc.assert(
@@ -98,6 +100,7 @@ it('resumes searches correctly in ascending runs, across changes and splits', ()
         const sorted = changes.toSorted(([a], [b]) => (a < b ? -1 : 1))
         for (const [n, [key, checksum]] of sorted.entries()) {
           manifest.set(table, bytesOf(key), checksum)
+          manifest.verify()
           model.set(table + key, checksum)
           if (n % 7 === 3) check(probe)
         }
@@ -123,6 +126,7 @@ it('stays sorted while the directory grows and shrinks', () => {
       manifest.set('entries', longKey(n), isDeleting ? undefined : round)
       if (isDeleting) model.delete(n)
       else model.set(n, round)
+      if (step % rounds(10, 500) === 0) manifest.verify()
     }
     const sorted = [...model].sort(([a], [b]) => a - b)
     expect(numbersIn(manifest.of('entries').items())).toBe(sorted.join(' '))
@@ -148,4 +152,39 @@ it('returns the memory of deleted keys', () => {
   const { bytes } = manifest.arena
   write(undefined)
   expect(manifest.arena.bytes).toBeLessThan(bytes / 3)
+})
+
+it.each([
+  ['random', (_: number, random: Random) => random.below(2 ** 32)],
+  ['ascending', (n: number) => n],
+])('stops growing when %s keys replace randomly chosen ones', (_, numberOf) => {
+  const manifest = new Manifest()
+  const random = new Random(SEED)
+  let created = 0
+  const create = (): Buffer => {
+    const key = Buffer.from(String(numberOf(created++, random)).padStart(10, '0').padEnd(60, '.'))
+    manifest.set('entries', key, 0)
+    return key
+  }
+  const keys = Array.from({ length: 2_000 }, create)
+  const blocksAfter = (turnovers: number): number => {
+    for (let step = 0; step < turnovers * keys.length; step += 1) {
+      const index = random.below(keys.length)
+      manifest.set('entries', keys[index]!, undefined)
+      keys[index] = create()
+    }
+    manifest.verify()
+    return [...manifest.of('entries').blocks()].length
+  }
+  const settled = blocksAfter(10)
+  expect(blocksAfter(50)).toBeLessThan(1.25 * settled)
+})
+
+it('verify notices totals that do not match the blocks', () => {
+  const manifest = new Manifest()
+  manifest.set('entries', longKey(1), 5)
+  manifest.of('entries').sum = 6
+  expect(() => manifest.verify()).toThrow('the sum matches the blocks; {"sum":5,"recorded":6}')
+  manifest.of('entries').count = 2
+  expect(() => manifest.verify()).toThrow('the count matches the blocks; {"count":1,"recorded":2}')
 })

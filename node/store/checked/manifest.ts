@@ -1,7 +1,7 @@
 import { asBuffer } from '../../codec/records.ts'
+import { Arena } from '../../shared/byte-map/arena.ts'
+import { type Block, isWellFormed } from '../../shared/byte-map/block.ts'
 import { forEachTable, type Pausable, pauseCounter, type Row, TABLES, type Table } from '../tables.ts'
-import { Arena } from './arena.ts'
-import type { Block } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 import { Listing } from './listing.ts'
 
@@ -33,8 +33,17 @@ export class Manifest {
   loadRow({ key, value }: Row): void {
     const items = verifyChecksum('manifest', key, value)
     const table = TABLES[key[0] ?? -1]
-    if (items === null || table === undefined) this.skipped.push(Buffer.from(key))
-    else this.of(table).load({ low: key.subarray(1), items: asBuffer(items) })
+    const block = items && { low: key.subarray(1), items: asBuffer(items) }
+    // A checksum can match by accident, and six zero bytes pass as an empty value under any key.
+    if (block === null || table === undefined || !isWellFormed(block)) this.skipped.push(Buffer.from(key))
+    else this.of(table).load(block)
+  }
+
+  /** Call this after loading, and before `set`. Returns whether any block was dropped. See `Listing.dropOverlaps`. */
+  *dropOverlaps(): Pausable<boolean> {
+    const { summary } = this
+    for (const table of TABLES) yield* this.of(table).dropOverlaps()
+    return this.summary !== summary
   }
 
   get counts(): Readonly<Record<Table, number>> {
@@ -84,6 +93,11 @@ export class Manifest {
   *rows(): Generator<FileRow> {
     yield this.summaryRow
     for (const table of TABLES) for (const block of this.of(table).blocks()) yield rowOfBlock(table, block)
+  }
+
+  /** Checks all invariants of the manifest's memory, for tests. It reads every key. */
+  verify(): void {
+    this.arena.verify(TABLES.flatMap((table) => this.of(table).verify()))
   }
 }
 

@@ -5,9 +5,7 @@
 // only if it reproduces the summary, and no other set does.
 
 import { type Pausable, pauseCounter, TABLES, type Table } from '../tables.ts'
-import type { Item } from './block.ts'
-import type { Listing } from './listing.ts'
-import { successorOf } from './listing.ts'
+import { type Item, type Listing, successorOf } from './listing.ts'
 import { Manifest, summaryOf } from './manifest.ts'
 
 /** Each attempt with the right numbers of rows matches the sum by accident with a probability of about 2⁻³². */
@@ -39,7 +37,7 @@ interface Dispute {
  * Corrects `manifest` so that it matches `summary`. Returns false if that is impossible, as when a block and one of its own
  * rows are both damaged. If the summary is lost, the rows must confirm the whole manifest.
  *
- * `intactRowsOf` may repeat rows, and should yield most of them in key order.
+ * The manifest's blocks must not overlap. `intactRowsOf` may repeat rows, and should yield most of them in key order.
  */
 export function* reconcile(
   manifest: Manifest,
@@ -48,10 +46,8 @@ export function* reconcile(
 ): Pausable<boolean> {
   const [found, unconfirmed, isPauseDue] = [new Manifest(), new Manifest(), pauseCounter()]
   const disputes = new Map<string, Dispute>()
-  for (const table of TABLES) {
-    yield* manifest.of(table).dropOverlaps()
+  for (const table of TABLES)
     yield* compare(manifest.of(table), intactRowsOf(table), found.of(table), unconfirmed.of(table))
-  }
   for (const { name, table, kind, key, listed, stored } of differences(manifest, found, unconfirmed)) {
     const dispute = disputes.get(name) ?? { table, kind, firstKey: key, lastKey: key, count: 0, sum: 0 }
     dispute.lastKey = key

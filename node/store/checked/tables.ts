@@ -1,4 +1,5 @@
 import { assert } from '../../core/assert.ts'
+import { itemsOf } from '../../shared/byte-map/block.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { prefixUpperBound } from '../../shared/sorted-keys.ts'
 import { DamagedRowError, StoreError } from '../errors.ts'
@@ -13,7 +14,6 @@ import {
   type TableBytes,
   type Tables,
 } from '../tables.ts'
-import { type Item, itemsOf } from './block.ts'
 import {
   checksumOf,
   type FileChange,
@@ -23,7 +23,7 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
-import { successorOf } from './listing.ts'
+import { type Item, successorOf } from './listing.ts'
 import type { LoadedManifest } from './loading.ts'
 import { type Manifest, rowOfBlock } from './manifest.ts'
 import { type Scratch, type SnapshotItem, UndoLog } from './undo-log.ts'

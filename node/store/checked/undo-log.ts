@@ -1,10 +1,10 @@
 import { reasonOf } from '../../../proto/util/reason.ts'
+import { Arena } from '../../shared/byte-map/arena.ts'
+import { ByteMap } from '../../shared/byte-map/byte-map.ts'
 import { SnapshotLimitError, StoreError } from '../errors.ts'
 import type { Table } from '../tables.ts'
-import { Arena } from './arena.ts'
-import type { Item } from './block.ts'
 import { appendChecksum, verifyChecksum } from './checksum.ts'
-import { Listing, successorOf } from './listing.ts'
+import { type Item, successorOf } from './listing.ts'
 import type { Manifest } from './manifest.ts'
 
 /** A temporary list of values, which may exceed the memory. */
@@ -24,12 +24,12 @@ export type SnapshotItem = Item | { readonly key: Uint8Array; readonly index: nu
 /** How one table differs from a snapshot. */
 interface Differences {
   /** The keys that the snapshot lacks. */
-  readonly added: Listing
+  readonly added: ByteMap
   /**
    * Maps the snapshot's replaced and deleted keys to their index in the scratch list. It also contains the snapshot's next key
    * after each added one, so that a scan skips any number of added keys in one step.
    */
-  readonly kept: Listing
+  readonly kept: ByteMap
 }
 
 /** Marks a key in `Differences.kept` that has not been replaced. */
@@ -66,7 +66,10 @@ export class UndoLog {
   /** Call this before a listed row is replaced or deleted. `read` returns its value, or null if it is damaged. */
   replacing(table: Table, key: Uint8Array, isDeletion: boolean, read: () => Uint8Array | null): void {
     const { added, kept } = this.#differencesOf(table)
-    if (added.get(key) !== undefined) return added.set(key, isDeletion ? undefined : 0)
+    if (added.get(key) !== undefined) {
+      if (isDeletion) added.set(key, undefined)
+      return
+    }
     if ((kept.get(key) ?? UNCHANGED) !== UNCHANGED) return
     const value = read()
     kept.set(key, this.#scratch.add(value === null ? NOTHING : appendChecksum(table, key, value)))
@@ -97,7 +100,7 @@ export class UndoLog {
       return current.items(start, added?.key ?? end)
     }
     let start = from
-    for (const { key, checksum: index } of differences?.kept.items(from) ?? []) {
+    for (const { key, value: index } of differences?.kept.items(from) ?? []) {
       yield* unchanged(start, key)
       if (index !== UNCHANGED) yield { key, index }
       start = index === UNCHANGED ? key : successorOf(key)
@@ -112,7 +115,7 @@ export class UndoLog {
   }
 
   #differencesOf(table: Table): Differences {
-    const differences = this.#tables.get(table) ?? { added: new Listing(this.#arena), kept: new Listing(this.#arena) }
+    const differences = this.#tables.get(table) ?? { added: new ByteMap(this.#arena), kept: new ByteMap(this.#arena) }
     this.#tables.set(table, differences)
     return differences
   }

@@ -1,6 +1,6 @@
 import type { FeatureName } from '../../../proto/wire/features.ts'
 import { assert } from '../../core/assert.ts'
-import { BlockBuilder } from '../checked/block.ts'
+import { BlockBuilder } from '../../shared/byte-map/block.ts'
 import { checksumOf, type FileRow, sealedRow, storedChecksum } from '../checked/checksum.ts'
 import { Manifest, rowOfBlock } from '../checked/manifest.ts'
 import { readState, stateChange } from '../format/node-state.ts'

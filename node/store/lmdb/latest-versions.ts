@@ -1,6 +1,7 @@
+import { ByteMap } from '../../shared/byte-map/byte-map.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { NumberColumn } from '../../shared/number-column.ts'
-import { Listing } from '../checked/listing.ts'
+import type { Listing } from '../checked/listing.ts'
 import { runToCompletion, textOf } from '../tables.ts'
 
 /** A position in the data file, an encoded row from the log, or the reason why a key has neither. */
@@ -11,7 +12,8 @@ export class LatestVersions {
   readonly #listed: Listing
   /** A listed key is numbered by its rank. The other keys receive the following numbers, which `#others` records. */
   readonly #rankOf: (key: Uint8Array) => number
-  readonly #others = new Listing()
+  readonly #others = new ByteMap()
+  #nextNumber: number
   readonly #slots = new NumberColumn()
   /** A position, or the negated index of any other source in `#elsewhere`. */
   readonly #sources = new NumberColumn()
@@ -20,6 +22,7 @@ export class LatestVersions {
   /** The keys in `listed` count as damaged until a version is offered. The listing must not change. */
   constructor(listed: Listing) {
     this.#listed = listed
+    this.#nextNumber = listed.count
     this.#rankOf = runToCompletion(listed.ranking())
   }
 
@@ -35,7 +38,7 @@ export class LatestVersions {
 
   *inKeyOrder(): Iterable<Keyed<Source>> {
     let rank = 0
-    const scans = [numbered(this.#listed, () => rank++), numbered(this.#others, (number) => number)]
+    const scans = [numbered(this.#listed.items(), () => rank++), numbered(this.#others.items(), ({ value }) => value)]
     for (const [key, number] of mergeScans(scans)) {
       const source = this.#sources.get(number)
       yield [key, source > 0 ? source : (this.#elsewhere[-source] as Source)]
@@ -44,12 +47,15 @@ export class LatestVersions {
 
   #numberOf(key: Uint8Array): number {
     if (this.#listed.get(key) !== undefined) return this.#rankOf(key)
-    const number = this.#others.get(key) ?? this.#listed.count + this.#others.count
+    const number = this.#others.get(key) ?? this.#nextNumber++
     this.#others.set(key, number)
     return number
   }
 }
 
-function* numbered(listing: Listing, numberOf: (listed: number) => number): Iterable<Keyed<number>> {
-  for (const { key, checksum } of listing.items()) yield [textOf(key), numberOf(checksum)]
+function* numbered<T extends { readonly key: Uint8Array }>(
+  items: Iterable<T>,
+  numberOf: (item: T) => number,
+): Iterable<Keyed<number>> {
+  for (const item of items) yield [textOf(item.key), numberOf(item)]
 }

@@ -1,4 +1,4 @@
-import { compareBytes } from '../tables.ts'
+import { compareBytes } from '../../shared/bytes.ts'
 import { BRANCH, FLAGS_OFFSET, HEADER_BYTES, LEAF } from './meta.ts'
 
 // A branch or leaf page has a header, an array of offsets, free space, and nodes. A node has an 8-byte header, a key

@@ -1,6 +1,6 @@
+import { ByteMap } from '../../shared/byte-map/byte-map.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { FILE_TABLES, type FileTable, verifyChecksum } from '../checked/checksum.ts'
-import { Listing } from '../checked/listing.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { StoreError } from '../errors.ts'
@@ -20,7 +20,7 @@ export function* recoverManifest(
 
   const leaves = yield* sortLeaves(pages, orphans)
   function* orphaned(table: FileTable): Iterable<Row> {
-    for (const { checksum: number } of leaves.get(table)?.items() ?? []) yield* pages.rowsIn(pages.page(number))
+    for (const { value: number } of leaves.get(table)?.items() ?? []) yield* pages.rowsIn(pages.page(number))
   }
   function* all(table: FileTable): Iterable<Row> {
     yield* reachable(table)
@@ -40,11 +40,11 @@ export function* recoverManifest(
   return yield* loadManifest(place, reachable)
 }
 
-/** Assigns each leaf to the table whose checksum one of its rows has. A listing maps that row's key to the page's number. */
-function* sortLeaves(pages: PageFile, numbers: Iterable<number>): Pausable<ReadonlyMap<FileTable, Listing>> {
+/** Assigns each leaf to the table whose checksum one of its rows has. The table's map contains that row's key and the page's number. */
+function* sortLeaves(pages: PageFile, numbers: Iterable<number>): Pausable<ReadonlyMap<FileTable, ByteMap>> {
   // An outdated state would make the node forget its votes.
   const tables = FILE_TABLES.filter((table) => table !== 'state')
-  const leaves = new Map(tables.map((table) => [table, new Listing()]))
+  const leaves = new Map(tables.map((table) => [table, new ByteMap()]))
   for (const number of numbers) {
     for (const { key, value } of pages.rowsIn(pages.page(number))) {
       const table = tables.find((each) => verifyChecksum(each, key, value) !== null)

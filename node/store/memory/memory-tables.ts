@@ -1,17 +1,9 @@
 import type { ScanRange } from '../../../lang/index.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
+import { latin1Of } from '../../shared/bytes.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { SortedKeys, successorKey } from '../../shared/sorted-keys.ts'
-import {
-  forEachTable,
-  latin1Of,
-  type Row,
-  type RowChange,
-  type Snapshot,
-  TABLES,
-  type Table,
-  type Tables,
-} from '../tables.ts'
+import { forEachTable, type Row, type RowChange, type Snapshot, TABLES, type Table, type Tables } from '../tables.ts'
 
 /** An in-memory implementation of the store's tables. It has no `commit`: the caller decides when to apply changes. */
 export class MemoryTables implements Omit<Tables, 'commit'> {

@@ -1,5 +1,5 @@
+import { ByteMap } from '../../shared/byte-map/byte-map.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
-import { Listing } from '../checked/listing.ts'
 import { readableRows } from '../errors.ts'
 import { slotOf } from '../format/rows.ts'
 import { type Pausable, type Rows, textOf, walk } from '../tables.ts'
@@ -9,14 +9,14 @@ const KEY_OVERHEAD_BYTES = 8
 /** A larger table gets proportionally more memory than `bytesMax`. */
 const ROWS_PER_LIMIT = 8_000_000
 const LISTS_MAX = 4
-/** A `Listing` holds 32-bit numbers. */
+/** A `ByteMap` holds 32-bit numbers. */
 const SLOTS_PER_LIST = 2 ** 32
 /** A search also yields one of this many older keys, so that its caller can pause during a long run of them. */
 const SKIPPED_KEYS_MAX = 64
 
 interface List {
   /** Maps each key to its slot minus `baseSlot`. An earlier slot counts as `baseSlot`. */
-  readonly slots: Listing
+  readonly slots: ByteMap
   readonly baseSlot: number
   newestSlot: number
   bytes: number
@@ -46,9 +46,8 @@ export class ChangedKeys {
   /** `rows` is the size of the table. */
   add(key: Uint8Array, slot: number, rows: number): void {
     const list = this.#listWithSpace(slot, this.#bytesMax * Math.max(1, rows / ROWS_PER_LIMIT))
-    const { count } = list.slots
-    list.slots.set(key, Math.max(0, slot - list.baseSlot))
-    if (list.slots.count > count) list.bytes += key.length + KEY_OVERHEAD_BYTES
+    const previous = list.slots.set(key, Math.max(0, slot - list.baseSlot))
+    if (previous === undefined) list.bytes += key.length + KEY_OVERHEAD_BYTES
     list.newestSlot = Math.max(list.newestSlot, slot)
   }
 
@@ -57,7 +56,7 @@ export class ChangedKeys {
     if (last !== undefined && last.bytes < bytesMax / LISTS_MAX && slot - last.baseSlot < SLOTS_PER_LIST) return last
     const dropped = this.#lists.length === LISTS_MAX ? this.#lists.shift() : undefined
     this.since = Math.max(this.since, dropped?.newestSlot ?? 0)
-    const list = { slots: new Listing(), baseSlot: Math.max(0, slot - SLOTS_PER_LIST / 2), newestSlot: 0, bytes: 0 }
+    const list = { slots: new ByteMap(), baseSlot: Math.max(0, slot - SLOTS_PER_LIST / 2), newestSlot: 0, bytes: 0 }
     this.#lists.push(list)
     return list
   }
@@ -82,7 +81,7 @@ export class ChangedKeys {
 }
 
 function* rowsOf({ slots, baseSlot }: List, from: string): Iterable<Keyed<{ readonly slot: number }>> {
-  for (const { key, checksum } of slots.items(Buffer.from(from))) yield [textOf(key), { slot: baseSlot + checksum }]
+  for (const { key, value } of slots.items(Buffer.from(from))) yield [textOf(key), { slot: baseSlot + value }]
 }
 
 function* mostlyAfter<T extends Keyed<{ readonly slot: number }>>(slot: number, rows: Iterable<T>) {

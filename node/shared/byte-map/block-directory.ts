@@ -1,4 +1,5 @@
-import { latin1Of } from '../tables.ts'
+import { assert, violated } from '../../core/assert.ts'
+import { latin1Of } from '../bytes.ts'
 import type { Arena } from './arena.ts'
 
 const PAGE_BITS = 8
@@ -18,13 +19,13 @@ interface Page {
   length: number
 }
 
-/** The position of a table's first block, which always exists and has an empty lower bound. */
+/** The position of a map's first block, which always exists and has an empty lower bound. */
 export const FIRST = 0
 /** The position before the first block, and after the last one. */
 export const NOWHERE = -1
 
 /**
- * The ids of one table's blocks, in key order. The ids are divided into pages, so that an insertion moves only a few.
+ * The ids of one map's blocks, in key order. The ids are divided into pages, so that an insertion moves only a few.
  *
  * A **position** combines the index of a page with an index in that page. Positions ascend with the keys, and are valid
  * until the next insertion or removal.
@@ -44,7 +45,7 @@ export class BlockDirectory {
   }
 
   get last(): number {
-    return this.before(this.#pages.length << PAGE_BITS)
+    return this.#lastIn(this.#pages.length - 1)
   }
 
   after(position: number): number {
@@ -55,7 +56,11 @@ export class BlockDirectory {
 
   before(position: number): number {
     if (position === FIRST) return NOWHERE
-    return indexOf(position) > 0 ? position - 1 : position - PAGE_BLOCKS + this.#pageAt(position - 1).length - 1
+    return indexOf(position) > 0 ? position - 1 : this.#lastIn((position >> PAGE_BITS) - 1)
+  }
+
+  #lastIn(page: number): number {
+    return (page << PAGE_BITS) + this.#pageAt(page << PAGE_BITS).length - 1
   }
 
   /** Whether the key belongs in the block at `position`. */
@@ -89,14 +94,11 @@ export class BlockDirectory {
     return index
   }
 
-  /** Replaces a block by one with the same lower bound. */
-  replace(position: number, id: number): void {
-    this.#pageAt(position).pairs[2 * indexOf(position)] = id
-  }
-
   insertAfter(position: number, id: number): void {
     const page = this.#pageAt(position)
     const low = this.#arena.low(id)
+    if (!this.covers(position, low) || this.#arena.compareLow(this.idAt(position), low) === 0)
+      violated('an inserted bound lies between its neighbours', { position, id, previous: this.idAt(position) })
     const at = 2 * (indexOf(position) + 1)
     page.pairs.copyWithin(at + 2, at, 2 * page.length++)
     page.pairs[at] = id
@@ -106,22 +108,48 @@ export class BlockDirectory {
 
   /** Removes any block but the first. Its range of keys passes to the previous block. */
   remove(position: number): void {
+    if (position === FIRST) violated('the first block is never removed', { position })
     const page = this.#pageAt(position)
     const index = indexOf(position)
     page.pairs.copyWithin(2 * index, 2 * index + 2, 2 * page.length--)
     if (index === 0) this.#rebuildPageAt(position)
   }
 
+  /** Checks every page, for tests. Returns the ids of all blocks, in key order. */
+  verify(): number[] {
+    const ids: number[] = []
+    let previous: string | undefined
+    for (const [page, { low, shared, pairs, length }] of this.#pages.entries()) {
+      assert(length > 0 && length < PAGE_BLOCKS, 'a page is neither empty nor full', { page, length })
+      for (let index = 0; index < length; index += 1) {
+        const id = pairs[2 * index] as number
+        const bound = this.#arena.low(id)
+        const text = latin1Of(bound)
+        const values = { page, index, id, shared }
+        assert(previous === undefined ? text === '' : previous < text, 'bounds ascend from the empty key', values)
+        assert(index > 0 || text === low, 'a page has the bound of its first block', values)
+        assert(commonLength(low, bound) >= shared, "a bound begins with its page's shared bytes", values)
+        assert(pairs[2 * index + 1] === headOf(bound, shared), 'a head matches its bound', values)
+        previous = text
+        ids.push(id)
+      }
+    }
+    return ids
+  }
+
   /** Recomputes the fields of a page. Splits the page if it is full, and drops it if it is empty. */
   #rebuildPageAt(position: number): void {
-    const { pairs, length } = this.#pageAt(position)
+    const { pairs, length } = this.#pages[position >> PAGE_BITS] as Page
     const ids = Array.from({ length }, (_, index) => pairs[2 * index] as number)
     const parts = [ids, length === PAGE_BLOCKS ? ids.splice(PAGE_BLOCKS / 2) : []].filter((part) => part.length > 0)
     this.#pages.splice(position >> PAGE_BITS, 1, ...parts.map((part) => this.#pageOf(part)))
   }
 
   #pageAt(position: number): Page {
-    return this.#pages[position >> PAGE_BITS] as Page
+    const page = this.#pages[position >> PAGE_BITS]
+    if (page === undefined || indexOf(position) >= page.length)
+      violated('a position is within its page', { position, pages: this.#pages.length, length: page?.length })
+    return page
   }
 
   #pageOf(ids: readonly number[]): Page {

@@ -1,5 +1,6 @@
-import { NumberColumn } from '../../shared/number-column.ts'
-import { compareBytes } from '../tables.ts'
+import { assert, violated } from '../../core/assert.ts'
+import { compareBytes } from '../bytes.ts'
+import { NumberColumn } from '../number-column.ts'
 
 // A slot contains a header with these fields, then the block's lower bound, and then its items.
 const ID_AT = 0
@@ -9,6 +10,8 @@ const HEADER_BYTES = 10
 
 const CHUNK_BITS = 7
 const CHUNK_SLOTS = 2 ** CHUNK_BITS
+/** The address of a removed block. Its last slot may still contain its header. */
+const REMOVED = -1
 
 /** All slots of one size. The first `count` of them are in use. */
 interface Shelf {
@@ -17,7 +20,7 @@ interface Shelf {
 }
 
 /**
- * Stores the manifest's blocks outside the JavaScript heap, where millions of them do not prolong garbage collections.
+ * Stores the blocks of one or more `ByteMap`s outside the JavaScript heap, where millions of them do not prolong garbage collections.
  *
  * Blocks of similar size share a shelf. When a block leaves, the shelf's last block takes its slot, so memory never
  * fragments. **Any change can therefore move any block**: an id stays valid, but a view of a block's bytes does not.
@@ -71,11 +74,13 @@ export class Arena {
 
   /** Implements `Splice`. */
   splice(id: number, start: number, end: number, size: number): Buffer {
-    const address = this.#addresses.get(id)
+    const address = this.#checkedAddressOf(id)
     const chunk = this.#chunkOf(id)
     const at = this.#offsetOf(id, chunk)
     const first = itemsAt(chunk, at)
     const oldLength = chunk.readUInt32LE(at + ITEMS_LENGTH_AT)
+    if (!(start >= 0 && start <= end && end <= oldLength && size >= 0))
+      violated('a splice lies within its block', { id, start, end, size, length: oldLength })
     const length = oldLength - (end - start) + size
     chunk.writeUInt32LE(length, at + ITEMS_LENGTH_AT)
     if (slotBytesFor(first - at + length) === chunk.length >> CHUNK_BITS) {
@@ -92,12 +97,47 @@ export class Arena {
   }
 
   remove(id: number): void {
-    this.#vacate(this.#addresses.get(id))
+    this.#vacate(this.#checkedAddressOf(id))
+    this.#addresses.set(id, REMOVED)
     this.#unusedIds.push(id)
   }
 
+  /** Checks every slot, for tests. `ids` must list each block in the arena exactly once. */
+  verify(ids: readonly number[]): void {
+    const unowned = new Set<number>()
+    let bytes = 0
+    for (const [slotBytes, shelf] of this.#shelves) {
+      const spare = shelf.chunks.length * CHUNK_SLOTS - shelf.count
+      assert(spare >= 0 && spare < 2 * CHUNK_SLOTS, 'a shelf has at most one empty chunk', { slotBytes, spare })
+      for (let slot = 0; slot < shelf.count; slot += 1) unowned.add(addressOf(shelf, slot))
+      bytes += shelf.chunks.length * CHUNK_SLOTS * slotBytes
+    }
+    for (const id of ids) {
+      const address = this.#checkedAddressOf(id)
+      assert(unowned.delete(address), 'a block has a slot to itself', { id, address })
+      const used = HEADER_BYTES + this.low(id).length + this.items(id).length
+      const slotBytes = this.#chunkOf(id).length >> CHUNK_BITS
+      assert(slotBytesFor(used) === slotBytes, 'a block is on the shelf for its size', { id, used, slotBytes })
+    }
+    assert(unowned.size === 0, 'every slot in use has an owner', { unowned: unowned.size })
+    const lost = this.#ids - ids.length - this.#unusedIds.length
+    assert(lost === 0, 'every id is either in use or reusable', { lost })
+    const held = this.#chunks.reduce((sum, chunk) => sum + (chunk?.length ?? 0), 0)
+    assert(held === bytes && this.bytes === bytes, 'every chunk is on a shelf', { held, bytes, counted: this.bytes })
+  }
+
   #chunkOf(id: number): Buffer {
-    return this.#chunks[this.#addresses.get(id) >> CHUNK_BITS] as Buffer
+    const address = this.#addresses.get(id)
+    return this.#chunks[address >> CHUNK_BITS] ?? violated('a block is in the arena', { id, address })
+  }
+
+  /** The address of a block that is about to be changed or moved. A wrong address would destroy another block. */
+  #checkedAddressOf(id: number): number {
+    const address = this.#addresses.get(id)
+    const chunk = this.#chunkOf(id)
+    const found = chunk.readUInt32LE(offsetIn(chunk, address) + ID_AT)
+    if (found !== id) violated("a slot's header contains the id of its block", { id, address, found })
+    return address
   }
 
   #offsetOf(id: number, chunk: Buffer): number {
@@ -125,8 +165,11 @@ export class Arena {
     if (last !== address) {
       const source = this.#chunks[last >> CHUNK_BITS] as Buffer
       const from = offsetIn(source, last)
+      const id = source.readUInt32LE(from + ID_AT)
+      if (this.#addresses.get(id) !== last)
+        violated("a shelf's last slot contains a current block", { id, address: this.#addresses.get(id), last })
       source.copy(chunk, offsetIn(chunk, address), from, from + slotBytes)
-      this.#addresses.set(source.readUInt32LE(from + ID_AT), address)
+      this.#addresses.set(id, address)
     }
     // One empty chunk remains, so that a shelf does not allocate again for its next block.
     if (shelf.count > (shelf.chunks.length - 2) * CHUNK_SLOTS) return
