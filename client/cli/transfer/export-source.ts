@@ -2,12 +2,15 @@ import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
+import { ChangeSorter, TemporaryFileError } from '../../admin/change-sorter.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { DecreeError } from '../../errors.ts'
 import { requestOf, scanPages } from '../../history/entries.ts'
 import type { Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
-import { snapshotEntries } from '../../watch/snapshot-entries.ts'
+import type { Session } from '../../session/session.ts'
+import { changeBytes } from '../../watch/parts.ts'
+import { collectSnapshot, SNAPSHOT_BYTES_MAX } from '../../watch/snapshot-entries.ts'
 import { withBackup } from '../admin/recovery.ts'
 import type { Connect } from '../connect-with-progress.ts'
 import type { Streams } from '../shared-options.ts'
@@ -26,40 +29,107 @@ interface ExportSource {
 }
 
 /**
- * Opens an export source, passes it to `act`, and closes it afterwards. Throws a DecreeError if the source cannot be
- * opened or read.
+ * Opens an export source, passes it to `act`, and closes it afterwards. If opening reads the entries, `onRead` receives their
+ * number so far. Throws a DecreeError if the source cannot be opened or read.
  */
-export type WithSource = <T>(prefix: string, act: (source: ExportSource) => Promise<T>) => Promise<T>
+export type WithSource = <T>(
+  prefix: string,
+  onRead: (entries: number) => void,
+  act: (source: ExportSource) => Promise<T>,
+) => Promise<T>
+
+/** The sizes above which a snapshot moves from memory to temporary files. */
+interface HeldBytes {
+  /** Defaults to the limit of `ChangeSorter`. */
+  readonly first?: number
+  /** Applies to the second attempt, which follows if the temporary directory is full or read-only. */
+  readonly second: number
+}
 
 /** Returns an export source that reads from a cluster. `timeoutMs` is the per-request timeout. */
-export function fromCluster(connect: Connect, timeoutMs: number | undefined): WithSource {
-  return async (prefix, act) =>
+export function fromCluster(
+  connect: Connect,
+  timeoutMs: number | undefined,
+  heldBytes: HeldBytes = { second: SNAPSHOT_BYTES_MAX },
+): WithSource {
+  return async (prefix, onRead, act) =>
     withConnection(await connect(false), async (session) => {
       const request = requestOf(session, { timeoutMs })
-      const found = await snapshotEntries(session, request, prefix).catch((error: unknown) => {
-        if (error instanceof DecreeError && PAGING_FALLBACK_CODES.has(error.code)) return error
-        throw error
-      })
-      return act(found instanceof DecreeError ? pagedSource(request, prefix, found) : snapshotSource(found.entries))
+      const attempt = (heldBytesMax?: number) => sortedSnapshot(session, request, prefix, onRead, heldBytesMax)
+      let found = await attempt(heldBytes.first)
+      if (found instanceof TemporaryFileError) found = await attempt(heldBytes.second)
+      if (found instanceof DecreeError) return act(pagedSource(request, prefix, found))
+      try {
+        return await act(snapshotSource(found))
+      } finally {
+        found.close()
+      }
     })
 }
 
 /** If reading a snapshot fails with one of these error codes, the export falls back to reading page by page. */
 const PAGING_FALLBACK_CODES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
 
+/** Reads a snapshot into a sorter, which the caller must close. Returns an error if paging may still succeed. */
+async function sortedSnapshot(
+  session: Session,
+  request: Request,
+  prefix: string,
+  onRead: (entries: number) => void,
+  heldBytesMax: number | undefined,
+): Promise<ChangeSorter | DecreeError> {
+  let sorter = new ChangeSorter(heldBytesMax)
+  let count = 0
+  try {
+    return await collectSnapshot(session, request, prefix, {
+      add: ({ changes, more }) => {
+        for (const change of changes) sorter.add(change)
+        count += changes.length
+        if (!more) return sorter
+        onRead(count)
+        return undefined
+      },
+      clear: () => {
+        sorter.close()
+        sorter = new ChangeSorter(heldBytesMax)
+        count = 0
+      },
+    })
+  } catch (error) {
+    sorter.close()
+    if (error instanceof TemporaryFileError) return error
+    if (error instanceof DecreeError && PAGING_FALLBACK_CODES.has(error.code)) return error
+    throw error
+  }
+}
+
 /** Serves entries from a point-in-time snapshot. */
-function snapshotSource(found: readonly KeyChange[]): ExportSource {
+function snapshotSource(sorted: Iterable<KeyChange>): ExportSource {
   return {
-    hasExpiring: async (includes) => found.some(({ key, expiresMs }) => expiresMs !== 0 && includes(key)),
+    hasExpiring: async (includes) => {
+      for (const { key, value, expiresMs } of sorted)
+        if (value !== undefined && expiresMs !== 0 && includes(key)) return true
+      return false
+    },
     entries: async function* () {
-      for (let from = 0; from < found.length; from += PAGE_ENTRIES) {
-        yield found.slice(from, from + PAGE_ENTRIES)
+      const page: KeyChange[] = []
+      let bytes = 0
+      for (const change of sorted) {
+        // The key was deleted while the snapshot was being read.
+        if (change.value === undefined) continue
+        page.push(change)
+        bytes += changeBytes(change)
+        if (bytes < PAGE_BYTES) continue
+        yield page.splice(0)
+        bytes = 0
       }
+      yield page
     },
   }
 }
 
-const PAGE_ENTRIES = 500
+/** A page is formatted as one string. */
+const PAGE_BYTES = 128 * 1024
 
 /**
  * Reads the entries page by page. The result is not a consistent snapshot, because entries can change between pages.
@@ -79,7 +149,7 @@ function pagedSource(request: Request, prefix: string, why: DecreeError): Export
 }
 
 export function fromBackup(path: string, point: RecoveryPoint, streams: Streams): WithSource {
-  return (prefix, act) =>
+  return (prefix, _, act) =>
     withBackup(path, prefix, point, streams, (backup) => {
       const entries = () => liveEntriesOf(backup, prefix)
       const hasExpiring = async (includes: (key: string) => boolean) => {

@@ -56,8 +56,10 @@ export async function exportEntries(
       ? undefined
       : await (await import('./declared-table.ts')).declaredTable(options.module, options, createFieldWarner(notify))
   const includes = (key: string) => !key.startsWith(PROGRESS_PREFIX) && (table?.includes(key) ?? true)
+  const onRead = (count: number) => progress.show(`Reading a snapshot: ${entriesText(count)}`)
   try {
-    await withSource(table?.prefix.startsWith(prefix) ? table.prefix : prefix, async (source) => {
+    await withSource(table?.prefix.startsWith(prefix) ? table.prefix : prefix, onRead, async (source) => {
+      progress.clear()
       // An extra column could confuse applications that read the file, so add the expiry column only if some entry
       // expires.
       const hasExpiry = isTable(options.format) && (await source.hasExpiring(includes))
