@@ -2,8 +2,9 @@ import { expect, test } from 'vitest'
 import type { Config, MessageBody } from '../core/index.ts'
 import { NO_BALLOT } from '../core/types.ts'
 import { storageOf } from '../engine-storage.ts'
-import type { PeerMessage } from '../peer/index.ts'
+import type { MemberBody, PeerMessage } from '../peer/index.ts'
 import { encodePatch, openMemoryStore } from '../store/index.ts'
+import { marks, merge } from '../store/testing/conformance.ts'
 import { DEFERRED_TICKS_MAX } from './durable-writes.ts'
 import { Engine } from './engine.ts'
 
@@ -18,7 +19,7 @@ const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefin
  * Creates the engine for node `a`, which has already agreed to form a cluster. Node `b` then notifies `a` that the
  * cluster has been formed.
  */
-async function open(holdsStorage = () => true) {
+async function open(holdsStorage = () => true, comparisonTicks = 100) {
   const store = await openMemoryStore()
   const { restored, merged, view } = store
   const sent: PeerMessage[] = []
@@ -41,6 +42,7 @@ async function open(holdsStorage = () => true) {
       view,
       log: LOG,
       seed: 1,
+      comparisonTicks,
       hash: () => 'c0ffee',
     },
     {
@@ -160,10 +162,10 @@ test('a node that may have lost its storage to another process stops reporting i
  * Creates an engine for node `a` and makes it the leader. If a test sets `clock.stepMs`, the clock advances by that
  * amount each time it is read.
  */
-async function openLeader() {
-  const { engine, sent, clock } = await open()
+async function openLeader(comparisonTicks?: number) {
+  const { engine, sent, clock } = await open(undefined, comparisonTicks)
   const bodies = () => sent.splice(0).flatMap((each) => (each.type === 'core' ? [each.message.body] : []))
-  const reply = (body: MessageBody) =>
+  const reply = (body: MemberBody) =>
     engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
   for (let tick = 0; tick < 100 && engine.core?.role !== 'leader'; tick++) {
     engine.tick()
@@ -177,7 +179,7 @@ async function openLeader() {
   expect(engine.core?.role).toBe('leader')
   sent.length = 0
   const heartbeats = (): number => bodies().filter(({ type }) => type === 'heartbeat').length
-  return { engine, clock, reply, heartbeats }
+  return { engine, sent, clock, reply, heartbeats }
 }
 
 test('a leader sends heartbeats after each long event loop turn, although it gets only two ticks', async () => {
@@ -205,6 +207,25 @@ test('a leader sends heartbeats while a long program runs', async () => {
   const kind = { type: 'program', text: 'for i in range(30000) { x = i; }', parameters: new Map() } as const
   engine.submit({ session: 'r1', number: 1, acked: 0, deadlineMs: 60_000, kind }, () => undefined)
   expect(heartbeats()).toBeGreaterThanOrEqual(2 * 3)
+})
+
+test('a leader sends heartbeats while it compares many rows with another member', async () => {
+  const { engine, sent, clock, reply, heartbeats } = await openLeader(1)
+  const other = await openMemoryStore()
+  const entries = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`k${n}`, 'v']))
+  await other.write([merge(1, { entries }), marks(1)])
+  const snapshot = await other.snapshot(1)
+  const rows = await snapshot.chunk('', 64 * 1024).finally(snapshot.release)
+  await other.close()
+  const bodies = () =>
+    sent.flatMap((each) => (each.type === 'core' && each.message.to === 'b' ? [each.message.body] : []))
+  const findRequest = () => bodies().find((body) => body.type === 'compareRequest')
+  for (let tick = 0; tick < 1_000 && findRequest() === undefined; tick++) engine.tick()
+  const { id } = findRequest()!
+  sent.length = 0
+  clock.stepMs = 20
+  reply({ type: 'compareChunk', id, ...rows, upTo: 1, floor: 0 })
+  expect(heartbeats()).toBeGreaterThanOrEqual(2 * 20)
 })
 
 test('a deposed leader does not resend heartbeats', async () => {

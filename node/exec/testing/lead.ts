@@ -19,6 +19,8 @@ export interface TestLeader {
   servedMs: number
   /** Simulates a member on an old release, which supports only the feature levels below this number. */
   outdatedBelow: number
+  /** See `ExecutorHost.keepAlive`. */
+  keepAlive?: () => void
   /** The parser's pending jobs. */
   readonly jobs: ParseJob[]
   /** The log of failures whose details were hidden from the client. */
@@ -58,6 +60,7 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
     memberBelow: (level) => (level >= leader.outdatedBelow ? { address: '127.0.0.1:2', isOutdated: true } : null),
     servedMs: () => leader.servedMs,
     workClock: () => ++workMs,
+    keepAlive: () => leader.keepAlive?.(),
     uuid: () => `uuid ${++uuids}`,
     logRedacted: (failure) => void leader.redacted.push(failure),
     parse: (job) => void jobs.push(job),
