@@ -192,6 +192,15 @@ test('a leader sends heartbeats after each long event loop turn, although it get
   }
 })
 
+test('a leader sends heartbeats between messages that leave no time for a tick', async () => {
+  const { clock, reply, heartbeats } = await openLeader()
+  for (let nonce = 1; nonce <= 5; nonce++) {
+    clock.nowMs += 80
+    reply({ type: 'preVoteReply', nonce, granted: false, promised: NO_BALLOT })
+    expect(heartbeats()).toBe(2)
+  }
+})
+
 test('a leader with short event loop turns sends no extra heartbeats', async () => {
   const { engine, clock, heartbeats } = await openLeader()
   for (let tick = 0; tick < 20; tick++) {
