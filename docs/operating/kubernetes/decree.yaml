@@ -135,7 +135,7 @@ spec:
             requests:
               cpu: 500m
               # Enough for about a million keys. See "Sizing" in docs/operating/deployment.md.
-              memory: 512Mi
+              memory: 768Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
