@@ -7,6 +7,7 @@ import { HTTP_ONLY, STATUSES } from '../../client/frontends/http/problem.ts'
 import { builtins } from '../../lang/builtins/index.ts'
 import { costs } from '../../lang/limits.ts'
 import { reservedWords } from '../../lang/parse/words.ts'
+import { SETTING_NAMES, SETTINGS, variableOf } from '../../node/settings/table.ts'
 import { type Page, pages, ROOT, readPage, tableRows } from './blocks.ts'
 import { examplesOf, isExampleTable } from './examples.ts'
 import { SCRIPTS } from './shell.ts'
@@ -172,8 +173,19 @@ it("each title in the manual contains the words of its file's name", () => {
 describe('the reference', () => {
   it('lists every setting as it is defined in the source', () => {
     const rows = tableRows(readPage('docs/reference/settings.md'), 'Server settings')
-    expect(rows.map((row) => row.slice(0, 6))).toEqual(settingRows())
-    for (const row of rows) expect(row[6]).not.toBe('')
+    expect(rows.map((row) => row.slice(0, 3))).toEqual(settingRows())
+    for (const row of rows) expect(row[3]).not.toBe('')
+  })
+
+  it.each(SETTING_NAMES)('states the values that --%s accepts', (name) => {
+    const page = readPage('docs/reference/settings.md')
+    const row = tableRows(page, 'Server settings').find((cells) => cells[1] === `\`${variableOf(name)}\``)
+    const { argument, range } = SETTINGS[name].kind
+    const words = argument === '<word>' ? range.split(/, | or /) : []
+    for (const word of words) expect(row?.join()).toContain(`\`${word}\``)
+    const bounds = /^a (?:time|size) (from \w+ to \w+|of \w+ or more)/.exec(range)?.[1]
+    expect(bounds !== undefined, range).toBe(/^<(time|size)/.test(argument ?? ''))
+    expect(page.text).toContain(bounds ?? '')
   })
 
   it('lists every error code in order, and states correctly whether it is retryable', () => {
@@ -196,7 +208,7 @@ describe('the reference', () => {
   })
 
   it.each(Object.entries(LIMIT_TABLES))('lists the same limits as the source: %s', (heading, limits) => {
-    const rows = tableRows(readPage('docs/reference/limits.md'), heading)
+    const rows = [...tableRows(readPage('docs/reference/limits.md'), heading), ...internalLimits(heading)]
     const shown = rows.map(([name, bound]) => `${name} ${bound}`)
     const known = limits.map((limit) => limit.join(' '))
     expect(shown.filter((limit) => !known.includes(limit))).toEqual([])
@@ -208,10 +220,11 @@ describe('the reference', () => {
 })
 
 it('the manual lists every finding of `client doctor`, in order', () => {
-  const rows = tableRows(readPage('docs/operating/status-and-logs.md'), 'Findings')
-  expect(rows.map(([code, severity]) => [code, severity])).toEqual(
-    Object.entries(FINDINGS).map(([code, severity]) => [`\`${code}\``, severity]),
+  const section = /^### Findings$.*?^## /ms.exec(readPage('docs/operating/status-and-logs.md').text)?.[0] ?? ''
+  const shown = [...section.matchAll(/severity `(\w+)`:\n\n(.*?)\n\n/gs)].flatMap(([, severity, table = '']) =>
+    [...table.matchAll(/^\| `([\w-]+)`/gm)].map(([, code]) => [code, severity]),
   )
+  expect(shown).toEqual(Object.entries(FINDINGS))
 })
 
 describe('the language reference', () => {
@@ -274,6 +287,12 @@ describe('the documentation of log messages', () => {
     expect(parts.filter((part) => !all.includes(part))).toEqual([])
   })
 })
+
+/** Returns the rows that supplement a table of docs/reference/limits.md. */
+function internalLimits(heading: string): readonly (readonly string[])[] {
+  const page = readPage('docs/internals/clients.md')
+  return page.text.includes(`\n### ${heading}\n`) ? tableRows(page, heading) : []
+}
 
 /** Returns the code spans in the first column of the tables under a heading. */
 function messages(path: string, heading: string): readonly string[] {

@@ -18,7 +18,7 @@ export function settingRows(): readonly (readonly string[])[] {
       otherwise.type === 'required'
         ? 'required'
         : `\`${otherwise.type === 'default' ? otherwise.text : otherwise.description}\``
-    const cells = [`\`${flag}\``, `\`${variableOf(name)}\``, `\`${name}\``, kind.unit ?? '', defaultText, kind.range]
+    const cells = [`\`${flag}\``, `\`${variableOf(name)}\``, defaultText]
     return cells.map((cell) => cell.replaceAll('|', '\\|'))
   })
 }

@@ -143,7 +143,7 @@ export const doubtfulZoneRules: Rule = ({ servers }) => {
     effect: areMixed
       ? 'A local time can depend on the node that runs the program. For example, a daily job can run twice.'
       : 'Local times are wrong in the zones whose rules have changed since then.',
-    remedy: 'Run the same, current release of Node.js on all nodes. See docs/upgrading.md#time-zone-rules.',
+    remedy: 'Run the same, current release of Node.js on all nodes. See docs/operating/deployment.md#time-zone-rules.',
   }
 }
 
