@@ -36,7 +36,7 @@ const RUN_ELSEWHERE = [
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // Skipped because adding a token would turn on access control and lock the remaining examples out of the shared
   // cluster. test/cluster/access.test.ts covers the token commands.
-  /^npm run (--silent )?client .*\btoken (add|list|update|revoke)\b/,
+  /^npm run (--silent )?client .*\btoken (add|list|update|suspend|resume|extend|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // Skipped because these commands need certificates. test/cluster/tls.timing.release.test.ts covers TLS.
   /--(tls-ca|ca) /,
