@@ -48,12 +48,14 @@ export function record(
   // Nothing below throws, so the batch never contains a partial transaction.
   building.revision = revision
   const storesCreation = writes.size > 0 && mayTrackCreation(leaderState.layers.view, context.memberBelow)
+  let written = 0
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
     leaderState.layers.put(
       key,
       withAttributes({ revision, version, value }, expiresMs, storesCreation ? created : 0, owner),
     )
-    if (building.entries.size % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
+    written += 1
+    if (written % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
   }
   building.bytes += bytes - sessionOverhead
   recordResult(building, request.session, number, request.acked, kept)

@@ -177,7 +177,7 @@ async function calendars({ modules }: Admin, servers: readonly string[], token: 
 async function watchPositions(db: Database): Promise<Feature> {
   const keys: string[] = []
   /** Returns the batches up to `revision`. */
-  const follow = async (after: string | number, revision: number) => {
+  const follow = async (after: string | number, revision: bigint) => {
     const batches = []
     for await (const batch of db.watch('app/seen/', { after })) {
       batches.push(batch)

@@ -125,8 +125,7 @@ describe('the leader is kept alive while it adds keys to a batch', () => {
     expect(await decided(put(KEYS))).toMatchObject(COMMITTED)
     const { total, longestGap } = takeWork()
     expect(total).toBe(KEYS.length)
-    // Only keys that are new to the batch count towards the next call.
-    expect(longestGap).toBeLessThan(batchRowsMax + GAP_MAX)
+    expect(longestGap).toBeLessThan(GAP_MAX)
   })
 
   it('for a step that undoes a large restore', async () => {
