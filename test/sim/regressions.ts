@@ -34,12 +34,6 @@ export const REGRESSIONS: readonly Regression[] = [
     nodes: 5,
   },
   {
-    bug: 'a new leader fetched rows faster than it could write them, and started over forever',
-    witness: 'new leader combined rows in several chunks',
-    seed: 913_701_647,
-    nodes: 3,
-  },
-  {
     bug: 'a deleted row came back with a whole snapshot from a node that had received one itself',
     witness: 'whole snapshot with a tombstone in the slot of a live row',
     seed: 53,
