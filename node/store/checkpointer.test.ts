@@ -287,7 +287,9 @@ describe('a checkpointer', () => {
     const bench = new Harness()
     const checkpointRows = 50
     const checkpointer = bench.checkpointer({ checkpointRows, sliceRows: 5, slicesMax: 2 })
-    let [durable, most, held] = [0, 0, 0]
+    let durable = 0
+    let most = 0
+    let held = 0
     for (let slot = 1; slot <= 1_000; slot++) {
       checkpointer.write(put(slot), () => {
         durable += 1

@@ -396,7 +396,8 @@ export class Checkpointer {
     }
     this.#bytesBefore = this.#recordBytes
     this.#records = 0
-    const [slices, requests] = [this.#slices(checkpoint), this.#checkpointRequests.splice(0)]
+    const slices = this.#slices(checkpoint)
+    const requests = this.#checkpointRequests.splice(0)
     this.#runningCheckpoint = {
       checkpoint,
       position,

@@ -139,7 +139,9 @@ export class StateOverlay {
       },
       this.#damage,
     )
-    const [entries, pending, current] = [this.#entries, this.#pending, this.#state]
+    const entries = this.#entries
+    const pending = this.#pending
+    const current = this.#state
     const lineageChanges = () => this.#lineageChanges
     this.view = {
       get: (key) => {
@@ -283,8 +285,10 @@ export class StateOverlay {
     this.mergePending()
     this.#damage.wantsCheckpoint = false
     const { complete } = this.#state.marks
-    const [entries, sessions] = [this.#entries.freeze(complete), this.#sessions.freeze(complete)]
-    const [recentDecrees, expiries] = [this.#recentDecrees.freeze(), this.#entries.expiries.freeze()]
+    const entries = this.#entries.freeze(complete)
+    const sessions = this.#sessions.freeze(complete)
+    const recentDecrees = this.#recentDecrees.freeze()
+    const expiries = this.#entries.expiries.freeze()
     const { revision: collectedRevision } = this.#collected
     const state = {
       ...this.#state,

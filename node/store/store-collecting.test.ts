@@ -56,7 +56,8 @@ describeStores('a store', (subject) => {
     { isWhole: true, valueBytes: 60_000, droppedMax: 1 },
     { isWhole: false, valueBytes: 20_000, droppedMax: 2 },
   ])('catches up with a large deletion in bounded steps: %o', async ({ isWhole, valueBytes, droppedMax }) => {
-    const [{ store }, source] = [subject, await openMemoryStore()]
+    const { store } = subject
+    const source = await openMemoryStore()
     const all = Array.from({ length: 30 }, (_, n) => `k${10 + n}`)
     const first = merge(1, { entries: entries(all, 'v'.repeat(valueBytes)), sessions: { s1: {}, s2: {} } })
     const changes = { ...entries(all.slice(0, -1), null), k35: 'new', z: 'Z' }
@@ -136,7 +137,8 @@ describeStores('a store', (subject) => {
 
     it('propagates deletions that the source itself inferred from a snapshot', async () => {
       const first = merge(1, { entries: { a: 'A' }, sessions: { s1: {} } })
-      const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
+      const empty = await openMemoryStore()
+      const store = await openMemoryStore()
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
       // An empty snapshot makes `subject` delete key `a` and session `s1`. These deletions are tagged with slot 1. They

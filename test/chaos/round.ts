@@ -64,7 +64,8 @@ export async function runRound(
   const problems: string[] = []
   let faults: ReadonlyMap<string, number> = new Map()
   let downtimes: Downtimes = new Map()
-  let [stormMs, gapMs] = [0, 0]
+  let stormMs = 0
+  let gapMs = 0
   const allListen = () => Promise.all(nodes.addresses.map((address) => nodes.waitUntilListening(address)))
 
   const live = async (): Promise<void> => {

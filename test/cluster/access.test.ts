@@ -179,7 +179,8 @@ describe('a cluster with access tokens', () => {
     await add('wide', secret, [''], [''])
     const db = await connect({ servers: cluster.addresses, token: secret })
     await db.put('app/wide', 1)
-    const [other, own] = [await watchFrom(db, 'secret/'), await watchFrom(db, 'app/wide')]
+    const other = await watchFrom(db, 'secret/')
+    const own = await watchFrom(db, 'app/wide')
     await add('narrow', secret, ['app/'])
     await expect(other.next()).rejects.toMatchObject({ code: 'not_allowed' })
     // When a token's permissions change, the server closes the streams that use the token. This can interrupt the put

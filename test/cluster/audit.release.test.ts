@@ -128,7 +128,8 @@ it("the manual's logrotate file loses no lines of a busy node", async () => {
   const local = shipped.replace('/var/log/decree/audit.jsonl', file).replace('su decree decree', user)
   writeFileSync(rules, local, { mode: 0o644 })
   await using db = await start(file)
-  let [writes, isWriting] = [0, true]
+  let writes = 0
+  let isWriting = true
   const writing = (async () => {
     while (isWriting) await db.put('k', ++writes)
   })()

@@ -63,7 +63,8 @@ it('keeps its data across Ctrl-C, a rename and a restart on a busy port', async 
 it('prints the log of each call once, including those that the caller may not see', async () => {
   save('app.decree', moduleOf('app'))
   await using dev = await startDev(directory, ['app.decree'])
-  const [servers, web] = [await dev.take(ADDRESS), await dev.take(/http:\S+/)]
+  const servers = await dev.take(ADDRESS)
+  const web = await dev.take(/http:\S+/)
   await dev.take(/app is deployed/)
   const logsOf = (id: string) => ({ logs: [{ line: 4, text: `adding ${id}` }] })
   await using db = await connect(servers)

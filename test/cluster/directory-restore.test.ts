@@ -21,7 +21,8 @@ unique index byMail of user(mail);
 export program add(ids: [int], mail: string) { for id in ids { put user(id) {mail: mail + str(id % 5000)}; } }`
 
 const place = mkdtempSync(join(tmpdir(), 'decree-directory-restore-'))
-const [backup, tokenFile] = [join(place, 'backup.gz'), join(place, 'token')]
+const backup = join(place, 'backup.gz')
+const tokenFile = join(place, 'token')
 let token = ''
 
 async function client(...args: string[]): Promise<string> {
@@ -59,7 +60,9 @@ function contentOf(file: string) {
 }
 
 it('restores the same state as a running node does, with a manifest that needs no repair', async () => {
-  const [direct, replicated, original] = [join(place, 'direct'), join(place, 'replicated'), contentOf(backup)]
+  const direct = join(place, 'direct')
+  const replicated = join(place, 'replicated')
+  const original = contentOf(backup)
   await (await openLocal({ directory: replicated })).close()
   for (const directory of [direct, replicated]) {
     await client('restore', backup, '--directory', directory)
@@ -103,7 +106,8 @@ it('a node that joins receives the entries, tokens, indexes and owners, and can 
 })
 
 it('an interrupted restore leaves nothing to serve, and can be repeated or undone', async () => {
-  const [directory, undone] = [join(place, 'interrupted'), join(place, 'undone')]
+  const directory = join(place, 'interrupted')
+  const undone = join(place, 'undone')
   const staging = join(directory, 'restoring.tmp')
   // The process kills itself when all files except the data file are in place.
   const hook = `import fs from "node:fs"; import { syncBuiltinESMExports } from "node:module"; const { renameSync } = fs;

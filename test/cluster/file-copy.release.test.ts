@@ -17,10 +17,13 @@ import { waitFor } from '../support/wait.ts'
 
 const TEST_MS = 180_000
 /** The values amount to 36 MiB, which exceeds the size from which a node offers its file. */
-const [KEYS, VALUE_BYTES] = [144, 2 ** 18]
+const KEYS = 144
+const VALUE_BYTES = 2 ** 18
 /** Slows the transfer down to at least a second, so that a test can interrupt it. */
 const ROUND_TRIP_MS = 150
-const [BEGUN, COPIED, SENDING] = ['copying the data file', 'copied the data file', 'sending the data file']
+const BEGUN = 'copying the data file'
+const COPIED = 'copied the data file'
+const SENDING = 'sending the data file'
 
 type Version = '0.4.0' | 'this build'
 
@@ -43,7 +46,8 @@ async function fill(servers: readonly string[]): Promise<Database> {
 
 /** Writes and deletes keys until `work` has finished. */
 async function whileWriting(db: Database, work: Promise<unknown>): Promise<void> {
-  let [count, isDone] = [0, false]
+  let count = 0
+  let isDone = false
   const write = async () => {
     count += 1
     await db.run('put $new 1; delete $old;', { new: `small/${count}`, old: `small/${count - 20}` })

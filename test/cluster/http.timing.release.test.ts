@@ -15,7 +15,8 @@ let cluster: ProcessCluster
 let urls: ReadonlyMap<string, string>
 
 beforeAll(async () => {
-  const [nodes, http] = [await freeAddresses(3), await freeAddresses(3)]
+  const nodes = await freeAddresses(3)
+  const http = await freeAddresses(3)
   urls = new Map(nodes.map((address, index) => [address, `http://${http[index]}`]))
   const options = (address: string) => ['--http', urls.get(address)?.slice(7) ?? '', '--http-origin', PAGE]
   cluster = new ProcessCluster(nodes, (address) => ({ prefix: [], options: options(address) }))

@@ -35,7 +35,8 @@ describe('a cluster with slow network links', { timeout: 120_000 }, () => {
   it('writes 3.4 MB within the timeout at a round-trip time of 60 ms', async () => {
     const all = [...network.addresses, CLIENTS]
     network.impose(between(all, all), { type: 'delayed', delayMs: 30 })
-    const [a, d] = ['a'.repeat(1_000_000), 'd'.repeat(400_000)]
+    const a = 'a'.repeat(1_000_000)
+    const d = 'd'.repeat(400_000)
     await db.run('put "a" $a; put "b" $a; put "c" $a; put "d" $d;', { a, d }, { timeoutMs: TIMEOUT_MS })
     expect(await db.get('d', { timeoutMs: TIMEOUT_MS })).toBe(d)
   })

@@ -39,7 +39,9 @@ async function beginToAdd(addresses: readonly string[], add: MemberStatus): Prom
 /** Runs the client in this process, on a simulated terminal that receives `input`. */
 async function onTerminal(args: readonly string[], input: string) {
   const terminal = () => Object.assign(new PassThrough(), { isTTY: true })
-  const [stdin, stdout, stderr] = [terminal(), terminal(), terminal()]
+  const stdin = terminal()
+  const stdout = terminal()
+  const stderr = terminal()
   stdin.write(input)
   const status = await clientCommand(args, { stdin, stdout, stderr })
   stdout.end()

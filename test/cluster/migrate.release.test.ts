@@ -41,7 +41,8 @@ it(
       const migrated = async () => (await db.get<{ keys: number }>('migration/cents', PATIENT))?.keys ?? 0
       const copies = [start(), start()]
       const random = new Random(1)
-      let [visits, isDone] = [0, false]
+      let visits = 0
+      let isDone = false
       const visit = async () => {
         await db.run('v = get $k; v.visits += 1; put $k v;', { k: keyOf(random.below(KEYS)) })
         visits += 1

@@ -20,7 +20,8 @@ const REPLACED = {
 
 /** An address at which one single-node cluster runs at a time. Each name stands for a cluster's data. */
 async function createSite(postgres?: PostgresServer) {
-  const [address, directory] = [await freeAddress(), mkdtempSync(join(tmpdir(), 'decree-replaced-'))]
+  const address = await freeAddress()
+  const directory = mkdtempSync(join(tmpdir(), 'decree-replaced-'))
   const backup = join(directory, 'backup.gz')
   let server: Server | undefined
   onTestFinished(async () => {
@@ -56,7 +57,8 @@ async function connectObserving(address: string) {
 
 /** Collects every value of the key `name` that a watch and a live query deliver. */
 function observe(db: Database) {
-  const [watched, live]: [unknown[], unknown[]] = [[], []]
+  const watched: unknown[] = []
+  const live: unknown[] = []
   void Promise.allSettled([
     (async () => {
       for await (const { changes } of db.watch('name', { after: 0 })) watched.push(...changes.map(({ value }) => value))

@@ -24,7 +24,8 @@ async function handoffsAt(metricsAddress: string): Promise<number> {
 
 describe('a server that receives SIGTERM', () => {
   it('hands off leadership without failing, losing or duplicating calls in flight', async () => {
-    const [addresses, monitored] = [await freeAddresses(3), await freeAddresses(3)]
+    const addresses = await freeAddresses(3)
+    const monitored = await freeAddresses(3)
     const metricsOf = (address: string) => monitored[addresses.indexOf(address)]!
     // A successor must have responded within the last heartbeat interval, so allow for a busy machine.
     await using cluster = new ProcessCluster(addresses, (address) => ({

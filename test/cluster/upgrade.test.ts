@@ -226,7 +226,8 @@ type WhileWriting = (step: Promise<unknown>) => Promise<void>
 async function withWatch(db: Database, act: (whileWriting: WhileWriting) => Promise<void>) {
   const { revision } = await db.put('app/count', 0)
   const append = 'n = get "app/count"; put "app/count" n + 1; put ("app/log/" + str(n)) n; return n;'
-  let [written, reported] = [0, 0]
+  let written = 0
+  let reported = 0
   const whileWriting: WhileWriting = async (step) => {
     let end = Number.POSITIVE_INFINITY
     const write = async () => {

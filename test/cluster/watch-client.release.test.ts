@@ -71,10 +71,12 @@ describe('watches', () => {
     for (const { db, mirror } of mirrors) mirror.follow(db).catch((error: unknown) => errors.push(error))
 
     const random = new Random(1)
-    let [count, isStopping] = [0, false]
+    let count = 0
+    let isStopping = false
     const write = async (db: Database): Promise<void> => {
       while (!isStopping) {
-        const [key, other] = [random.pick(KEYS), random.pick(KEYS)]
+        const key = random.pick(KEYS)
+        const other = random.pick(KEYS)
         const value = random.chance(0.3) ? null : count
         await db.run('put $key $value; put $other $count;', { key, value, other, count }, { timeoutMs: 20_000 })
         count += 1

@@ -11,7 +11,9 @@ import { LATEST } from '../../proto/wire/features.ts'
 import { fatalErrorOf } from '../support/commands.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
-const [OURS, OTHER, STRANGER] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051'] as const
+const OURS = '127.0.0.1:50051'
+const OTHER = '127.0.0.2:50051'
+const STRANGER = '127.0.0.3:50051'
 
 describe('a data directory', () => {
   let directory: string

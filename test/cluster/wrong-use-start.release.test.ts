@@ -10,7 +10,9 @@ import { fatalErrorOf, run, SERVER } from '../support/commands.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-const [HERE, THERE, ELSEWHERE] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051']
+const HERE = '127.0.0.1:50051'
+const THERE = '127.0.0.2:50051'
+const ELSEWHERE = '127.0.0.3:50051'
 
 describe('an invalid command line', () => {
   const cases: readonly (readonly [what: string, args: readonly string[], sentence: string])[] = [

@@ -104,10 +104,8 @@ test('a slow writer commits, although a fast one keeps changing what it reads', 
 })
 
 test('backups through one node are consistent while another node keeps writing', async () => {
-  const [{ db }, { engine }] = [
-    await openStore({ url: cluster.url(0, 'saved') }),
-    await openStore({ url: cluster.url(1, 'saved') }),
-  ]
+  const { db } = await openStore({ url: cluster.url(0, 'saved') })
+  const { engine } = await openStore({ url: cluster.url(1, 'saved') })
   const write = 'for n in range(20) { put ("k/" + str(n)) $step; }'
   let written = 0n
   let isWriting = true
@@ -190,7 +188,8 @@ test('histories, watches and a lock stay correct while servers restart, nodes fa
   }
   const checkObservers = observe(second, [first, third])
   for (let round = 0; round < rounds(2, 1); round += 1) {
-    const [killed, paused] = [(round + 1) % 3, (round + 2) % 3]
+    const killed = (round + 1) % 3
+    const paused = (round + 2) % 3
     await cluster.moveRange('decree.stripes', String(4 + 4 * round), [killed, paused, round])
     await cluster.moveRange('decree.entries', `'${'cl'[round]}'::bytea`, [paused, killed, round])
     await progress()

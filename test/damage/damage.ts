@@ -52,7 +52,8 @@ export function drawDamage(random: Random, files: Files, earlier: readonly Files
       old.copy(bytes, 0, offset)
     }
     const changes = ({ start, end }: Region) => {
-      const [from, to] = [Math.max(start, offset), Math.min(end, offset + bytes.length)]
+      const from = Math.max(start, offset)
+      const to = Math.min(end, offset + bytes.length)
       return from < to && content.compare(bytes, from - offset, to - offset, from, to) !== 0
     }
     if (changes(target)) return { kind, target, offset, bytes, isLive: liveInFile.some(changes) }

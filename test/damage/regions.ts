@@ -105,7 +105,8 @@ export function logRegions(files: Files, checkpointed: Files): readonly Region[]
     const before = checkpointed.get(file) ?? Buffer.alloc(bytes.length)
     const regions: Region[] = []
     for (let page = 0; page < bytes.length; page += PAGE_BYTES) {
-      let [start, end] = [page, Math.min(page + PAGE_BYTES, bytes.length)]
+      let start = page
+      let end = Math.min(page + PAGE_BYTES, bytes.length)
       if (bytes.subarray(start, end).equals(before.subarray(start, end))) continue
       while (start < end && bytes[start] === before[start]) start += 1
       while (start < end && bytes[end - 1] === before[end - 1]) end -= 1

@@ -58,7 +58,8 @@ it('every step of "Changing stored data" keeps all records and totals right whil
     return (program, args) => db.run(programs.find(({ name }) => name === program)!.text, args)
   }
   const writeAndCompareTotals = async (call: Call) => {
-    const [id, seats] = [`c${random.below(400)}`, 1 + random.below(50)]
+    const id = `c${random.below(400)}`
+    const seats = 1 + random.below(50)
     const old = random.below(3) > 0 ? expected.get(id) : undefined
     const plan = old?.plan ?? random.pick(PLANS)
     await (old ? call('resize', { id, seats }) : call('subscribe', { id, plan, seats }))

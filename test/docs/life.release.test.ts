@@ -57,7 +57,9 @@ function withTestAddresses(command: string): string {
 
 /** The environment variables for an operator or a node. */
 function environment(name: string, token = ''): NodeJS.ProcessEnv {
-  const [ca, cert, key] = ['ca.pem', `${name}.pem`, `${name}-key.pem`]
+  const ca = 'ca.pem'
+  const cert = `${name}.pem`
+  const key = `${name}-key.pem`
   return { ...process.env, DECREE_TLS_CA: ca, DECREE_TLS_CERT: cert, DECREE_TLS_KEY: key, DECREE_TOKEN: token }
 }
 

@@ -27,7 +27,8 @@ it('a cluster is rebuilt from an encrypted bucket that was unreachable for a whi
   const s3 = await S3Server.start(join(root, 's3'))
   onTestFinished(() => s3.kill())
   const servers = await freeAddresses(3)
-  const [backups, config] = [join(root, 'backups'), join(root, 'rclone.conf')]
+  const backups = join(root, 'backups')
+  const config = join(root, 'rclone.conf')
   const env = {
     PATH: `${await findOrInstall(['rclone'], 'RCLONE_BIN', 'rclone=1.73.3')}:${process.env.PATH}`,
     HOME: root,

@@ -130,7 +130,9 @@ async function buildApplication(): Promise<string> {
 /** Returns the commands that connect a terminal to the new cluster. */
 async function deploy(): Promise<string> {
   await run(next('cert init'))
-  const [install, settings, unit] = [next('useradd'), next('decree.json'), await nextUnit('decree.service')]
+  const install = next('useradd')
+  const settings = next('decree.json')
+  const unit = await nextUnit('decree.service')
   next('ufw')
   next('systemctl start')
   for (const machine of [1, 2, 3]) {
@@ -155,7 +157,8 @@ it('the introduction leads to a typed application, a secured cluster and a resto
 
   const backup = await start(next('--continuous'), 'entries')
   await backup.stop()
-  const [emptyNode, restore] = [next('--memory'), next('restore')]
+  const emptyNode = next('--memory')
+  const restore = next('restore')
   const expectRestore = async (script: string, cents: number) => {
     const node = await start(emptyNode, 'listening')
     await leaderOf([localize('127.0.0.1:50061')])

@@ -127,7 +127,9 @@ describe('the worker', () => {
   function start(handler: (job: Job, signal: AbortSignal) => Promise<unknown>, options = {}) {
     const names = ['takeJob', 'extendJob', 'failJob', 'finishJob']
     const jobs = Object.fromEntries(names.map((name) => [name, call.bind(null, name)]))
-    const [handle, onError, onIdle] = [vi.fn(handler), vi.fn(), vi.fn()]
+    const handle = vi.fn(handler)
+    const onError = vi.fn()
+    const onIdle = vi.fn()
     async function* hasDueJob(_: object, given: object) {
       for await (const { value } of db.liveCall('jobs.hasDueJob', {}, given)) {
         yield value

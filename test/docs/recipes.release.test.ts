@@ -218,7 +218,8 @@ describe('the bank', () => {
     for (const name of accounts) await valueFrom('wallets.deposit', { name, cents: 50 })
     const transfers = await concurrently(120, (n) => {
       // Covers every pair of accounts, including self-transfers. Some amounts exceed the total balance.
-      const [from, to] = [accounts[n % 4] ?? '', accounts[Math.floor(n / 4) % 4] ?? '']
+      const from = accounts[n % 4] ?? ''
+      const to = accounts[Math.floor(n / 4) % 4] ?? ''
       return run('wallets.transfer', { from, to, cents: n % 10 === 0 ? 201 : n % 40 }, n)
     })
     const balances = await Promise.all(
@@ -424,7 +425,8 @@ describe('the folder tree', () => {
   })
 
   it('moves, renames and removes folders', async () => {
-    const [outer, inner] = [await add('root', 'outer'), await add('root', 'inner')]
+    const outer = await add('root', 'outer')
+    const inner = await add('root', 'inner')
     await valueFrom('folders.move', { id: inner, parent: outer, name: 'inner' })
     expect(await run('folders.remove', { id: outer })).toMatchObject({ value: 'not_empty' })
     await valueFrom('folders.move', { id: inner, parent: outer, name: 'renamed' })

@@ -73,7 +73,8 @@ test('applications see the same keys, revisions and leases in the copy', async (
   for (const key of ['service/1', 'service/2']) await etcdctl(etcd, 'put', `--lease=${lease}`, key, 'up')
   await etcdctl(etcd, 'del', 'gone')
   await etcdctl(etcd, 'put', 'gone', 'and back')
-  const [key, value] = [Buffer.of(0x63, 0, 0xff, 0xe4), Buffer.of(0, 0xfe)]
+  const key = Buffer.of(0x63, 0, 0xff, 0xe4)
+  const value = Buffer.of(0, 0xfe)
   await postJson(etcd.addresses, 'kv/put', { key: encoded(key), value: encoded(value) })
   expect(await copy()).toMatchObject({ status: 0, stderr: '' })
   expect(await visibleState(decree)).toEqual(await visibleState(etcd))

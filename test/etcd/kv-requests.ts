@@ -91,7 +91,8 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
       maxCreateRevision: filter(),
     })
   const drawPut = (name = key(), mayKeep = true) => {
-    const [ignoreValue, ignoreLease] = [mayKeep && random.chance(0.07), mayKeep && random.chance(0.07)]
+    const ignoreValue = mayKeep && random.chance(0.07)
+    const ignoreLease = mayKeep && random.chance(0.07)
     const value = ignoreValue && random.chance(0.9) ? '' : random.pick(VALUES)
     return put(name, value, { lease: lease(), prevKv: random.chance(0.4), ignoreValue, ignoreLease })
   }

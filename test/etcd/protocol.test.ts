@@ -267,7 +267,8 @@ describe('Decree', () => {
 
   test('serves the JSON API and the probes over HTTP/2', async () => {
     const { request } = openHttp2()
-    const [key, value] = [base64('h2'), base64('x'.repeat(200_000))]
+    const key = base64('h2')
+    const value = base64('x'.repeat(200_000))
     let events = ''
     request('/v3/watch')
       .end(JSON.stringify({ create_request: { key } }))

@@ -192,7 +192,8 @@ test('a client that reads slowly receives every event', async () => {
 })
 
 test('after a restart, old revisions are readable, and only a watch that has missed events is cancelled', async () => {
-  const [node, address] = [decree.nodes.addresses[2]!, decree.addresses[2]!]
+  const node = decree.nodes.addresses[2]!
+  const address = decree.addresses[2]!
   let start: number
   let latest: number
   {

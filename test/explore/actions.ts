@@ -10,7 +10,15 @@ export type Action = number
 const KINDS = ['deliver', 'persist', 'crash', 'stand', 'propose', 'tick', 'read', 'catchUp', 'collect'] as const
 export type Kind = (typeof KINDS)[number]
 
-const [DELIVER, PERSIST, CRASH, STAND, PROPOSE, TICK, READ, CATCH_UP, COLLECT] = [0, 1, 2, 3, 4, 5, 6, 7, 8] as const
+const DELIVER = 0
+const PERSIST = 1
+const CRASH = 2
+const STAND = 3
+const PROPOSE = 4
+const TICK = 5
+const READ = 6
+const CATCH_UP = 7
+const COLLECT = 8
 
 const KIND_BITS = 4
 

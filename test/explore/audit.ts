@@ -61,7 +61,8 @@ export class Audit {
     let steps = 0
     const compare = (name: string, expected: Transition, found: Transition) => {
       steps += 1
-      const [one, other] = [this.#serialize(expected), this.#serialize(found)]
+      const one = this.#serialize(expected)
+      const other = this.#serialize(found)
       if (one !== other) throw new Error(`equivalent nodes diverge on ${name}:\n${one}\n${other}`)
     }
     for (const [messageId, transition] of state.byMessageId.entries()) {

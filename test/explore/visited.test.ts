@@ -31,7 +31,8 @@ describe('a list of integers', () => {
 
 describe('a hash', () => {
   it('differs in both halves for strings that differ in one character', () => {
-    const [one, other] = [hashOf('promised 1A'), hashOf('promised 1B')]
+    const one = hashOf('promised 1A')
+    const other = hashOf('promised 1B')
     expect(one.high).not.toBe(other.high)
     expect(one.low).not.toBe(other.low)
   })

@@ -31,12 +31,14 @@ export class Visited {
   }
 
   #grow(): void {
-    const [high, low] = [this.#high, this.#low]
+    const high = this.#high
+    const low = this.#low
     this.#high = new Int32Array(high.length * 2)
     this.#low = new Int32Array(high.length * 2)
     this.#mask = high.length * 2 - 1
     for (let old = 0; old < high.length; old += 1) {
-      const [oldHigh = 0, oldLow = 0] = [high[old], low[old]]
+      const oldHigh = high[old] ?? 0
+      const oldLow = low[old] ?? 0
       if (oldHigh === 0 && oldLow === 0) continue
       let place = mix(oldHigh ^ oldLow) & this.#mask
       while (this.#high[place] !== 0 || this.#low[place] !== 0) place = (place + 1) & this.#mask

@@ -33,7 +33,8 @@ afterAll(() => rmSync(root, { recursive: true }))
 
 /** Starts a node, which stops when the test finishes. */
 async function start() {
-  const [[address = ''], dataDir] = [await freeAddresses(1), newDirectory()]
+  const [address = ''] = await freeAddresses(1)
+  const dataDir = newDirectory()
   const server = await startServer({ myIp: address, nodeIps: [address], dataDir, logLevel: 'silent' })
   const db = await connect({ servers: address })
   onTestFinished(() => db.close().then(() => server.stop()))
@@ -64,7 +65,8 @@ it('a restored backup maintains its indexes, and drops the entries of records th
 })
 
 it('a restore rejects a target that has an index', async () => {
-  const [source, target] = [await startFilled(), await start()]
+  const source = await startFilled()
+  const target = await start()
   await source.admin.backup(file)
   await target.admin.modules.deploy(AGES)
   await target.admin.modules.remove('ages')
@@ -111,7 +113,8 @@ it.each([
   ['0.6.0', true],
 ] as const)('the change files of %s restore the totals of records that expired together', async (release, isFaulty) => {
   await using source = new ProcessCluster(await freeAddresses(1), () => ({ prefix: [], options: [] }))
-  const [[address = ''], directory] = [source.addresses, newDirectory()]
+  const [address = ''] = source.addresses
+  const directory = newDirectory()
   source.start(address, { server: release === '0.6.0' ? unpackServer(release, source.directory) : SERVER })
   await using db = await connect({ servers: address })
   await administer(address).modules.deploy(HOLDS)
@@ -140,7 +143,8 @@ it.each([
 })
 
 it('a copy succeeds although records and owners expire in both stores', async () => {
-  const [source, target] = [await start(), await start()]
+  const source = await start()
+  const target = await start()
   await source.admin.modules.deploy(HOLDS)
   await source.db.run(`for n in range(300) {
     put key("app", "cart", n) true ttl 5 * n + 1;
@@ -187,7 +191,8 @@ it('--skip-damaged omits the indexes if their list is damaged, and a deployment 
 
 it('indexes and a build survive a copy to PostgreSQL and back', async () => {
   await using postgres = await PostgresServer.start('fsync = off')
-  const [source, target] = [await startFilled(), await start()]
+  const source = await startFilled()
+  const target = await start()
   await interruptDeployment(source.admin.modules, AGES)
   expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('5')
@@ -203,7 +208,8 @@ it('indexes and a build survive a copy to PostgreSQL and back', async () => {
 
 it('counters and their build survive a copy to PostgreSQL and back', async () => {
   await using postgres = await PostgresServer.start('fsync = off')
-  const [source, target] = [await start(), await start()]
+  const source = await start()
+  const target = await start()
   await source.db.load(tasks(500))
   await interruptDeployment(source.admin.modules, TALLY)
   expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })

@@ -66,7 +66,8 @@ describe.each(Array.from({ length: rounds(5, 1) }, (_, n) => n + 1))('seed %i ma
   type Step = (model: Record<string, Card>, writes: readonly Write[], random: Random) => Promise<void>
   const compare = (name: string, count: number, step: Step) =>
     it(name, async () => {
-      const [random, model] = [new Random(seed), {}]
+      const random = new Random(seed)
+      const model = {}
       for (let round = 0; round < count; round += 1) {
         await step(model, randomWrites(random, 2 + random.below(6)), random)
         expect(await stored()).toEqual(model)

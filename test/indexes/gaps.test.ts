@@ -16,7 +16,10 @@ unique index byAlias of user(aliases);
 unique index byMember of member(email);`
 
 let db: Awaited<ReturnType<typeof openLocal>>
-let [modules, name, plain, indexed] = [0, '', '', '']
+let modules = 0
+let name = ''
+let plain = ''
+let indexed = ''
 let warnings: string[]
 
 beforeEach(async () => {

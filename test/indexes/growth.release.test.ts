@@ -8,7 +8,10 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { PATIENT } from './suite.ts'
 
-const [POSTS, WRITERS, FOLLOWED, LIKES] = [20_000, 1_000, 500, 10_000]
+const POSTS = 20_000
+const WRITERS = 1_000
+const FOLLOWED = 500
+const LIKES = 10_000
 const writerOf = (id: number) => (id * 7) % WRITERS
 
 function* records() {

@@ -101,7 +101,8 @@ it.each([
   const source = `${ITEMS} index i of item(${column});`
   const build = await measureTraffic(() => db.modules.deploy(source, { force: true }))
   const total = (term: string) => Number(server.query(`SELECT sum(${term}) FROM ${schema}.entries`))
-  const [rows, stored] = [total('1'), total('length(key) + length(value)')]
+  const rows = total('1')
+  const stored = total('length(key) + length(value)')
   const compare = await measureTraffic(async () =>
     expect((await db.modules.verify(source)).indexes).toMatchObject([{ faults: 0 }]),
   )
@@ -174,7 +175,8 @@ it('a running server of 0.4.0 prevents a deployment, and cannot start after it',
 })
 
 it('a running server of 0.8.0 prevents the deployment of a module with try', async () => {
-  const [[address = ''], url] = [await freeAddresses(1), server.url('savepoints')]
+  const [address = ''] = await freeAddresses(1)
+  const url = server.url('savepoints')
   server.query('CREATE DATABASE savepoints')
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store: url }))
   old.start(address, { server: unpackServer('0.8.0', old.directory) })
@@ -210,7 +212,8 @@ it('counters cost an update one more round trip, and an insert none', async () =
 })
 
 it.each(['recognized', 'pooled'])('a %s server of 0.5.0 cannot write past a counter', async (how) => {
-  const [[address = ''], url] = [await freeAddresses(1), server.url(`counted_${how}`)]
+  const [address = ''] = await freeAddresses(1)
+  const url = server.url(`counted_${how}`)
   server.query(`CREATE DATABASE counted_${how}`)
   const store = how === 'pooled' ? `${url}?application_name=pooler` : url
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))

@@ -262,7 +262,8 @@ export function describeServers(addressesOf: () => readonly string[]): void {
     await (await connect({ servers })).close()
     token = (await administer(servers).tokens.add({ name: 'ops', admin: true }, PATIENT)).secret
     admin = administer({ servers, token })
-    const [db, other] = [await connectTo(0), await connectTo(-1)]
+    const db = await connectTo(0)
+    const other = await connectTo(-1)
     const close = async () => void (await Promise.all([db.close(), other.close()]))
     return { db, other, modules: admin.modules, rows: () => rowsOf(servers, token), close }
   })

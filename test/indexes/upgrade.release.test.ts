@@ -45,7 +45,8 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   await lead(second)
   await waitFor('the deployment', () => admin.modules.deploy(SHOP), 60_000)
   const expectToStop = async (reason: RegExp) => {
-    const [{ length }, strays] = [cluster.output(old), cluster.strays.length]
+    const { length } = cluster.output(old)
+    const strays = cluster.strays.length
     cluster.start(old, { server })
     await waitFor('the old node to stop', () => cluster.strays.length > strays)
     expect(cluster.output(old).slice(length)).toMatch(reason)

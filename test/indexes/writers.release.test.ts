@@ -63,7 +63,8 @@ export program p(name: string, value: any) { put name merge(value, {age: (value.
 
 it(`indexes equal their records while every API writes and nodes are killed (seed ${SEED})`, async () => {
   const servers = await freeAddresses(3)
-  const [httpOf, etcdOf] = [(node: string) => `${hostOf(node)}:8080`, (node: string) => `${hostOf(node)}:2379`]
+  const httpOf = (node: string) => `${hostOf(node)}:8080`
+  const etcdOf = (node: string) => `${hostOf(node)}:2379`
   await using cluster = new ProcessCluster(servers, (node) => ({
     prefix: [],
     options: ['--rotate', 'off', '--suspect', '1s', '--http', httpOf(node), '--etcd', etcdOf(node)],
@@ -103,11 +104,13 @@ it(`indexes equal their records while every API writes and nodes are killed (see
     },
     program: (random) => db.run(SWAP, { a: keyOf(random), b: keyOf(random) }),
     stored: (random) => {
-      const [[org, id], value] = [idOf(random), userOf(random)]
+      const [org, id] = idOf(random)
+      const value = userOf(random)
       return random.chance(0.2) ? call(db, 'dropTeam', { org, name: value.team }) : call(db, 'save', { org, id, value })
     },
     transact: (random) => {
-      const [from, to] = [keyOf(random), keyOf(random)]
+      const from = keyOf(random)
+      const to = keyOf(random)
       return db.transact(async (tx) => {
         const value = await tx.get(from)
         tx.delete(from)
@@ -115,7 +118,9 @@ it(`indexes equal their records while every API writes and nodes are killed (see
       })
     },
     reuse: async (random) => {
-      const [from, to, value] = [`user/z/${freshValue()}`, `user/z/k${random.below(5)}`, user(freshValue())]
+      const from = `user/z/${freshValue()}`
+      const to = `user/z/k${random.below(5)}`
+      const value = user(freshValue())
       await db.put(from, value)
       await db.change(from, () => random.pick([null, user(freshValue())]))
       await db.put(to, value)

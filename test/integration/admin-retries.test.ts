@@ -17,7 +17,8 @@ async function start() {
 async function retryOf(command: () => Promise<unknown>, position = -1) {
   const spy = vi.spyOn(LeaderClient.prototype, 'attempt')
   await command()
-  const [leader, [call]] = [spy.mock.contexts.at(position) as LeaderClient, spy.mock.calls.at(position)!]
+  const leader = spy.mock.contexts.at(position) as LeaderClient
+  const [call] = spy.mock.calls.at(position)!
   spy.mockRestore()
   return () => leader.attempt(call).finally(() => leader.close())
 }
@@ -58,7 +59,8 @@ it('a first deployment that arrives late does not undo a removal', async () => {
 })
 
 it('a retried addition of a member does not undo its cancellation', async () => {
-  const [{ address }, other] = [await start(), await start()]
+  const { address } = await start()
+  const other = await start()
   const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
   const send = (request: Partial<ChangeMembersRequest>) =>
     callLeader(access, 10_000, (client, ...rest) =>

@@ -106,7 +106,8 @@ describe('finished change files', () => {
   })
 
   it('are made of what a killed writer has left open', async () => {
-    const [directory, crashed] = [newDirectory(), newDirectory()]
+    const directory = newDirectory()
+    const crashed = newDirectory()
     await using writer = record(directory, { fileMs: 60_000 })
     await writer.next()
     await node.db.put('k', 5)
@@ -136,7 +137,8 @@ describe('finished change files', () => {
 
 describe('the archive command', () => {
   it("keeps an idle cluster's copy current without new files, but not past an open change", async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
+    const directory = newDirectory()
+    const bucket = newDirectory()
     await using writer = record(directory, { archiveCommand: copyTo(bucket), fileMs: 600_000 })
     await writer.next()
     const idleMs = Date.now()
@@ -149,7 +151,8 @@ describe('the archive command', () => {
   })
 
   it('copies the latest backup before a backlog', async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
+    const directory = newDirectory()
+    const bucket = newDirectory()
     const names = [3, 2, 1].map((minutes) => backupName(Date.now() - minutes * 60_000))
     for (const name of names) await node.admin.backup(join(directory, name))
     await startWriter(node.address, directory, { archiveCommand: copyTo(bucket) }).stop()
@@ -157,7 +160,9 @@ describe('the archive command', () => {
   })
 
   it('copies what was recorded if the cluster has stopped first, and may outlast the limit for recording', async () => {
-    const [directory, bucket, other] = [newDirectory(), newDirectory(), await startWithFrontends()]
+    const directory = newDirectory()
+    const bucket = newDirectory()
+    const other = await startWithFrontends()
     const archiveCommand = ['sh', '-c', 'until [ -e "$0/go" ]; do sleep 0.1; done; cp "$1" "$0"', bucket, '{path}']
     const writer = startWriter(other.address, directory, { continuous: true, archiveCommand })
     await writer.next()
@@ -363,7 +368,8 @@ describe('on a disk that is nearly full, the writer', () => {
 })
 
 it('after a disaster, the directory restores the lost data, and later the data of the restored cluster', async () => {
-  const [directory, replacement] = [newDirectory(), await startWithFrontends()]
+  const directory = newDirectory()
+  const replacement = await startWithFrontends()
   onTestFinished(replacement.stop)
   await node.db.load(Array.from({ length: 10 }, (_, n) => [`data/${n}`, n]))
   await node.admin.backup(join(directory, backupName(Date.now() - 60_000)))

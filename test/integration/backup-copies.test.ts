@@ -15,7 +15,8 @@ const { newDirectory, record, finishFile } = recordings(() => node)
 
 describe('the archive command', () => {
   it('copies each file once and in order, despite failures and restarts', async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
+    const directory = newDirectory()
+    const bucket = newDirectory()
     const options = { archiveCommand: copyTo(bucket) }
     writeFileSync(join(bucket, 'down'), '')
     const writer = record(directory, options)
@@ -40,7 +41,8 @@ describe('the archive command', () => {
   })
 
   it('makes --keep wait for the copies', async () => {
-    const [directory, bucket] = [newDirectory(), newDirectory()]
+    const directory = newDirectory()
+    const bucket = newDirectory()
     writeFileSync(join(bucket, 'down'), '')
     await using writer = record(directory, { archiveCommand: copyTo(bucket), everyMs: 1_000, keep: 1 })
     const made = () => writer.events.flatMap((event) => ('file' in event ? [event] : []))

@@ -196,8 +196,10 @@ it.each([
   }
   const { status, stdout, stderr } = await read('get', 'k', '--yes')
   const values = status === 0 ? [stdout] : []
-  for (const [choice] of status === 0 ? [] : stderr.matchAll(/\S+ --at \d+/g))
-    values.push((await runClient(['get', 'k', '--from', ...choice.split(' ')])).stdout)
+  if (status !== 0) {
+    for (const [choice] of stderr.matchAll(/\S+ --at \d+/g))
+      values.push((await runClient(['get', 'k', '--from', ...choice.split(' ')])).stdout)
+  }
   expect([status, values.map(Number)]).toEqual([seconds.length > 1 ? 1 : 0, seconds])
 })
 

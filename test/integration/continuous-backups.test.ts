@@ -22,7 +22,8 @@ import { waitFor } from '../support/wait.ts'
 const root = mkdtempSync(join(tmpdir(), 'decree-continuous-'))
 const newDirectory = () => mkdtempSync(join(root, 'd-'))
 const backups = newDirectory()
-const [FIRST_MS, SECOND_MS] = [1_000_000, 2_000_000]
+const FIRST_MS = 1_000_000
+const SECOND_MS = 2_000_000
 const accessTo = (address: string, token?: string) => ({ servers: [address], credentials: credentialsOf({ token }) })
 /** The revision at which `k` was set to each index. 0 and 1 follow the first backup, and 3 is in a resumed file. */
 const revisions: string[] = []
@@ -158,7 +159,8 @@ it('the recording continues across full backups and their deletion, and a stop s
 })
 
 it('the first backup leaves no gap, even if the node rejects watches at first', async () => {
-  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  const directory = newDirectory()
+  const other = await startWithFrontends()
   onTestFinished(other.stop)
   const accept = vi.spyOn(Watches.prototype, 'accept')
   onTestFinished(() => accept.mockRestore())
@@ -185,7 +187,8 @@ it('the writer rejects a second one, and starts over if its files are deleted', 
 })
 
 it('a full restore warns about tokens that were revoked or suspended later', async () => {
-  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  const directory = newDirectory()
+  const other = await startWithFrontends()
   onTestFinished(other.stop)
   const { secret: token } = await other.admin.tokens.add({ name: 'ops', admin: true })
   const { tokens } = administer({ servers: other.address, token })
@@ -281,7 +284,8 @@ it('a different cluster needs a new backup, and only an administrator may record
 })
 
 it('the backup of an empty replacement cluster does not hide the lost cluster', async () => {
-  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  const directory = newDirectory()
+  const other = await startWithFrontends()
   onTestFinished(other.stop)
   cpSync(backups, directory, { recursive: true })
   await other.admin.backup(join(directory, backupName(Date.now() + 1_000)))

@@ -15,7 +15,8 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { connect } from '../support/patience.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'decree-salvage-'))
-const [crashed, file] = [join(root, 'crashed'), join(root, 'backup.gz')]
+const crashed = join(root, 'crashed')
+const file = join(root, 'backup.gz')
 const newDirectory = () => mkdtempSync(join(root, 'data-'))
 const STORED = { a: 'first value', big: 'x'.repeat(20_000), lease: 'owner value', owned: 'o' }
 const LATEST = { ...STORED, logged: 'logged value', last: 'last value' }

@@ -166,7 +166,8 @@ const READS: Readonly<Record<string, () => Promise<unknown>>> = {
   export: async () => fromLines(await client(atNode('export', 'd/'))),
   'export from a backup': async () => fromLines(await client(['export', 'd/', '--from', backup])),
   'restore and copy': async () => {
-    const [restored, copied] = [join(directory, 'restored'), join(directory, 'copied')]
+    const restored = join(directory, 'restored')
+    const copied = join(directory, 'copied')
     await client(['restore', backup, '--directory', restored])
     await client(['copy', restored, copied])
     await using copy = await openLocal({ directory: copied })

@@ -110,7 +110,8 @@ it('a stop saves the last changes, even if the compression of the draft would ta
 })
 
 it('every change during the backup after a gap is recorded', async () => {
-  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  const directory = newDirectory()
+  const other = await startWithFrontends()
   try {
     await other.db.put('k', 'elsewhere')
     await other.admin.backup(join(directory, 'decree-20200101T000000Z.gz'))

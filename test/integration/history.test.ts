@@ -216,7 +216,8 @@ it('a node without history rejects the `at` option, but still serves counts and 
 it('the history of a restored cluster starts at the restore', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'decree-history-'))
   onTestFinished(() => rm(directory, { recursive: true }))
-  const [source, target] = [await start(), await start()]
+  const source = await start()
+  const target = await start()
   await using old = await connect(source)
   const { revision: first } = await old.put('a', 1)
   await old.put('a', 2)

@@ -113,7 +113,8 @@ it('a signal makes an import print the revision before it', async () => {
 it('a finished migration explains how to run a corrected one', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-migration-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  const [app, up] = [join(directory, 'app.decree'), join(directory, 'up.decree')]
+  const app = join(directory, 'app.decree')
+  const up = join(directory, 'up.decree')
   writeFileSync(app, 'module app; type N = int;')
   writeFileSync(up, 'module up; export program p(k: string, v: N) { put k v + 1; }')
   const migrate = async () => (await client('migrate', 'n/', up, '--module', app)).stdout

@@ -25,7 +25,8 @@ async function start(cluster: string | undefined, latestRestore?: typeof RESTORE
 
 test('a node announces its cluster before its first response and after a change, but only if asked', async () => {
   const { client, handler } = await start('new')
-  const [asking, raw] = [openSession(client), openSession(client)]
+  const asking = openSession(client)
+  const raw = openSession(client)
   const frames: ServerFrame[] = []
   asking.call.on('data', (received) => frames.push(received))
   const hellos = [{ ...HELLO, knownRestore: { revision: 0, cluster: '', replaced: [] } }, HELLO]
@@ -72,7 +73,8 @@ test('an idle connection learns of a restore', async () => {
 })
 
 test('a connection closes its stream to a frozen cluster when it meets the restored one', async () => {
-  const [old, restored] = [await start('old'), await start('new', RESTORE)]
+  const old = await start('old')
+  const restored = await start('new', RESTORE)
   await using db = new Database(await connectSession({ ...PATIENT, servers: [old.address, restored.address] }))
   await db.run('put "a" 1;', {}, PATIENT)
   const { respond } = old.handler
@@ -86,7 +88,8 @@ test('a connection closes its stream to a frozen cluster when it meets the resto
 })
 
 test('a connection remembers a restore when its token changes', async () => {
-  const [restored, old] = [await start('new', RESTORE), await start('old')]
+  const restored = await start('new', RESTORE)
+  const old = await start('old')
   const token = vi.fn(() => 'second').mockReturnValueOnce('first')
   await using db = await connect({ ...PATIENT, servers: [restored.address, old.address], token })
   await db.run('return 1;', {}, PATIENT)

@@ -73,7 +73,8 @@ it('does not count a module with named types as keys', async () => {
 
 describe('the command line', () => {
   it('deploys, lists, shows and removes a module', async () => {
-    const [first, second] = ['module m; export program f() {}', 'module m; export program g() {}']
+    const first = 'module m; export program f() {}'
+    const second = 'module m; export program g() {}'
     const { hash } = JSON.parse((await client(admin, 'deploy - --if-hash none --json', first)).stdout)
     expect((await client(admin, 'deploy -', first)).stdout).toBe(`m is unchanged: ${hash}\n`)
     expect((await client(admin, 'modules')).stdout).toContain(`${hash}  f\n`)

@@ -146,7 +146,8 @@ describe('the commands', () => {
 
   it('deploy warns about an index of a new field, and asks only on a terminal', async () => {
     const { client, db, address } = await start()
-    const [old, next] = [save('old.decree', moduleWith(TASK)), save('next.decree', BY_DUE)]
+    const old = save('old.decree', moduleWith(TASK))
+    const next = save('next.decree', BY_DUE)
     const omitted = expect.stringContaining('the index byDue leaves out 1 of 1 record, because due is absent')
     const onTerminal = async (answer: string, ...options: string[]) => {
       const terminal = () => Object.assign(new PassThrough(), { isTTY: true })

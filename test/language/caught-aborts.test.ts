@@ -16,16 +16,20 @@ const OPTIONS = { indexes: catalogOf(DECLARATIONS) }
 const PATIENT = { timeoutMs: 60_000 }
 
 test('a program writes the same records and index entries as without its aborting blocks', () => {
-  const [random, store, model] = [new Random(SEED), new Memory(), new Memory()]
+  const random = new Random(SEED)
+  const store = new Memory()
+  const model = new Memory()
   for (let round = 0; round < rounds(600, 40); round += 1) {
     const [tried, plain] = randomCaughtAborts(random, true)
-    const [found, expected] = [store.run(tried, {}, OPTIONS), model.run(plain, {}, OPTIONS)]
+    const found = store.run(tried, {}, OPTIONS)
+    const expected = model.run(plain, {}, OPTIONS)
     expect([found.status, found.value, found.writes], tried).toEqual(['committed', expected.value, expected.writes])
   }
 })
 
 async function compareWithModel(db: Pick<Database, 'run'>, modules: AdminModules, hasOwners: boolean): Promise<void> {
-  const [random, model] = [new Random(SEED + 1), new Memory()]
+  const random = new Random(SEED + 1)
+  const model = new Memory()
   // This program makes the deployment use the feature level of `try`.
   const source = `${DECLARATIONS} export program f() { try { abort 1; } catch reason { return reason; } }`
   await modules.deploy(source, PATIENT)

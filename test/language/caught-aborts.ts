@@ -29,7 +29,8 @@ type Pair = readonly [tried: string, plain: string]
 
 /** Generates a program with `try`, and one that must have the same result and effect, because it omits the aborting blocks. */
 export function randomCaughtAborts(random: Random, hasOwners: boolean): Pair {
-  const [id, tag] = [() => random.below(6), () => random.pick(['"a"', '"b"', '"c"'])]
+  const id = () => random.below(6)
+  const tag = () => random.pick(['"a"', '"b"', '"c"'])
   const holder = () => `holder(${random.below(2)})`
   const record = () => `{mail: "m${random.below(8)}", tags: [${tag()}, ${tag()}], points: ${random.below(7) - 2}}`
   const rewrite = (ttl: string) => `k = row(${id()}); if exists k { put k merge(get k, {points: ${id()}}) ${ttl}; }`
@@ -54,7 +55,9 @@ export function randomCaughtAborts(random: Random, hasOwners: boolean): Pair {
     return [pairs.map(([tried]) => tried).join(' '), pairs.map(([, plain]) => plain).join(' ')]
   }
   const attempt = (depth: number): Pair => {
-    const [body, handler, code] = [block(depth), block(depth + 1), `"c${id()}"`]
+    const body = block(depth)
+    const handler = block(depth + 1)
+    const code = `"c${id()}"`
     const jump = random.pick(['', '', 'break;', 'continue;'])
     const loop = (text: string) => (jump === '' ? text : `for _ in [1, 2] { ${text} }`)
     if (random.chance(0.3))
@@ -65,6 +68,8 @@ export function randomCaughtAborts(random: Random, hasOwners: boolean): Pair {
       loop(`reason = ${code}; ${handler[1]} ${jump}`),
     ]
   }
-  const [before, tried, after] = [simple(), attempt(0), simple()]
+  const before = simple()
+  const tried = attempt(0)
+  const after = simple()
   return [moduleOf(`${before} ${tried[0]} ${after}`), moduleOf(`${before} ${tried[1]} ${after}`)]
 }

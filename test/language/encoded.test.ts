@@ -93,7 +93,8 @@ describe('a program on encoded lists and maps', () => {
     'for key, doc in scan "" { if doc != get key { abort key; } }',
     'd = get "doc"; put "copy" d; for key, doc in scan "" { x = sort(doc.rows, "name"); }',
   ])('costs no more than on decoded values, even if it decodes everything: %s', (text) => {
-    const [encoded, decoded] = [runOn(DOCUMENT, text), runOn(DOCUMENT, text, asIs)]
+    const encoded = runOn(DOCUMENT, text)
+    const decoded = runOn(DOCUMENT, text, asIs)
     expect(encoded.outcome).toEqual(decoded.outcome)
     expect(encoded.cost).toBeLessThanOrEqual(decoded.cost)
   })

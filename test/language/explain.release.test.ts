@@ -61,10 +61,12 @@ function keysOf({ keys, parameters }: KeySet, given: Case): ReadonlySet<unknown>
 test('a run never writes or reports a key that explain() rules out', () => {
   const count = forEachSuccessfulRun((given, _text, { canWrite, reads, writes }, result) => {
     if (!canWrite) expect(result.writes.size).toBe(0)
-    for (const key of writes.computed ? [] : result.writes.keys()) {
-      const owner = given.state.entries.get(key)?.owner
-      const isOwned = owner !== undefined && result.writes.get(owner)?.value === null
-      if (!isOwned) expect(keysOf(writes, given)).toContain(key)
+    if (!writes.computed) {
+      for (const key of result.writes.keys()) {
+        const owner = given.state.entries.get(key)?.owner
+        const isOwned = owner !== undefined && result.writes.get(owner)?.value === null
+        if (!isOwned) expect(keysOf(writes, given)).toContain(key)
+      }
     }
     if (!reads.computed) for (const key of result.reads.keys()) expect(keysOf(reads, given)).toContain(key)
   })

@@ -16,7 +16,9 @@ test('both interpreters agree on a series of transactions that write records and
   for (let seed = 1; seed <= rounds(150, 15); seed += 1) {
     const random = new Random(seed)
     const text = randomIndexedModule(new Choices((bound) => random.below(bound)))
-    const [module, program, indexes] = [caseOf({ name: '', text }), compile(text), catalogOf(text)]
+    const module = caseOf({ name: '', text })
+    const program = compile(text)
+    const indexes = catalogOf(text)
     let state: State = { revision: 0, entries: new Map() }
     for (let turn = 0; turn < 3 * STEPS; turn += 1) {
       const given = { ...module, state, indexes, parameters: new Map([['step', BigInt(random.below(STEPS))]]) }

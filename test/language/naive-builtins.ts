@@ -277,7 +277,8 @@ function date(value: Value | undefined, at: number): string {
   if (typeof value !== 'bigint') throw typeError(at)
   let days = Math.floor(Number(value) / DAY_MS) + daysBefore(1970, 1, 1)
   if (days < 0 || days >= daysBefore(10_000, 1, 1)) throw invalidArgument(at)
-  let [year, month] = [0, 1]
+  let year = 0
+  let month = 1
   for (; days >= (isLeap(year) ? 366 : 365); year += 1) days -= isLeap(year) ? 366 : 365
   for (; days >= monthDays(year, month); month += 1) days -= monthDays(year, month)
   const seconds = Math.floor((((Number(value) % DAY_MS) + DAY_MS) % DAY_MS) / 1_000)
@@ -362,7 +363,8 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
   [
     'split',
     two((s, sep, at) => {
-      const [text, part] = [string(s, at), string(sep, at)]
+      const text = string(s, at)
+      const part = string(sep, at)
       return part === '' ? [...text] : splitAt(text, part)
     }),
   ],
@@ -392,7 +394,9 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       least: 3,
       most: 3,
       call: ([s, a, b], at) => {
-        const [text, part, other] = [string(s, at), string(a, at), string(b, at)]
+        const text = string(s, at)
+        const part = string(a, at)
+        const other = string(b, at)
         if (part === '') throw invalidArgument(at)
         return splitAt(text, part).join(other)
       },

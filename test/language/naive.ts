@@ -220,7 +220,8 @@ class Run {
     args: readonly Value[],
     sources: CallExpression['args'],
   ): Completion {
-    const [outer, declared] = [this.#variables, this.#declared]
+    const outer = this.#variables
+    const declared = this.#declared
     this.#declared = new Map(typedVariables(body))
     this.#variables = new Map()
     parameters.forEach(({ name, type }, index) => {
@@ -301,7 +302,8 @@ class Run {
   /** Returns what a scan yields for a row. */
   #pair({ prefix, yields, at }: Scan, { order, key, value }: Row): [Value, Value] {
     if (yields === undefined) return [key, this.#found(prefix, key, value, at)]
-    const [index, declaration] = [this.#indexOf(prefix), this.#declarationOf(prefix) as KeyDeclaration]
+    const index = this.#indexOf(prefix)
+    const declaration = this.#declarationOf(prefix) as KeyDeclaration
     this.#reached.add(`${yields} of ${index ? 'an index' : 'a key'}`)
     const types = index ? this.#types.columnTypes(index, declaration) : []
     const fields = new Map<string, Value>()
@@ -512,7 +514,8 @@ class Run {
   }
 
   #comprehension(node: Comprehension): Value {
-    const [variables, withNull] = [new Map(this.#variables), new Map(this.#withNull)]
+    const variables = new Map(this.#variables)
+    const withNull = new Map(this.#withNull)
     const items: Value[] = []
     for (const _ of this.#iterations(node)) {
       if (node.condition === null || this.#holds(node.condition)) items.push(this.#value(node.item))
@@ -757,7 +760,8 @@ class Run {
 
   #limit(node: Scan, isDelete: boolean): number | undefined {
     if (node.limit === null) return undefined
-    const [limit, { at }] = [this.#value(node.limit), node.limit]
+    const limit = this.#value(node.limit)
+    const { at } = node.limit
     if (typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
     if (limit < 0n) throw new NaiveFault('invalid_argument', at)
     // Reject a scan limit above the maximum, even if only a few entries match.

@@ -236,7 +236,8 @@ class Layout {
         })
       }
       case 'try': {
-        const [at, body] = [this.#emit('try'), this.#braced(statement.body)]
+        const at = this.#emit('try')
+        const body = this.#braced(statement.body)
         const nameAt = this.#emit('catch') + 1
         this.#emit(statement.name)
         return { ...statement, body, nameAt, handler: this.#braced(statement.handler), at }
@@ -388,7 +389,8 @@ class Layout {
     const values: Expression[] = []
     node.texts.forEach((literal, index) => {
       const value = node.values[index]
-      const [open, close] = [index === 0 ? `$${quote}` : '}', value === undefined ? quote : '{']
+      const open = index === 0 ? `$${quote}` : '}'
+      const close = value === undefined ? quote : '{'
       texts.push(this.#literal(literal, (text) => open + spellTemplateText(String(text), quote, this.#style) + close))
       if (value !== undefined) values.push(this.#anyExpression(value))
     })

@@ -65,7 +65,8 @@ function operator(choices: Choices, parameter: Parameter): Expression {
     const right = parameter(choices.pick(['list', 'map', 'string'] as const))
     return { type: 'comparison', operator: 'in', left: parameter(kind), right, at: 0 }
   }
-  const [left, right] = [parameter(kind), parameter(other)]
+  const left = parameter(kind)
+  const right = parameter(other)
   switch (choices.below(5)) {
     case 0:
       return { type: 'comparison', operator: choices.pick(['==', '!=']), left, right, at: 0 }

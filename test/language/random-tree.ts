@@ -434,7 +434,8 @@ export class TreeGenerator {
     const kind = isOrder ? this.#choices.pick(['int', 'float', 'string', 'bytes'] as const) : this.#anyKind()
     const other = this.#choices.chance(kind === 'float' ? 50 : 3) ? 'int' : kind
     const operator = this.#choices.pick(isOrder ? (['<', '<=', '>', '>='] as const) : (['==', '!='] as const))
-    const [left, right] = [this.expression(kind, depth - 1), this.expression(other, depth - 1)]
+    const left = this.expression(kind, depth - 1)
+    const right = this.expression(other, depth - 1)
     return { type: 'comparison', operator, left, right, at: 0 }
   }
 

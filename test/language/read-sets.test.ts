@@ -65,7 +65,8 @@ test('no write outside the read set changes a result that comes from indexes, co
   for (let seed = 1; seed <= rounds(150, 6); seed += 1) {
     const random = new Random(seed)
     const text = randomIndexedModule(new Choices((bound) => random.below(bound)))
-    const [program, indexes] = [compile(text), catalogOf(text)]
+    const program = compile(text)
+    const indexes = catalogOf(text)
     const past: State['entries'][] = [new Map()]
     const givenOf = (entries: State['entries']) => {
       const parameters = new Map([['step', BigInt(random.below(STEPS))]])

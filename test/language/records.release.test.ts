@@ -78,7 +78,8 @@ const NAMES = [
 
 function randomProgram(random: Random): string {
   const body = Array.from({ length: 1 + random.below(9) }, () => {
-    const [first, second] = [random.pick(['x', 'y', 'typed']), random.pick(['x', 'y', 'typed', 'given'])]
+    const first = random.pick(['x', 'y', 'typed'])
+    const second = random.pick(['x', 'y', 'typed', 'given'])
     return random
       .pick(STATEMENTS)
       .replaceAll('X', first)
@@ -154,7 +155,9 @@ test('programs on encoded records agree with the second interpreter, and cost no
   for (let seed = 1; seed <= rounds(1_000, 80); seed += 1) {
     const random = new Random(seed)
     const text = randomProgram(random)
-    const [tree, program, old] = [caseOf({ name: '', text }), compile(text), released.compile(text)]
+    const tree = caseOf({ name: '', text })
+    const program = compile(text)
+    const old = released.compile(text)
     for (let turn = 0; turn < 10; turn += 1) {
       const values = [randomRow(random), randomRow(random), randomRow(random)]
       const naive = runNaively({ ...tree, ...dataOf(values) })

@@ -101,7 +101,8 @@ test('a program without any that passes the checker has no type errors, and its 
   const contradiction = responseChecker(openApiOf(described))
   const results = new Set<string>()
   const programs = rounds(1_000, 50)
-  let [nodes, commits] = [0, 0]
+  let nodes = 0
+  let commits = 0
   for (let seed = 1; seed <= programs; seed += 1) {
     const random = new Random(seed)
     const n = seed % RESULTS.length

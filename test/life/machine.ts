@@ -76,14 +76,17 @@ export class Machine {
     await process.run(async () => {
       const store = await openLmdbStore(this.#path, SMALL_STORE)
       this.#history ??= this.#world.addHistory(new History(basename(this.#path), this.#stateOf(store)))
-      const [history, write] = [this.#history, store.write.bind(store)]
+      const history = this.#history
+      const write = store.write.bind(store)
       history.startAt(Math.max(store.restored.accepted?.slot ?? 0, store.restored.marks.complete))
       store.write = (writes, isDeferred) => {
-        for (const each of running.isObserved ? writes : []) {
-          // A single node chooses what it accepts.
-          if (each.type !== 'accepted') continue
-          history.cluster = each.decree.header.config.cluster
-          history.add(each.slot, each.decree.body, this.#world.trueMs)
+        if (running.isObserved) {
+          for (const each of writes) {
+            // A single node chooses what it accepts.
+            if (each.type !== 'accepted') continue
+            history.cluster = each.decree.header.config.cluster
+            history.add(each.slot, each.decree.body, this.#world.trueMs)
+          }
         }
         return write(writes, isDeferred)
       }

@@ -96,7 +96,8 @@ export class History {
 export function compare(original: Entries, restored: Entries): { difference?: string; shiftMs?: number | undefined } {
   const shifts = new Set<number>()
   for (const key of new Set([...original.keys(), ...restored.keys()])) {
-    const [a, b] = [original.get(key), restored.get(key)]
+    const a = original.get(key)
+    const b = restored.get(key)
     if (a === undefined || b === undefined || a.text !== b.text || a.expiresMs > 1 !== b.expiresMs > 1)
       return { difference: `${JSON.stringify(key)} is ${JSON.stringify(b)} instead of ${JSON.stringify(a)}` }
     if (a.expiresMs > 1) shifts.add(a.expiresMs - b.expiresMs)

@@ -51,7 +51,8 @@ it('frees a subscription however it ends', async () => {
 it('repeats the queries that use now() or owned()', async () => {
   await using db = await openLocal()
   await db.put('lease', 1)
-  const [clock, owned] = [follow(db.live('return now();')), follow(db.live('return owned("lease");'))]
+  const clock = follow(db.live('return now();'))
+  const owned = follow(db.live('return owned("lease");'))
   await owned.reaches([])
   await db.put('member', 1, { owner: 'lease' })
   await owned.reaches(['member'])

@@ -71,7 +71,8 @@ describe('two servers on PostgreSQL', () => {
 
   it('does not run a query for a large, unrelated transaction', async () => {
     const { engine, db } = await openStore({ url: postgres.url(), schema: 'embedded' })
-    const [idle, marker] = [follow(db.live('return get "idle";')), follow(db.live('return get "marker";'))]
+    const idle = follow(db.live('return get "idle";'))
+    const marker = follow(db.live('return get "marker";'))
     await Promise.all([idle.reaches(null), marker.reaches(null)])
     // The first poll does not page.
     await db.put('marker', 0)

@@ -140,7 +140,8 @@ export function describeLiveServers(
     await using fixed = await connectTo(0, secret)
     await using renewing = await connectTo(0, () => secret)
     expect(await follow(fixed.live('return get "private";')).ended).toMatchObject({ code: 'not_allowed' })
-    const [revoked, renewed] = [follow(fixed.liveCall('greeter.greet')), follow(renewing.liveCall('greeter.greet'))]
+    const revoked = follow(fixed.liveCall('greeter.greet'))
+    const renewed = follow(renewing.liveCall('greeter.greet'))
     await writer.put('private', 'before')
     await Promise.all([revoked.reaches('before'), renewed.reaches('before')])
     secret = await add('new')

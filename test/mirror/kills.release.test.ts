@@ -15,7 +15,8 @@ test('the balances add up to 0 in every query, while two mirrors are killed, rel
   await using mirrors = new Mirrors(cluster.addresses, postgres)
   await openBank(cluster.addresses, db)
   const kill = async (round: number) => {
-    const [active, standby] = [`${round}`, `${round + 1}`]
+    const active = `${round}`
+    const standby = `${round + 1}`
     mirrors.start(standby, 'bank')
     await mirrors.prints(standby, 'another mirror is using the schema')
     // A part with another type makes the mirror reload that table alone.

@@ -55,7 +55,8 @@ test.each(['a cluster', 'servers on PostgreSQL'])(
 test.each(['name', 'path'])('with a %s, queries see the old copy until a new cluster has its data', async (kind) => {
   await using postgres = await PostgresServer.start()
   await using cluster = await ProcessCluster.start(1)
-  const [servers, [node = '']] = [cluster.addresses, cluster.addresses]
+  const servers = cluster.addresses
+  const [node = ''] = cluster.addresses
   await using mirrors = new Mirrors(servers, postgres)
   const backup = async (command: string) =>
     expect(await run(CLIENT, ['--server-ip', node, command, join(mirrors.directory, 'backup')])).toMatchObject({

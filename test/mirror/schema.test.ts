@@ -11,14 +11,17 @@ const site = shareSite()
 
 test('values and names arrive exactly, in typed columns', async () => {
   const { postgres, db, mirrors, deploy } = site
-  const [odd, long] = ['a"\'\\; --', 'é'.repeat(40)]
+  const odd = 'a"\'\\; --'
+  const long = 'é'.repeat(40)
   await deploy(
     'typed',
     `key order("order", id: int, shop: string): {id: int, paidAt: int?, price: float, ok: bool, logo: bytes, tags: [int], xmin: int?,
        ${JSON.stringify(odd)}: string, "${long}1": string, "${long}2": "a" | "b"};
      key problems("problems"): string; key _status("status"): {};`,
   )
-  const [lowest, highest, text] = [-(2n ** 63n), 2n ** 63n - 1n, ' "80331"\\u0000\r\n😀']
+  const lowest = -(2n ** 63n)
+  const highest = 2n ** 63n - 1n
+  const text = ' "80331"\\u0000\r\n😀'
   const fields = { id: highest, price: 5e-324, ok: false, logo: Uint8Array.of(0, 255), tags: [highest] }
   await db.put(key('order', lowest, '007/%'), { ...fields, [odd]: text, [`${long}1`]: '', [`${long}2`]: 'b' })
   await db.put('problems', 'null')

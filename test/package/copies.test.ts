@@ -21,7 +21,8 @@ function checkClasses(ours: Record<string, Class>, theirs: Record<string, Class>
   const names = Object.keys(ours).filter((name) => /^class\b/.test(String(ours[name])))
   const instanceOf = (type: Class): object => Object.create(type.prototype)
   for (const name of names) {
-    const [own, other] = [ours[name]!, theirs[name]!]
+    const own = ours[name]!
+    const other = theirs[name]!
     class Subclass extends own {}
     expect(own).not.toBe(other)
     expect(names.filter((each) => instanceOf(other) instanceof ours[each]!)).toEqual([name])

@@ -14,7 +14,8 @@ it.each([
 ])('a store is unharmed if %s loads lmdb after require.cache was cleared', async (_, load, expected) => {
   const root = mkdtempSync(join(tmpdir(), 'decree-lmdb-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
-  const [directory, script] = [join(root, 'data'), join(root, 'main.mjs')]
+  const directory = join(root, 'data')
+  const script = join(root, 'main.mjs')
   {
     await using db = await openLocal({ directory })
     await db.load(Array.from({ length: 500 }, (_, n) => [`${n}`, n]))

@@ -43,7 +43,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 
 
 /** Starts `next dev`, `next start`, or the standalone server whose script is `command`. */
 async function startNext(command: string, address: string, variables: NodeJS.ProcessEnv) {
-  const [HOSTNAME, PORT] = [hostOf(address), `${portOf(address)}`]
+  const HOSTNAME = hostOf(address)
+  const PORT = `${portOf(address)}`
   const args = command.endsWith('.js') ? [command] : [next, command, '--hostname', HOSTNAME]
   const child = spawn(process.execPath, args, { cwd: project, env: { ...env, ...variables, HOSTNAME, PORT } })
   // Only `next dev` has child processes, which it must stop.

@@ -400,7 +400,8 @@ test.each(['postgres', 'cockroach'] as const)(
   'on %s, programs that create and delete the same key commit in revision order',
   async (kind) => {
     const schema = `ordered_${kind}`
-    const [slow, fast] = [await openAs(kind, schema), await openAs(kind, schema)]
+    const slow = await openAs(kind, schema)
+    const fast = await openAs(kind, schema)
     const draw = (db: Database, own: string) =>
       db.run<number>('put "q" 1; put $own revision "q"; delete "q"; return get $own;', { own }, PATIENT)
     await slow.put('slow', 0)

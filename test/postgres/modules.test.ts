@@ -93,7 +93,8 @@ test.each([
 })
 
 test('modules and grants survive a backup, and errors are redacted', async () => {
-  const [admin, service] = [callerWith('admin'), callerWith('service')]
+  const admin = callerWith('admin')
+  const service = callerWith('service')
   const source = await engineOn('source')
   const token = { name: 'admin', hash: admin.hash, read: [], write: [], isAdmin: true, expiresMs: null }
   await source.changeTokens({ type: 'add', token }, admin)

@@ -15,7 +15,8 @@ export async function openStore(options: EngineOptions) {
 
 /** Connects to an engine, which stops when the connection is closed. */
 export function clientOf(engine: PostgresEngine, timeoutMs?: number) {
-  const [options, dial] = [{ servers: 'postgres', timeoutMs }, dialEngine(engine)]
+  const options = { servers: 'postgres', timeoutMs }
+  const dial = dialEngine(engine)
   const modules = modulesInProcess(
     (request) => engine.manageModules(request),
     async (_, act) => {

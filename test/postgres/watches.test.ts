@@ -52,7 +52,8 @@ describe.each(['postgres', 'other'] as const)('with the statements for %s databa
   })
 
   test("a watch resets after another store's position or an unreached revision, even if the store is empty", async () => {
-    const [{ db: old }, { db }] = [await open('rehearsal'), await open('rebuilt')]
+    const { db: old } = await open('rehearsal')
+    const { db } = await open('rebuilt')
     const firstBatch = async (store: typeof db, after: bigint | string) => {
       for await (const batch of store.watch('k', { after })) return batch
       throw new Error('the watch ended')

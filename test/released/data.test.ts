@@ -10,7 +10,8 @@ const CONTENTS = 'return [[k, v, version k, revision k] for k, v in scan ""];'
 
 it.each(RELEASED)('the checkpoint and the log of release %s open completely', async (release) => {
   await using node = new ProcessCluster(await freeAddresses(1), () => ({ prefix: [], options: [] }))
-  const [[address = ''], server] = [node.addresses, unpackServer(release, node.directory)]
+  const [address = ''] = node.addresses
+  const server = unpackServer(release, node.directory)
   const expected = new Map<string, unknown[]>()
   // A normal stop writes a checkpoint. The writes before the crash are only in the log.
   for (const [version, signal] of (['SIGTERM', 'SIGKILL'] as const).entries()) {

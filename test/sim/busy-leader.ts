@@ -36,7 +36,8 @@ export class BusyLeader {
 
   /** Call this on each tick, and whenever the node yields to the event loop. */
   check(): void {
-    const [core, executor] = [this.#engine.core, this.#engine.executor as Executor]
+    const core = this.#engine.core
+    const executor = this.#engine.executor as Executor
     this.#checkTerm()
     if (core?.canPropose !== true || !executor.hasBatch || !executor.isFilling) return
     this.#world.witness.record('batch waited for queued requests')

@@ -68,7 +68,8 @@ export function checkChangedKeys(store: Store, requested: number | null, world: 
           .filter(({ value }) => slotOf(value) > slot)
           .map(({ key, value }) => `${textOf(key)} ${Buffer.from(value).toString('hex')}`)
       world.checkSoon(() => {
-        const [listed, all] = [search(overlay.rowsAfter(slot)), search(overlay.rows)]
+        const listed = search(overlay.rowsAfter(slot))
+        const all = search(overlay.rows)
         if (listed.join() === all.join()) return
         const row = all.find((each) => !listed.includes(each))
         throw new Failure('invariants', `the changed keys after slot ${slot} lead to other rows, such as ${row}`)

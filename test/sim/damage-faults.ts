@@ -98,7 +98,8 @@ export const ROW_FAULTS: readonly Fault[] = [
     name: 'rows damaged while catching up',
     strike: (world, random) => {
       const { schedule, network, machines } = world
-      const [leader, machine] = [leaderOf(world), random.pick(machines)]
+      const leader = leaderOf(world)
+      const machine = random.pick(machines)
       if (leader === undefined || machine === leader || !world.isSetUp) return false
       const hasGap = (): boolean => {
         const marks = machine.engine?.core?.state.marks

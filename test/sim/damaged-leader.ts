@@ -18,7 +18,8 @@ export function* damageLeader(world: World, random: Random): Iterable<readonly [
   const strike = (snapshot: StoreSnapshot): void => {
     const targets = file.targets('entries', 'value damaged')
     if (targets.length === 0) return
-    const [target, keys] = [random.pick(targets), keysIn(snapshot)]
+    const target = random.pick(targets)
+    const keys = keysIn(snapshot)
     file.damage('entries', target, 'value damaged')
     damage.losesCopies = true
     checkBackup(snapshot, keys, textOf(Buffer.from(target, 'latin1')))

@@ -296,7 +296,8 @@ export class SimDisk {
 
   /** Copies the disk, like a snapshot of a virtual machine. Returns a function that reverts the disk to the copy. */
   takeImage(): () => void {
-    const [{ tables, rowFile }, files] = [this.#copyTables(), this.#files.copy()]
+    const { tables, rowFile } = this.#copyTables()
+    const files = this.#files.copy()
     return () => {
       this.#tables = tables
       this.#rowFile = rowFile

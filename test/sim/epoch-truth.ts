@@ -39,7 +39,8 @@ export class EpochTruth {
 
   /** Adds the decree chosen for `slot`, which was first proposed in the ballot `origin`. */
   add(slot: number, origin: Ballot, { revision, sessions }: Patch): void {
-    const [begun, dropped]: [Epoch[], Epoch[]] = [[], []]
+    const begun: Epoch[] = []
+    const dropped: Epoch[] = []
     for (const [name, update] of sessions) {
       if (!isOfKind('epoch', name)) continue
       const [first, id = ''] = sessionId(name).split(' ')

@@ -46,7 +46,8 @@ export async function hunt(text: string, { workers, seeds, minutes, record }: Hu
   const work = async (runner: Runner): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined && performance.now() < endMs; next = waiting.shift()) {
       const { mutant } = next
-      const [seed, size] = [seedToTry(recorded[mutant.name], next.attempts), sizeOf(mutant)]
+      const seed = seedToTry(recorded[mutant.name], next.attempts)
+      const size = sizeOf(mutant)
       next.attempts += 1
       const failure = await runner.run({ seed, size, mutant: mutants.indexOf(mutant) })
       if (failure !== null && (await passesUnmutated(runner, seed, size))) {

@@ -84,7 +84,8 @@ export class IndexTruth {
   /** Adds the next decree. The indexes need not agree with the records while a restore is in progress. */
   add(slot: number, patch: Patch, isRestoring: boolean): void {
     const { entries, replaced = [], isWhole, revision } = patch
-    const [listedBefore, storedBefore] = [this.#listed(), new Map(this.#stored)]
+    const listedBefore = this.#listed()
+    const storedBefore = new Map(this.#stored)
     for (const [key, entry] of [...replaced, ...entries]) {
       if (!isRecord(key) && !OWNERS.includes(key)) continue
       const writes = this.#writes.get(key) ?? []
@@ -178,7 +179,8 @@ export class IndexTruth {
     const before = this.#hidden.get(key)
     if (typeof before === 'bigint' && value !== null && value !== before) this.#witness('addend of an entry changed')
     if (!key.includes('#')) return
-    const [old, now] = [recountIn(before), recountIn(value)]
+    const old = recountIn(before)
+    const now = recountIn(value)
     if (now.position !== undefined && now.position === old.position && now.subtotals !== old.subtotals)
       this.#witness('write adjusted a recount')
   }

@@ -230,8 +230,11 @@ export class IndexUsers {
   #use(): void {
     this.#later(60, () => this.#use())
     const random = this.#random
-    const [name, tag, mail] = [random.pick(NAMES), random.pick(TAGS), random.pick(MAILS)]
-    const [holder, ms] = [random.pick(OWNERS), random.pick([30n, 200n, 800n])]
+    const name = random.pick(NAMES)
+    const tag = random.pick(TAGS)
+    const mail = random.pick(MAILS)
+    const holder = random.pick(OWNERS)
+    const ms = random.pick([30n, 200n, 800n])
     const given = randomValue(random, String(this.#requests))
     const caller = this.#hasWriter && random.chance(0.4) ? WRITER : this.#world.caller
     const checkTagged = (value: Value, items: readonly Item[]) => expectEqual(value, idsWith(tag, items))

@@ -27,7 +27,8 @@ export class LongReader {
   }
 
   scratch(): Scratch {
-    const [values, isDoomed] = [[] as Uint8Array[], this.#isDoomed]
+    const values = [] as Uint8Array[]
+    const isDoomed = this.#isDoomed
     return {
       add: (value) => values.push(new Uint8Array(value)) - 1,
       get: (index) => values[index],

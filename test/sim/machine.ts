@@ -296,7 +296,8 @@ export class Machine {
     if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
     if (this.damage.isLost) return
     this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
-    const [engine, generation] = [this.#engine, this.#generation]
+    const engine = this.#engine
+    const generation = this.#generation
     this.#world.witness.record(this.leads ? 'leader without its disk' : 'follower without its disk')
     this.disk.takeOver()
     this.#onExit()
@@ -383,7 +384,8 @@ export class Machine {
   /** Checks that a node whose writes are piling up takes no further decree. */
   #deliver(engine: Engine, message: PeerMessage): void {
     const isDecree = message.type === 'core' && message.message.body.type === 'accept'
-    const [isBacklogged, accepted] = [this.#store?.isBacklogged === true, engine.core?.state.accepted]
+    const isBacklogged = this.#store?.isBacklogged === true
+    const accepted = engine.core?.state.accepted
     engine.receive(message)
     if (!isDecree || !isBacklogged || accepted === undefined) return
     this.#world.witness.record('decree reached a backlogged node')

@@ -86,7 +86,8 @@ function spliceOf(source: string, { file, from, to }: Edit, name: string): Splic
   if (source.split(from).length !== 2) throw new Error(`the mutant "${name}" must match ${file} exactly once: ${from}`)
   const at = source.indexOf(from)
   const length = Math.min(from.length, to.length)
-  let [head, tail] = [0, 0]
+  let head = 0
+  let tail = 0
   while (head < length && from[head] === to[head]) head += 1
   while (head + tail < length && from.at(-1 - tail) === to.at(-1 - tail)) tail += 1
   return { start: at + head, end: at + from.length - tail, text: to.slice(head, to.length - tail) }

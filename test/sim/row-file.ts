@@ -99,14 +99,16 @@ export class SimRowFile {
 
   /** The keys to which `damage` can be applied. */
   targets(table: FileTable, damage: RowDamage): readonly string[] {
-    const [written, wrong] = [this.#written[table], this.#wrong[table]]
+    const written = this.#written[table]
+    const wrong = this.#wrong[table]
     const source = damage === 'row outdated' || damage === 'row resurrected' ? this.#previous[table] : written
     return [...source.keys()].filter((key) => !wrong.has(key) && written.has(key) !== (damage === 'row resurrected'))
   }
 
   /** Damages one of the `targets`. */
   damage(table: FileTable, key: string, damage: RowDamage): void {
-    const [written, wrong] = [this.#written[table], this.#wrong[table]]
+    const written = this.#written[table]
+    const wrong = this.#wrong[table]
     const value = written.get(key)
     if (value === undefined || damage === 'row outdated') wrong.set(key, this.#previous[table].get(key))
     else wrong.set(key, damage === 'value damaged' ? this.#withFlippedBit(value) : undefined)
@@ -157,7 +159,8 @@ export class SimRowFile {
   #withFlippedBit(bytes: Uint8Array): Uint8Array {
     // Never choose one of the two tag bytes before a checksum, because the row would remain valid.
     const indexes = [...bytes.keys()].filter((index) => ![5, 6].includes(bytes.length - index))
-    const [copy, index] = [Buffer.from(bytes), this.#random.pick(indexes)]
+    const copy = Buffer.from(bytes)
+    const index = this.#random.pick(indexes)
     copy.writeUInt8(copy.readUInt8(index) ^ (1 << this.#random.below(8)), index)
     return copy
   }

@@ -122,7 +122,8 @@ class Run {
     this.#seed = seed
     this.#random = random.stream('run')
     this.#restores = random.stream('restore')
-    const [access, modules] = [random.stream('access'), random.stream('stored modules')]
+    const access = random.stream('access')
+    const modules = random.stream('stored modules')
     const hasTenants = access.chance(TENANTS_SHARE)
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
     const hasIndexes = INDEX_SEED_ENDINGS.includes(seed % 100)

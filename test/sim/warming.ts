@@ -25,7 +25,8 @@ export class Warming {
     this.#engine = engine
     this.#random = random
     const { warm } = engine.executor
-    const [update, load] = [warm.update.bind(warm), warm.load.bind(warm)]
+    const update = warm.update.bind(warm)
+    const load = warm.load.bind(warm)
     warm.update = (summaries, nowMs) => {
       this.#check()
       if (summaries !== null) this.#summaries = Array.from(summaries, ([, { value }]) => decodeModule(value))
@@ -41,7 +42,8 @@ export class Warming {
   /** Runs a background job, which can stall or kill the parser. */
   parse(job: ParseJob, done: (outcome: ParseOutcome | null) => void): void {
     const { isStorm, schedule, witness } = this.#world
-    const [stalls, dies] = [isStorm && this.#random.chance(0.1), isStorm && this.#random.chance(0.05)]
+    const stalls = isStorm && this.#random.chance(0.1)
+    const dies = isStorm && this.#random.chance(0.05)
     const leads = () => this.#engine.core?.role === 'leader'
     const wasLeader = leads()
     this.#hasParserDied ||= dies

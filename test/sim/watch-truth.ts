@@ -64,7 +64,8 @@ export class WatchTruth {
    * several transactions.
    */
   countUpTo(revision: number): number {
-    let [low, high] = [0, this.#steps.length]
+    let low = 0
+    let high = this.#steps.length
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((this.#steps[middle]?.revision ?? 0) <= revision) low = middle + 1

@@ -141,7 +141,8 @@ export class Watcher {
     if (this.#options.prefix !== ALL_ENTRIES) return
     const stored = new Map([...view.scan('\0', ''), ...view.scan('', '')].map(([key, entry]) => [key, textOf(entry)]))
     for (const key of new Set([...stored.keys(), ...this.#state.keys()])) {
-      const [replayed, actual] = [this.#state.get(key), stored.get(key)]
+      const replayed = this.#state.get(key)
+      const actual = stored.get(key)
       if (replayed !== actual) this.#fail(`has replayed ${JSON.stringify(key)} as ${replayed}; the store has ${actual}`)
     }
     if ([...stored.keys()].some(isCounter)) this.#world.witness.record('replayed counters compared with the store')
@@ -282,9 +283,11 @@ export class Watcher {
     }
     this.#steps = Math.max(from, watches.countUpTo(revision))
     this.#checkState()
-    for (const key of reset ? [] : state.keys()) {
-      if (!watches.isChanged(key, from, this.#steps))
-        this.#fail(`received ${key} at ${revision}, although it has not changed`)
+    if (!reset) {
+      for (const key of state.keys()) {
+        if (!watches.isChanged(key, from, this.#steps))
+          this.#fail(`received ${key} at ${revision}, although it has not changed`)
+      }
     }
   }
 
@@ -305,7 +308,8 @@ export class Watcher {
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
       if (previous === undefined) continue
-      const [known, right] = [textOfChange(previous), this.#world.truth.watches.before(key, this.#steps - 1)]
+      const known = textOfChange(previous)
+      const right = this.#world.truth.watches.before(key, this.#steps - 1)
       if (known !== right) this.#fail(`was told that ${key} was ${known} before revision ${revision}; it was ${right}`)
       if (known !== null) this.#world.witness.record('watch got previous values')
     }
@@ -317,7 +321,8 @@ export class Watcher {
     const wrong = [...new Set([...expected.keys(), ...this.#state.keys()])].find(
       (key) => expected.get(key) !== this.#state.get(key),
     )
-    const [known, right] = [this.#state.get(wrong ?? ''), expected.get(wrong ?? '')]
+    const known = this.#state.get(wrong ?? '')
+    const right = expected.get(wrong ?? '')
     this.#fail(`believes at revision ${this.#revision} that ${wrong} is ${known}; it is ${right}`)
   }
 

@@ -32,7 +32,9 @@ it('the language server works across the saved and unsaved files of a module', a
     rmSync(directory, { recursive: true })
   })
   const uriOf = (name: string) => pathToFileURL(join(directory, `${name}.decree`)).href
-  const [orders, stock, fees] = [uriOf('orders'), uriOf('stock'), uriOf('fees')]
+  const orders = uriOf('orders')
+  const stock = uriOf('stock')
+  const fees = uriOf('fees')
   writeFileSync(new URL(stock), 'module shop;\r\n\r\nprogram take(): {left: int} { return {left: fee()}; }')
   writeFileSync(new URL(uriOf('other')), 'module other; program take() {}')
   const editor = createMessageConnection(server.stdout, server.stdin)

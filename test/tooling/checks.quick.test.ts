@@ -100,11 +100,10 @@ it('only a pass on the same commit, without uncommitted changes, covers a change
 })
 
 it('a failed job is not retried, does not stop the others, and keeps its seed until it passes', async () => {
-  const [seeds, fix] = [join(directory, 'seeds'), join(directory, 'fix')]
-  const [failing, other] = [
-    { ...jobOf('a', `echo $TEST_SEED >> ${seeds}; test -e ${fix}`), isParallel: true },
-    jobOf('b'),
-  ]
+  const seeds = join(directory, 'seeds')
+  const fix = join(directory, 'fix')
+  const failing = { ...jobOf('a', `echo $TEST_SEED >> ${seeds}; test -e ${fix}`), isParallel: true }
+  const other = jobOf('b')
   await runJobs([failing, other], journalAt('one'), directory)
   expect([failing, other].map((job) => journalAt('two').hasPassed(job))).toEqual([false, true])
   writeFileSync(fix, '')
@@ -116,7 +115,9 @@ it('a failed job is not retried, does not stop the others, and keeps its seed un
 })
 
 it('a pass does not count for a later merge check, with uncommitted changes, or once a repetition has begun', async () => {
-  const [merge, dirty, repeated] = [jobOf('a', 'true', 'merge'), jobOf('b'), jobOf('c')]
+  const merge = jobOf('a', 'true', 'merge')
+  const dirty = jobOf('b')
+  const repeated = jobOf('c')
   await runJobs([merge, repeated], journalAt('one'), directory)
   await runJobs([dirty], journalAt('two-dirty'), directory)
   expect(journalAt('one').hasPassed(merge)).toBe(true)
@@ -126,7 +127,9 @@ it('a pass does not count for a later merge check, with uncommitted changes, or 
 })
 
 it('a pass does not count if it is from another branch, or if the checkout changed during the run', async () => {
-  const [foreign, edited, file] = [jobOf('a'), jobOf('b', `printf two > ${directory}/head`), join(directory, 'head')]
+  const foreign = jobOf('a')
+  const edited = jobOf('b', `printf two > ${directory}/head`)
+  const file = join(directory, 'head')
   writeFileSync(file, 'one')
   await runJobs([foreign], journalAt('branch'), directory)
   await runJobs(

@@ -18,7 +18,9 @@ export function logicWorkload(): Workload {
       const key = `logic${random.below(KEYS)}`
       if (random.chance(0.3)) return readRegister('logic', key)
       last += 1
-      const [left, right, isEither] = [random.chance(0.5), random.chance(0.5), random.chance(0.5)]
+      const left = random.chance(0.5)
+      const right = random.chance(0.5)
+      const isEither = random.chance(0.5)
       const writes = isEither ? left || right : left && right
       const program = isEither ? EITHER : BOTH
       const ops: readonly MicroOperation[] = writes ? [['w', key, last]] : []

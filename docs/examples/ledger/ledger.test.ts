@@ -32,7 +32,8 @@ async function start() {
   const db = await openLocal()
   onTestFinished(() => db.close())
   await db.modules.deploy(await readFile(new URL('ledger.decree', import.meta.url), 'utf8'))
-  const [ledger, model] = [ledgerClient(db, { stored: true }), new Model()]
+  const ledger = ledgerClient(db, { stored: true })
+  const model = new Model()
   for (const [id, terms] of Object.entries({ ...CUSTOMERS, ...HOUSE })) {
     await ledger.openAccount({ id, terms })
     model.accounts.set(id, terms)
@@ -97,7 +98,8 @@ test(`random operations match the model, and neither create nor lose money (seed
     expect((await ledger.transferAll({ requests })).map((item) => item.payment ?? item.rejected)).toEqual(expected)
   }
   const hold = async () => {
-    const [request, holdMs] = [nextRequest(), below(8) === 0 ? 1n : DAY_MS]
+    const request = nextRequest()
+    const holdMs = below(8) === 0 ? 1n : DAY_MS
     await compare(ledger.hold({ request, holdMs }), model.submit(request, holdMs))
     const held = model.payments.get(request.id)
     if (held?.status !== 'held') return

@@ -69,8 +69,10 @@ export class Model {
 
   /** Unlike the module, checks everything before it posts. The source must not be a `fees:` or `fx:` account. */
   private settle({ id, source, target }: Request, debited: bigint, freed: bigint): Settlement | string {
-    const [base, { currency: quote, feeRate }] = [this.terms(source).currency, this.terms(target)]
-    const [whole, rest] = [(debited * feeRate) / SCALE, (debited * feeRate) % SCALE]
+    const base = this.terms(source).currency
+    const { currency: quote, feeRate } = this.terms(target)
+    const whole = (debited * feeRate) / SCALE
+    const rest = (debited * feeRate) % SCALE
     const fee = 2n * rest > SCALE || (2n * rest === SCALE && whole % 2n === 1n) ? whole + 1n : whole
     const funds = this.available(source) + freed
     const rate = base === quote ? SCALE : this.rates.get(`${base}/${quote}`)

@@ -206,7 +206,8 @@ export function split(
   if (offsets.length < SPLIT_ITEMS_MIN) return null
   const at = offset ?? offsets[offsets.length >> 1] ?? 0
   if (offsets.indexOf(at) < 1) violated('a block is split between two items', { at, length: block.length })
-  const [shared, length] = [sharedAt(block, at), sharedAt(block, at) + restAt(block, at)]
+  const shared = sharedAt(block, at)
+  const length = shared + restAt(block, at)
   // No key is longer than its block.
   const key = Buffer.allocUnsafe(block.length)
   for (const each of offsets) if (each <= at) completeKey(block, each, key)
@@ -285,7 +286,12 @@ export class BlockBuilder {
     if ((key[shared] ?? -1) <= (previous[shared] ?? -1)) throw new Error('the keys are out of order')
     const fits = this.#bytes + LENGTHS_BYTES + key.length - shared + VALUE_BYTES <= BLOCK_BYTES_MAX
     const full = fits || this.#count < SPLIT_ITEMS_MIN || shared + 1 >= LIMITS.rowKeyBytesMax ? null : this.current
-    if (full !== null) [this.#low, this.#bytes, this.#count, shared] = [key.subarray(0, shared + 1), 0, 0, 0]
+    if (full !== null) {
+      this.#low = key.subarray(0, shared + 1)
+      this.#bytes = 0
+      this.#count = 0
+      shared = 0
+    }
     const end = writeHead(this.#items, this.#bytes, shared, key.length, key, key.length)
     this.#bytes = this.#items.writeUInt32LE(value, end)
     this.#count += 1

@@ -94,7 +94,8 @@ it('resumes searches correctly in ascending runs, across changes and splits', ()
   const RUN = fc.tuple(fc.constantFrom('entries' as const, 'sessions' as const), CHANGES, KEY)
   fc.assert(
     fc.property(fc.array(RUN, { minLength: 4 }), (runs) => {
-      const [manifest, model] = [new Manifest(), new Map<string, number | undefined>()]
+      const manifest = new Manifest()
+      const model = new Map<string, number | undefined>()
       for (const [table, changes, probe] of runs) {
         const check = (key: string) => expect(manifest.get(table, bytesOf(key))).toBe(model.get(table + key))
         const sorted = changes.toSorted(([a], [b]) => (a < b ? -1 : 1))
@@ -117,10 +118,13 @@ const numbersIn = (items: Iterable<{ key: Uint8Array; checksum: number }>): stri
   Array.from(items, ({ key, checksum }) => [Number.parseInt(String(key), 10) - 100_000, checksum]).join(' ')
 
 it('stays sorted while the directory grows and shrinks', () => {
-  const [manifest, model, random] = [new Manifest(), new Map<number, number>(), new Random(SEED)]
+  const manifest = new Manifest()
+  const model = new Map<number, number>()
+  const random = new Random(SEED)
   const stored = new Map<string, { key: Uint8Array; value: Uint8Array }>()
   for (let round = 0; round < 30; round += 1) {
-    const [first, isDeleting] = [random.below(10_000), round % 4 === 3]
+    const first = random.below(10_000)
+    const isDeleting = round % 4 === 3
     for (let step = 0; step < 3_000; step += 1) {
       const n = isDeleting ? first + step : random.below(12_000)
       manifest.set('entries', longKey(n), isDeleting ? undefined : round)

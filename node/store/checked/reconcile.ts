@@ -44,7 +44,9 @@ export function* reconcile(
   intactRowsOf: (table: Table) => Iterable<Item>,
   summary: string | null,
 ): Pausable<boolean> {
-  const [found, unconfirmed, isPauseDue] = [new Manifest(), new Manifest(), pauseCounter()]
+  const found = new Manifest()
+  const unconfirmed = new Manifest()
+  const isPauseDue = pauseCounter()
   const disputes = new Map<string, Dispute>()
   for (const table of TABLES)
     yield* compare(manifest.of(table), intactRowsOf(table), found.of(table), unconfirmed.of(table))
@@ -63,7 +65,8 @@ export function* reconcile(
     const source = kind === 'missing' ? unconfirmed : found
     for (const { key } of source.of(table).items(firstKey, successorOf(lastKey))) {
       // The range can also contain differences of other kinds.
-      const [stored, isListed] = [found.get(table, key), manifest.get(table, key) !== undefined]
+      const stored = found.get(table, key)
+      const isListed = manifest.get(table, key) !== undefined
       if (kind === 'missing' ? stored === undefined : isListed === (kind === 'changed'))
         manifest.set(table, key, stored)
       if (isPauseDue(key)) yield
@@ -74,7 +77,8 @@ export function* reconcile(
 
 /** Adds the rows that match no item to `found`, and the items that match no row to `unconfirmed`. */
 function* compare(listing: Listing, rows: Iterable<Item>, found: Listing, unconfirmed: Listing): Pausable<void> {
-  const [items, isPauseDue] = [listing.items(), pauseCounter()]
+  const items = listing.items()
+  const isPauseDue = pauseCounter()
   const note = ({ key, checksum }: Item, own: Listing, other: Listing): void => {
     if (other.get(key) === checksum) other.set(key, undefined)
     else own.set(key, checksum)

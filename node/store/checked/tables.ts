@@ -441,8 +441,10 @@ const BY_CHECKSUM = new WeakMap<readonly FileChange[], Map<number, Uint8Array[]>
 /** Looks for a row among changes that are not in the file yet. Such reads are rare, so the index is built on demand. */
 function findIn(changes: readonly FileChange[], table: FileTable, item: Item): Uint8Array | null {
   const index = BY_CHECKSUM.get(changes) ?? new Map<number, Uint8Array[]>()
-  for (const { value } of BY_CHECKSUM.has(changes) ? [] : changes) {
-    if (value !== null) index.set(storedChecksum(value), [value, ...(index.get(storedChecksum(value)) ?? [])])
+  if (!BY_CHECKSUM.has(changes)) {
+    for (const { value } of changes) {
+      if (value !== null) index.set(storedChecksum(value), [value, ...(index.get(storedChecksum(value)) ?? [])])
+    }
   }
   BY_CHECKSUM.set(changes, index)
   return matching(

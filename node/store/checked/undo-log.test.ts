@@ -40,7 +40,9 @@ const version = (round: number): Change[] =>
   Array.from({ length: 500 }, (_, n) => [`key ${1_000 + n}`, `${round} ${n}`.padEnd(3_000, '.')])
 
 it('overlapping snapshots keep their rows through insertions, changes, deletions and unfinished commits', async () => {
-  const [random, model, open] = [new Random(SEED), new Map<string, string>(), new Map<Snapshot, Map<string, string>>()]
+  const random = new Random(SEED)
+  const model = new Map<string, string>()
+  const open = new Map<Snapshot, Map<string, string>>()
   const anyKey = () => `${random.below(60)}`.padEnd(random.pick([1, 3, 200]), '\0')
   let writing = Promise.resolve()
   for (let round = 0; round < rounds(2_000, 150); round += 1) {
@@ -55,7 +57,8 @@ it('overlapping snapshots keep their rows through insertions, changes, deletions
     writing = commit(changes)
     if (random.chance(0.3)) await writing
     for (const [snapshot, expected] of [...open].filter(() => random.chance(0.15))) {
-      const [key, sorted] = [anyKey(), [...expected].sort(([a], [b]) => (a < b ? -1 : 1))]
+      const key = anyKey()
+      const sorted = [...expected].sort(([a], [b]) => (a < b ? -1 : 1))
       expect(rowsOf(snapshot)).toEqual(sorted)
       expect(rowsOf(snapshot, key)).toEqual(sorted.filter(([each]) => each > key))
       expect(snapshot.get('entries', Buffer.from(key))?.toString()).toBe(expected.get(key))
@@ -69,7 +72,9 @@ it('overlapping snapshots keep their rows through insertions, changes, deletions
 it('a snapshot keeps each replaced row once, in a file without a name, and lets the data file reuse its pages', async () => {
   for (let round = -5; round <= 0; round += 1) await commit(version(round))
   const sizeOf = () => statSync(join(directory, 'data.mdb')).size
-  const [bytes, names, snapshot] = [sizeOf(), readdirSync(directory), data.tables.snapshot()]
+  const bytes = sizeOf()
+  const names = readdirSync(directory)
+  const snapshot = data.tables.snapshot()
   const added = vi.spyOn(ScratchFile.prototype, 'add')
   for (let round = 1; round <= 15; round += 1) await commit(version(round))
   expect(sizeOf()).toBeLessThan(1.5 * bytes)
@@ -82,7 +87,8 @@ it('a snapshot keeps each replaced row once, in a file without a name, and lets 
 it('abandons a snapshot whose rows cannot be kept, and keeps committing', async () => {
   await commit(version(0))
   vi.spyOn(data.file, 'scratch').mockReturnValueOnce(new ScratchFile(join(directory, 'missing'), () => 0))
-  const [abandoned, other] = [data.tables.snapshot(), data.tables.snapshot()]
+  const abandoned = data.tables.snapshot()
+  const other = data.tables.snapshot()
   for (const round of [1, 2]) await commit(version(round))
   expect(() => rowsOf(abandoned)).toThrow(SnapshotLimitError)
   expect(rowsOf(other)).toEqual(version(0))

@@ -94,7 +94,8 @@ export class UndoLog {
   /** Yields the snapshot's rows, starting at `from`. No commit may begin in the meantime. */
   *items(table: Table, from: Uint8Array): Generator<SnapshotItem, undefined> {
     if (this.#failure !== null) throw this.#failure
-    const [current, differences] = [this.#manifest.of(table), this.#tables.get(table)]
+    const current = this.#manifest.of(table)
+    const differences = this.#tables.get(table)
     const unchanged = (start: Uint8Array, end?: Uint8Array) => {
       const [added] = differences?.added.items(start, end) ?? []
       return current.items(start, added?.key ?? end)

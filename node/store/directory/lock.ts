@@ -191,7 +191,8 @@ const SHARED_FILE_SYSTEMS =
  */
 export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self/mountinfo', 'utf8')): boolean {
   const path = `${realpathSync(directory)}/`
-  let [type, length] = ['', 0]
+  let type = ''
+  let length = 0
   for (const line of mounts.split('\n')) {
     // In a mountinfo line, the fifth field is the mount point, with spaces escaped as `\040`. The file system type
     // follows the ` - ` separator.
@@ -200,7 +201,10 @@ export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self
       ?.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)))
     if (point === undefined || !path.startsWith(point === '/' ? point : `${point}/`)) continue
     // The longest matching mount point wins. On a tie, use the later mount, because it hides the earlier one.
-    if (point.length >= length) [type, length] = [/ - (\S+)/.exec(line)?.[1] ?? '', point.length]
+    if (point.length >= length) {
+      type = / - (\S+)/.exec(line)?.[1] ?? ''
+      length = point.length
+    }
   }
   return SHARED_FILE_SYSTEMS.test(type)
 }

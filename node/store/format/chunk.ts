@@ -126,7 +126,9 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
   const sessions: Keyed<Session>[] = []
   const readEntry = (end: number): Entry => readEntryRow(reader, end, readValue)
   const readSession = (end: number): Session => sessionOfRow(SessionRow.decode(reader, end - reader.pos))
-  let [format, revision, timeMs] = [0, 0, 0]
+  let format = 0
+  let revision = 0
+  let timeMs = 0
   reader.message(bytes.length, (tag) => {
     if (tag === ChunkTag.entries) entries.push(readKeyed(reader, readEntry))
     else if (tag === ChunkTag.sessions) sessions.push(readKeyed(reader, readSession))

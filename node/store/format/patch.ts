@@ -95,7 +95,9 @@ export function decodePatch(bytes: Uint8Array, readValue = longLivedValueReader(
   const entries = new Map<string, PatchEntry>()
   const sessions = new Map<string, SessionUpdate>()
   const replaced: ReplacedEntry[] = []
-  let [format, revision, timeMs] = [0, 0, 0]
+  let format = 0
+  let revision = 0
+  let timeMs = 0
   let isWhole = false
   reader.message(bytes.length, (tag) => {
     if (tag === PatchTag.entries) entries.set(...readEntry(reader, reader.partEnd(bytes.length), readValue))
@@ -148,12 +150,15 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
 }
 
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
-  let [id, dropped, acked] = ['', false, 0]
+  let id = ''
+  let dropped = false
+  let acked = 0
   const results = new Map<number, Uint8Array>()
   // A session's results outlive the decree. Copy the session's bytes, because a subarray would keep the whole decree in
   // memory. A copy in Node's buffer pool would likewise keep a block of 8 KiB.
   const copy = new Uint8Array(reader.source.subarray(reader.pos, end))
-  const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
+  const memory = copy.buffer
+  const shift = copy.byteOffset - reader.pos
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === SessionUpdateTag.results) readResult(reader, reader.partEnd(end), results, memory, shift)

@@ -64,7 +64,9 @@ export function recordLog(
  * records in bytes.
  */
 function openLog(writer: RecordWriter, end: number, size: number): WriteAheadLog {
-  let [last, bytes, waiting] = [end, size, 0]
+  let last = end
+  let bytes = size
+  let waiting = 0
   const quiet: (() => void)[] = []
   return {
     get position() {

@@ -56,7 +56,10 @@ export function writeQueue(
   /** The sequence number of the oldest log record that must be kept. */
   let kept = log.first
   let waitingBytes = 0
-  let [isDue, isRunning, isWriting, isOver] = [false, false, false, false]
+  let isDue = false
+  let isRunning = false
+  let isWriting = false
+  let isOver = false
 
   const nextWrite = (adding: typeof records, committing: typeof commits): QueuedWrite => {
     const next = log.next + adding.length
@@ -75,7 +78,8 @@ export function writeQueue(
     await null
     while (!isOver && (isDue || records.length + commits.length > 0)) {
       isDue = false
-      const [adding, committing] = [take(records, RECORDS_BYTES, limits.recordsMax), take(commits, limits.commitBytes)]
+      const adding = take(records, RECORDS_BYTES, limits.recordsMax)
+      const committing = take(commits, limits.commitBytes)
       const next = nextWrite(adding, committing)
       isWriting = true
       await write(next)
@@ -150,7 +154,8 @@ export function writeQueue(
  * `bytesMin`.
  */
 function take<T>(waiting: Waiting<T>[], bytesMin: number, countMax = Number.POSITIVE_INFINITY): Waiting<T>[] {
-  let [bytes, count] = [0, 0]
+  let bytes = 0
+  let count = 0
   for (const item of waiting) {
     if (bytes >= bytesMin || count >= countMax) break
     bytes += item.bytes

@@ -50,7 +50,8 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
         const entries = new Entries(tables, NO_MARKS, [])
         entries.cacheBytes = cacheBytes
         const model = new Map<string, { readonly slot: number; readonly value: string | null }>()
-        let [slot, floor] = [0, 0]
+        let slot = 0
+        let floor = 0
         let changes: Iterator<RowChange | undefined> | null = null
         /** Changes that have been submitted to the disk but not yet committed. */
         const underWay: RowChange[] = []

@@ -55,7 +55,8 @@ export class Entries extends MergedTable<Entry> {
     super.set(key, row, before)
     this.noteFeatures(key, row)
     if (row.value !== null) this.#gaps.fill(key)
-    const [earlier, later] = [lifetimeOf(before), lifetimeOf(row)]
+    const earlier = lifetimeOf(before)
+    const later = lifetimeOf(row)
     if (earlier !== undefined || later !== undefined) this.expiries.changed(key, earlier, later, row.slot)
   }
 

@@ -10,7 +10,8 @@ test.each([1, 200, 2_001, 50_000])('a cache of %i bytes returns the latest row o
     stem,
     ...Array.from({ length: 20 }, (_, n) => stem + n),
   ])
-  const [cache, model] = [new RowCache(bytes), new Map<string, string>()]
+  const cache = new RowCache(bytes)
+  const model = new Map<string, string>()
   for (let step = 0; step < 20_000; step += 1) {
     const key = random.pick(keys)
     const found = textOf(cache.get(key))

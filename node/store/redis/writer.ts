@@ -53,7 +53,8 @@ const LIMITS: Omit<WriteLimits, 'waitingBytesMax'> = {
  * suspended, and the wall clock can be set back.
  */
 function stopwatch(): () => number {
-  const [monotonicMs, wallClockMs] = [performance.now(), Date.now()]
+  const monotonicMs = performance.now()
+  const wallClockMs = Date.now()
   return () => Math.max(performance.now() - monotonicMs, Date.now() - wallClockMs)
 }
 

@@ -49,7 +49,8 @@ function* replacedRows(tables: Tables, chunk: Uint8Array): SizedRows {
 }
 
 function* rowsBetween(tables: Tables, behind: string, through: string): SizedRows {
-  const [from, to] = [positionOf(behind), through === '' ? null : positionOf(through)]
+  const from = positionOf(behind)
+  const to = through === '' ? null : positionOf(through)
   for (const table of new Set([from.table, 'sessions'] as const)) {
     for (const [key, bytes = 0] of tables[table].storedSizes(table === from.table ? from.key : '')) {
       if (to !== null && comparePositions({ table, key }, to) > 0) return

@@ -127,7 +127,10 @@ export class DiskSync {
     }, BACKGROUND_SYNC_TIMEOUT_MS)
     inThread(file.descriptor, (error) => {
       stopWaiting()
-      if (performance.now() - startedMs < this.#slowMs) [this.#syncsUntilMeasurement, this.#slowInARow] = [0, 0]
+      if (performance.now() - startedMs < this.#slowMs) {
+        this.#syncsUntilMeasurement = 0
+        this.#slowInARow = 0
+      }
       if (error !== null) failed(error)
       else finish(done)
       ended()

@@ -229,7 +229,8 @@ export class DirectorySegmentFiles implements SegmentFiles {
     if (before?.segment === segment) return before
     if (before !== null) this.#sync.idle.then(() => close(before)).catch((thrown: unknown) => this.#fail(thrown))
     this.#file = null
-    const [descriptor, second] = [openSync(this.#path(segment), 'r+'), openSync(this.#path(segment), 'r+')]
+    const descriptor = openSync(this.#path(segment), 'r+')
+    const second = openSync(this.#path(segment), 'r+')
     this.#file = { segment, descriptor, second }
     return this.#file
   }

@@ -263,7 +263,9 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
   const waiting: QueuedRecord[] = []
   const quiet: (() => void)[] = []
   /** `isCreating` is true while the next segment file is being created. */
-  let [isWriting, isFlushDue, isCreating] = [false, false, false]
+  let isWriting = false
+  let isFlushDue = false
+  let isCreating = false
 
   const flushSoon = (): void => {
     if (isFlushDue || isWriting) return
@@ -283,7 +285,8 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
     }
     const segmentBytes = sizeOf(position.segment, options)
     const room = segmentBytes - position.offset - FRAME_HEADER_BYTES
-    let [count, size] = [0, 0]
+    let count = 0
+    let size = 0
     for (const { record } of waiting) {
       const more = sizeInFrame(record.length)
       if (frameSize(size + more) > room && (count > 0 || position.offset > HEAD_BYTES)) break

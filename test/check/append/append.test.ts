@@ -58,14 +58,16 @@ describe('cycles', () => {
   })
 
   test('G0-realtime: a later append precedes an earlier one in the list', () => {
-    const [one, two] = [does(['append', 'x', 1]), does(['append', 'x', 2])]
+    const one = does(['append', 'x', 1])
+    const two = does(['append', 'x', 2])
     const read = does(['r', 'x', [2, 1]])
     expect(anomalies(new HistoryBuilder().run(0, one).run(1, two).run(2, read))).toEqual(['G0-realtime'])
     expect(anomalies(new HistoryBuilder().together(one, two).run(2, read))).toEqual([])
   })
 
   test('G1c-realtime: a read that sees a future append', () => {
-    const [read, append] = [does(['r', 'x', [1]]), does(['append', 'x', 1])]
+    const read = does(['r', 'x', [1]])
+    const append = does(['append', 'x', 1])
     expect(anomalies(new HistoryBuilder().run(0, read).run(1, append))).toEqual(['G1c-realtime'])
     expect(anomalies(new HistoryBuilder().together(read, append))).toEqual([])
   })
@@ -200,7 +202,8 @@ describe('single reads', () => {
   })
 
   test('lost-append: an acknowledged append is missing from a later read', () => {
-    const [append, read] = [does(['append', 'x', 1]), does(['r', 'x', []])]
+    const append = does(['append', 'x', 1])
+    const read = does(['r', 'x', []])
     expect(anomalies(new HistoryBuilder().run(0, append).run(1, read))).toEqual(['lost-append'])
     expect(anomalies(new HistoryBuilder().together(append, read))).toEqual([])
     expect(anomalies(new HistoryBuilder().begin(0, append).info(0).run(1, read))).toEqual([])

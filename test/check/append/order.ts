@@ -40,7 +40,8 @@ function agreeingReads(list: List, findings: Findings): readonly [Read | undefin
       continue
     }
     resolve(list, read, findings)
-    const [one, other] = [read.elements[place], elements[place]]
+    const one = read.elements[place]
+    const other = elements[place]
     const message =
       `line ${read.operation.line} and line ${operation.line} read ${show(list.key)} in incompatible orders: ` +
       `at position ${place + 1} one has ${show(one ?? null)}, the other ${show(other ?? null)}`
@@ -101,7 +102,8 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
 function checkLastElement(list: List, read: Read, appends: readonly (Append | undefined)[], findings: Findings): void {
   const append = appends[read.elements.length - 1]
   if (append === undefined || append.isLast || append.operation === read.operation) return
-  const [by, line] = [append.operation.line, read.operation.line]
+  const by = append.operation.line
+  const line = read.operation.line
   const message =
     `line ${line} read ${show(list.key)} up to ${show(append.element)}, an intermediate state of line ${by}, ` +
     'which appended more to it'

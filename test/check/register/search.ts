@@ -181,7 +181,8 @@ class Linearization {
   }
 
   #remove(place: number): void {
-    const [next, previous] = [this.#next[place] ?? 0, this.#previous[place] ?? 0]
+    const next = this.#next[place] ?? 0
+    const previous = this.#previous[place] ?? 0
     this.#next[previous] = next
     this.#previous[next] = previous
     this.#left -= 1

@@ -60,7 +60,8 @@ class PlacementSearch {
 
   search(): Outcome {
     const conflict = this.#solve()
-    const [sequence, mismatch] = [this.#sequence, this.#last]
+    const sequence = this.#sequence
+    const mismatch = this.#last
     if (conflict === undefined) return { type: 'agrees', sequence }
     if (mismatch === undefined) throw new Error('a replay failed without a mismatch')
     return { type: this.#isExhausted ? 'exhausted' : 'disagrees', mismatch, sequence }

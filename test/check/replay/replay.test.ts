@@ -59,7 +59,8 @@ describe('committed programs', () => {
   })
 
   test('may complete out of revision order', () => {
-    const [first, second] = [adds('x', 'a', 1), adds('x', 'b', 2, 'a')]
+    const first = adds('x', 'a', 1)
+    const second = adds('x', 'b', 2, 'a')
     expect(anomalies(new HistoryBuilder().begin(0, second).begin(1, first).ok(0).ok(1))).toEqual([])
   })
 

@@ -19,7 +19,8 @@ export function isDocumentWith(rows: readonly Row[], value: unknown): value is D
   const document = value as Partial<Document> | null | undefined
   if (!Number.isSafeInteger(document?.n) || document?.rows?.length !== rows.length) return false
   const index = Math.floor(Math.random() * rows.length)
-  const [row, expected] = [document.rows[index], rows[index]]
+  const row = document.rows[index]
+  const expected = rows[index]
   return ROW_FIELDS.every((field) => row?.[field] === expected?.[field])
 }
 

@@ -63,8 +63,11 @@ export class Ledger {
     let lastRevision = 0
     let lastTransaction = 0
     for (const row of order) {
-      const [revision, transaction, key] = [at(row, 0), at(row, 1), at(row, 2)]
-      const [read, written] = [at(row, 3), at(row, 4)]
+      const revision = at(row, 0)
+      const transaction = at(row, 1)
+      const key = at(row, 2)
+      const read = at(row, 3)
+      const written = at(row, 4)
       if (read !== UNREAD) this.#expect(key, read, `at revision ${revision}`)
       if (written === NOTHING) continue
       if (revision === lastRevision && transaction !== lastTransaction) {

@@ -42,7 +42,8 @@ class MemoryDriver implements Driver {
         return { revision: this.#revision, read: this.#numberOf(operation.key) }
       case 'transfer': {
         const { from, to, amount } = operation
-        const [read, second] = [this.#numberOf(from), this.#numberOf(to)]
+        const read = this.#numberOf(from)
+        const second = this.#numberOf(to)
         if (read < amount) return { revision: this.#revision, read }
         this.values.set(from, read - amount).set(to, second + amount)
         return { revision: ++this.#revision, read, second }
@@ -167,7 +168,8 @@ describe('callers', () => {
   })
 
   test('split the initial load between processes without gaps', async () => {
-    const [first, second] = [new MemoryDriver(), new MemoryDriver()]
+    const first = new MemoryDriver()
+    const second = new MemoryDriver()
     const shares = [first, second].map((memory, index) => new Load(memory, KEYS, { index, of: 2 }))
     await Promise.all(shares.map((load) => load.fill(KEYS.count)))
     expect([...first.values.keys(), ...second.values.keys()].sort((a, b) => a - b)).toEqual(

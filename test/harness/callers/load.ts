@@ -153,7 +153,8 @@ export class Load {
 
   look(): LoadSample {
     if (this.#thrown !== null) throw this.#thrown.error
-    const [latenciesMs, times] = [this.#latenciesMs.take(), this.#times.take()]
+    const latenciesMs = this.#latenciesMs.take()
+    const times = this.#times.take()
     return { latenciesMs, times, processorUs: ownCpuTimeUs() }
   }
 

@@ -157,7 +157,8 @@ export class GrpcConnection {
     while (bytes.length - at >= FRAME_HEADER_BYTES) {
       const end = at + FRAME_HEADER_BYTES + bytes.readUIntBE(at, 3)
       if (end > bytes.length) break
-      const [type, flags] = [bytes[at + 3] ?? 0, bytes[at + 4] ?? 0]
+      const type = bytes[at + 3] ?? 0
+      const flags = bytes[at + 4] ?? 0
       const payload = bytes.subarray(at + FRAME_HEADER_BYTES, end)
       if (type === DATA) dataBytes += payload.length
       this.#handleFrame(type, flags, bytes.readUInt32BE(at + 5) & UINT31_MAX, payload)

@@ -40,7 +40,8 @@ const MARK_BYTES = 8
 export function unmarked<T extends Uint8Array>(key: Uint8Array, stored: T): T {
   if (key.length !== STATE_KEY.length || !STATE_KEY.equals(key)) return stored
   const end = Math.max(0, stored.length - MARK_BYTES)
-  const [inner, field] = [stored.subarray(0, end) as T, stored.subarray(end, end + FORMAT_FIELD.length)]
+  const inner = stored.subarray(0, end) as T
+  const field = stored.subarray(end, end + FORMAT_FIELD.length)
   return FORMAT_FIELD.equals(field) && verifyChecksum('state', key, inner) !== null ? inner : stored
 }
 

@@ -109,8 +109,10 @@ export class PageFile {
   *allRows(): Generator<Iterable<PlacedRow>> {
     const { size, blocks } = fstatSync(this.descriptor)
     const zeros = size - 512 * blocks >= HOLE_BYTES ? Buffer.alloc(this.pageBytes) : null
-    const [buffer, chunkPages] = [Buffer.allocUnsafe(CHUNK_BYTES), CHUNK_BYTES / this.pageBytes]
-    let [low, high] = [0, Math.ceil(this.pages / chunkPages) - 1]
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
+    const chunkPages = CHUNK_BYTES / this.pageBytes
+    let low = 0
+    let high = Math.ceil(this.pages / chunkPages) - 1
     for (const isForward of [true, false]) {
       for (let blankBytes = 0; low <= high && blankBytes < HOLE_BYTES; ) {
         const first = (isForward ? low++ : high--) * chunkPages
@@ -151,7 +153,8 @@ export class PageFile {
 
   /** Reads a row that `allRows` has yielded. Returns null if it has become unreadable. */
   rowAt(position: number): Row | null {
-    const [number, node] = [Math.floor(position / this.pageBytes), position % this.pageBytes]
+    const number = Math.floor(position / this.pageBytes)
+    const node = position % this.pageBytes
     if (this.#cached?.number !== number) this.#cached = this.page(number)
     return this.#cached?.nodes.includes(node) === true ? this.#rowOf(this.#cached, node) : null
   }
@@ -224,7 +227,8 @@ export class PageFile {
   }
 
   #rowOf(page: Page, node: number): PlacedRow | null {
-    const [key, value] = [unpaddedKey(keyOf(page.bytes, node)), this.valueIn(page, node)]
+    const key = unpaddedKey(keyOf(page.bytes, node))
+    const value = this.valueIn(page, node)
     return value && { key, value: unmarked(key, value), position: page.number * this.pageBytes + node }
   }
 
@@ -237,7 +241,8 @@ export class PageFile {
   }
 
   #overflowOf({ bytes }: Page, node: number): ReturnType<PageFile['locate']> {
-    const [at, size] = [keyEnd(bytes, node), bytes.readUInt32LE(node)]
+    const at = keyEnd(bytes, node)
+    const size = bytes.readUInt32LE(node)
     const position = numberAt(bytes, at) * this.pageBytes + HEADER_BYTES
     const fits = size < numberAt(bytes, at + 16) * this.pageBytes && position + size <= this.pages * this.pageBytes
     return position > 0 && fits ? { position, bytes: size } : null

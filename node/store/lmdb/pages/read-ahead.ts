@@ -57,7 +57,8 @@ export class ReadAhead {
    */
   afterLookup(valueBytes: number): void {
     if (valueBytes < VALUE_BYTES_MIN) return
-    const [before, { majorPageFault, fsRead }] = [this.#diskReads, process.resourceUsage()]
+    const before = this.#diskReads
+    const { majorPageFault, fsRead } = process.resourceUsage()
     this.#diskReads = majorPageFault + fsRead
     if (this.#diskReads > before)
       this.#carefulLookups = Math.min(CAREFUL_LOOKUPS_MAX, Math.ceil(valueBytes / PAGE_BYTES))

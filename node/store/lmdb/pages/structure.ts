@@ -103,7 +103,8 @@ class Check {
   }
 
   *run(): Pausable<Structure> {
-    const [file, walk] = [this.#file, this.#walk]
+    const file = this.#file
+    const walk = this.#walk
     const tables = [...file.tables()]
     yield* this.#readBranches('', treeOf(this.#meta.catalog))
     for (const [name, tree] of tables) yield* this.#readBranches(name, tree)
@@ -151,8 +152,11 @@ class Check {
 
   /** Reads each chunk that contains a page in use. A leaf can name pages in a skipped chunk, hence the second round. */
   *#readPages(): Pausable<void> {
-    const [{ pageBytes }, { seen }] = [this.#file, this.#walk]
-    const [buffer, chunkPages, done] = [Buffer.allocUnsafe(CHUNK_BYTES), CHUNK_BYTES / pageBytes, new Set<number>()]
+    const { pageBytes } = this.#file
+    const { seen } = this.#walk
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
+    const chunkPages = CHUNK_BYTES / pageBytes
+    const done = new Set<number>()
     for (let round = 0; round < 2; round += 1) {
       for (let first = 0; first < seen.length; first += chunkPages) {
         const inUse = seen.subarray(first, first + chunkPages)
@@ -216,8 +220,10 @@ class Check {
   }
 
   *#readFreeList(): Pausable<Run[]> {
-    const [tree, runs] = [treeOf(this.#meta.freeList), [] as Run[]]
-    let [previous, rows] = [0, 0]
+    const tree = treeOf(this.#meta.freeList)
+    const runs = [] as Run[]
+    let previous = 0
+    let rows = 0
     for (const { page } of this.#file.leaves(tree, this.#walk, 'read')) {
       if (page === null) continue
       this.#claimValues(page)
@@ -237,8 +243,10 @@ class Check {
 
   /** Checks the free pages and the number of the last page. All pages in use must have been claimed. */
   #checkFreeRuns(runs: Run[]): void {
-    const [walk, { lastPage, freeList }] = [this.#walk, this.#meta]
-    let [end, free] = [META_PAGES, 0]
+    const walk = this.#walk
+    const { lastPage, freeList } = this.#meta
+    let end = META_PAGES
+    let free = 0
     for (const { first, count } of runs.sort((a, b) => a.first - b.first)) {
       const isFreeOnce = first >= end && !walk.seen.subarray(first, first + count).includes(1)
       end = first + count

@@ -70,10 +70,8 @@ export class CrashRecord {
 
   #count(change: number): void {
     this.#calls += change
-    const [descriptor, text] = [
-      this.#descriptor,
-      this.#earlier + (this.#calls > 0 || this.#hasFailed ? INSIDE_LMDB : ELSEWHERE),
-    ]
+    const descriptor = this.#descriptor
+    const text = this.#earlier + (this.#calls > 0 || this.#hasFailed ? INSIDE_LMDB : ELSEWHERE)
     if (descriptor !== null) bestEffort(() => writeSync(descriptor, text, 0, 'latin1'))
   }
 

@@ -18,7 +18,8 @@ describe('the digest that 0.2.0 leaves at shutdown', () => {
     const store = await openLmdbStore(directory)
     await store.write([merge(1, { entries: { a: 'A'.repeat(2_000_000) } }), marks(1)])
     await store.close()
-    const [file, bytes] = [readFileSync(data), Buffer.alloc(16)]
+    const file = readFileSync(data)
+    const bytes = Buffer.alloc(16)
     bytes.writeUInt32LE(file.length, 0)
     bytes.writeUInt32LE(crc32(file), 8)
     bytes.writeUInt32LE(crc32(bytes.subarray(0, 12)), 12)

@@ -52,7 +52,8 @@ function isIntact(digest: Buffer): boolean {
 }
 
 async function digestOf(path: string): Promise<Buffer> {
-  let [bytes, sum] = [0, 0]
+  let bytes = 0
+  let sum = 0
   for await (const chunk of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {
     bytes += chunk.length
     sum = crc32(chunk, sum)

@@ -209,7 +209,8 @@ export class Salvage {
   *#readLog(start: StoreLog | null): Iterable<Uint8Array> {
     try {
       const files = new DirectorySegmentFiles(this.#directory, () => undefined)
-      const [read, segment] = [files.read.bind(files), files.list()[0] ?? 1]
+      const read = files.read.bind(files)
+      const segment = files.list()[0] ?? 1
       const storeId = start?.storeId ?? decodeHead(read(segment))?.storeId ?? NOTHING
       let position = start?.position
       if (position === undefined || position.segment < segment) {

@@ -12,7 +12,8 @@ import { changeFile, changeTable, flipBitIn } from '../../testing/damage.ts'
 import { PAGE_BYTES } from '../pages/meta.ts'
 
 // The keys form zones, which are so large that faults in the middle of different zones share no page or block.
-const [ZONES, ZONE_KEYS] = [4, 400]
+const ZONES = 4
+const ZONE_KEYS = 400
 const keyOf = (n: number): string => `key-${10_000 + n}`.padEnd(80, '.')
 const NUMBERS = Array.from({ length: ZONES * ZONE_KEYS }, (_, n) => n)
 /** The second checkpoint adds, deletes and changes keys throughout the store. */
@@ -22,17 +23,21 @@ const VERSIONS = [
 ]
 
 const root = mkdtempSync(join(tmpdir(), 'decree-faults-'))
-const [original, directory] = [join(root, 'original'), join(root, 'damaged')]
+const original = join(root, 'original')
+const directory = join(root, 'damaged')
 const oldRows = new Map<FileTable, { key: Uint8Array; value: Uint8Array }[]>()
 
 beforeAll(async () => {
   for (const [index, version] of VERSIONS.entries()) {
-    const [store, slot] = [await openLmdbStore(original), index + 1]
+    const store = await openLmdbStore(original)
+    const slot = index + 1
     const entries = Object.fromEntries(NUMBERS.map((n) => [keyOf(n), version(n)]))
     await store.write([merge(slot, { entries }), marks(slot, slot), { type: 'forget', through: slot }])
     await store.close()
-    for (const table of index === 0 ? (['entries', 'manifest'] as const) : [])
-      await changeTable(original, table, (rows) => oldRows.set(table, [...rows.getRange()]))
+    if (index === 0) {
+      for (const table of ['entries', 'manifest'] as const)
+        await changeTable(original, table, (rows) => oldRows.set(table, [...rows.getRange()]))
+    }
   }
 })
 afterAll(() => rmSync(root, { recursive: true }))

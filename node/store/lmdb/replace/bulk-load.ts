@@ -61,7 +61,8 @@ export class BulkLoad {
 
   /** Each key must be greater than all earlier ones. */
   add(entries: Iterable<readonly [string, PatchEntry]>): void {
-    const [rows, totals] = [[] as FileRow[], this.#manifest.of('entries')]
+    const rows = [] as FileRow[]
+    const totals = this.#manifest.of('entries')
     for (const [key, entry] of entries) {
       const row = sealedRow('entries', Buffer.from(key), encodeEntry(toStoredEntry(SLOT, entry)))
       const full = this.#blocks.add(row.key, storedChecksum(row.value))

@@ -39,7 +39,8 @@ describe('a data directory in an older format', () => {
     const hash = await hashOf(store)
     await store.close()
     await tamper(async (table) => {
-      const [entries, sessions] = [table('entries'), table('sessions')]
+      const entries = table('entries')
+      const sessions = table('sessions')
       for (let n = 0; n < tombstones; n += 1) {
         void entries.put(Buffer.from(`gone${n}`), deadEntry(n + 2))
         void sessions.put(Buffer.from(`l${n}`), deadSession(n + 2))
