@@ -414,8 +414,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'rows are gone from memory before they are on the disk',
     'node/store/checkpointer.ts',
-    '    const [slices, requests]',
-    '    this.overlay.thaw()\n    const [slices, requests]',
+    '    const slices =',
+    '    this.overlay.thaw()\n    const slices =',
   ),
   mutant(
     'writes are reported as durable after the files are deleted',
