@@ -23,6 +23,8 @@ const GENERATED_PATH = /^(data|dist|node_modules|\.ci\/results)\b/
  * follow them into the current manual, so never remove an entry. Add the new ones at each release.
  */
 const NAMED_BY_RELEASES = [
+  'docs/archive.md',
+  'docs/archive.md#after-a-restore',
   'docs/changing-data.md',
   'docs/changing-data.md#changing-an-index',
   'docs/changing-data.md#keys-that-modules-share',
@@ -31,6 +33,7 @@ const NAMED_BY_RELEASES = [
   'docs/indexes.md#reads-that-grow',
   'docs/operating/access.md',
   'docs/operating/deployment.md#sizing',
+  'docs/operating/deployment.md#time-zone-rules',
   'docs/operating/disks.md',
   'docs/operating/kubernetes.md',
   'docs/operating/metrics.md',
