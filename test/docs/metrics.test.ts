@@ -26,9 +26,8 @@ beforeAll(async () => {
   types = typesIn(text)
 })
 
-it('the documentation lists exactly the metrics that a node exports', () => {
-  const internal = tableRows(readPage('docs/internals/operations.md'), 'Internal metrics')
-  const rows = [...tableRows(PAGE, 'Node metrics'), ...internal]
+it('the metrics page lists exactly the metrics that a node exports', () => {
+  const rows = tableRows(PAGE, 'Node metrics')
   const shown = rows.map(([name = '', type = '']) => [name.replaceAll('`', ''), type])
   expect(shown.sort()).toEqual([...types].filter(([name]) => !BUILT_IN_METRIC.test(name)).sort())
   for (const row of rows) expect(row[3]).not.toBe('')
