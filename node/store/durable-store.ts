@@ -347,7 +347,12 @@ export class DurableStore {
     const { tables } = this.#storage
     if (tables.compact === undefined) throw new Error('this node has no data file')
     if (this.#terminalError !== null || this.#deletion.isDeleted) throw closedError(this.#place)
-    if (this.mayReceiveFile) throw new Error('this node has no data yet')
+    const fileBytes = (): number => {
+      const { used, reusable } = tables.bytes()
+      return used + reusable
+    }
+    // There is nothing to remove, and a copy could collide with the installation of another member's file.
+    if (this.mayReceiveFile) return { bytesBefore: fileBytes(), bytesAfter: fileBytes() }
     if (this.#compaction !== null) throw new Error('a compaction is already in progress')
     const compaction = new AbortController()
     this.#compaction = compaction
@@ -355,11 +360,10 @@ export class DurableStore {
     try {
       signal.throwIfAborted()
       this.checkpointer.overlay.forgetDecrees()
-      const before = await this.#checkpoint(() => tables.bytes())
+      const bytesBefore = await this.#checkpoint(fileBytes)
       compaction.signal.throwIfAborted()
       await tables.compact(compaction.signal)
-      const after = tables.bytes()
-      return { bytesBefore: before.used + before.reusable, bytesAfter: after.used + after.reusable }
+      return { bytesBefore, bytesAfter: fileBytes() }
     } finally {
       this.#compaction = null
     }

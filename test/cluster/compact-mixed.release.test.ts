@@ -7,7 +7,6 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { CLIENT } from '../support/commands.ts'
-import { connect } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 
 it('`compact` fails at a node that runs 0.8.0, and lists the nodes that it has not compacted', async () => {
@@ -20,9 +19,6 @@ it('`compact` fails at a node that runs 0.8.0, and lists the nodes that it has n
   for (const address of current) cluster.start(address)
   const client = (...words: string[]) =>
     promisify(execFile)(process.execPath, [CLIENT, '--server-ip', addresses.join(), ...words])
-  // A node that has never stored anything would reject the compaction.
-  const db = await connect({ servers: addresses })
-  await db.put('a', 1).finally(() => db.close())
   for (const address of [old, ...current.slice(1)])
     await waitFor('all members', () => client('ready-to-stop', address).then(() => true))
 

@@ -22,6 +22,9 @@ it('`compact` removes deleted values from every node while clients write, unless
   const hasSecret = (address: string) =>
     readFileSync(join(cluster.dataDirectory(address), 'data.mdb')).includes('secret')
 
+  await waitFor('all members', () => client('ready-to-stop', first).then(() => true))
+  expect((await client('compact')).stdout).toContain('compacted 3 nodes')
+
   await db.run('for n in range(1000) { put key("order", n) $value; }', { value: 'secret '.repeat(50) })
   await waitFor('all members', () => client('ready-to-stop', first).then(() => true))
   await client('compact')

@@ -94,6 +94,15 @@ it('compaction shrinks the file, and removes deleted values even from recent dec
   expect([...store.view.scan('', '')].map(([, { value }]) => value)).toEqual(Array(KEYS / 2).fill(KEPT))
 })
 
+it('compaction leaves the file of a node without data as it is', async () => {
+  await store.close()
+  rmSync(directory, { recursive: true })
+  store = await openLmdbStore(directory)
+  const { ino, size } = statSync(path())
+  expect(await store.compact(NEVER)).toEqual({ bytesBefore: size, bytesAfter: size })
+  expect(statSync(path()).ino).toBe(ino)
+})
+
 it('writes and checkpoints that overlap a compaction lose nothing', async () => {
   let checkpointed: Promise<unknown> | undefined
   duringCopy(() => {
