@@ -11,7 +11,7 @@ export const SUITES_BY_PATH = Object.entries({
   'node/store/': 'node sim cluster damage redis released',
   'node/postgres/': 'postgres cockroach indexes live',
   'node/ proto/': 'node proto cluster integration',
-  'client/admin/backup/': 'client life integration cluster indexes',
+  'client/admin/backup/ client/cli/scheduled-backup/': 'client life integration cluster indexes',
   'client/console/': 'browser',
   'client/frontends/etcd/': 'etcd kubernetes',
   'client/cli/mirror/': 'mirror',

@@ -1,7 +1,7 @@
 // The module that the tests of indexes use, and a model of its indexes that shares no code with the store.
 import { expect } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
-import type { DataSource } from '../../client/cli/copy/data-source.ts'
+import type { DataSource } from '../../client/admin/backup/copy-target.ts'
 import { openCluster } from '../../client/cli/copy/place.ts'
 import type { Database } from '../../client/index.ts'
 import { decodeValue } from '../../client/value.ts'

@@ -1,6 +1,6 @@
 import { credentialsOf } from '../../client/access.ts'
-import { BackupWriter, type WriterOptions } from '../../client/admin/backup/writer.ts'
-import type { ScheduledBackup } from '../../client/admin/backup/writer-state.ts'
+import { BackupWriter, type WriterOptions } from '../../client/cli/scheduled-backup/writer.ts'
+import type { ScheduledBackup } from '../../client/cli/scheduled-backup/writer-state.ts'
 import type { DecreeError } from '../../client/errors.ts'
 import { waitFor } from './wait.ts'
 

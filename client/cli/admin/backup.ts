@@ -2,7 +2,6 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { parseSize } from '../../../proto/util/size.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
-import { BackupWriter, type WriterOptions } from '../../admin/backup/writer.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { trackRestore } from '../../admin/partial-change.ts'
 import { parseValidity } from '../../admin/tokens.ts'
@@ -20,6 +19,7 @@ import {
   runAndReport,
 } from '../command-result.ts'
 import { type CopyTarget, openCluster } from '../copy/place.ts'
+import { BackupWriter, type WriterOptions } from '../scheduled-backup/writer.ts'
 import {
   clusterOf,
   type Define,

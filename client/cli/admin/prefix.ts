@@ -1,7 +1,6 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { readRevision, trackChange } from '../../admin/partial-change.ts'
-import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
 import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
@@ -12,6 +11,7 @@ import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Str
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
+import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from './delete-prefix.ts'
 import { pointOf } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
+import type { DataSource } from '../../admin/backup/copy-target.ts'
 import {
   createRestoreSender,
   RESTORE_TIMEOUT_MS,
@@ -14,7 +15,6 @@ import { checkAdminResponse, LeaderClient } from '../../admin/leader-client.ts'
 import { timeAheadMs } from '../../admin/remarks.ts'
 import { addressesIn } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-import type { DataSource } from './data-source.ts'
 
 /** A store that `copy` can read from or write to. */
 export interface CopyTarget extends DataSource {

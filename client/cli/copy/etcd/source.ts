@@ -8,11 +8,11 @@ import {
   type LeaseTimeToLiveResponse,
   RangeRequest,
 } from '../../../../proto/gen/etcd.ts'
+import type { DataSource } from '../../../admin/backup/copy-target.ts'
 import { invalid } from '../../../arguments.ts'
 import { isPlain, LEASE_KEY_PREFIX, leaseKey, storedValue, textOf } from '../../../frontends/etcd/keys.ts'
 import { encodeValue } from '../../../value.ts'
 import { countedBytes } from '../../../wire/size.ts'
-import type { DataSource } from '../data-source.ts'
 import { EtcdClient } from './client.ts'
 import { inKeyOrder, type SortableEntry } from './key-order.ts'
 import { parseEtcdUrl } from './url.ts'

@@ -1,10 +1,10 @@
+import type { BulkRequest } from '../../admin/prefix/programs.ts'
 import { isTooLarge } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
 import { listOf, programOf, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
-import type { BulkRequest } from './programs.ts'
 
 /**
  * Before deleting an owner, such as a lease, we check its keys for concurrent writes. If the owner has more than this

@@ -1,7 +1,7 @@
+import type { Backup } from '../../admin/backup/backup.ts'
+import type { Origin } from '../../admin/backup/change-file.ts'
+import { durationText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
-import { durationText } from '../words.ts'
-import type { Backup } from './backup.ts'
-import type { Origin } from './change-file.ts'
 import { DirectoryInUse, RENEWAL_MS } from './lease.ts'
 import { Gap } from './recorder-state.ts'
 

@@ -3,8 +3,8 @@ import { open, readdir, readFile, readlink, rm, utimes, writeFile } from 'node:f
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { undefinedIfMissing } from '../../admin/backup/whole-file.ts'
 import { DecreeError } from '../../errors.ts'
-import { undefinedIfMissing } from './whole-file.ts'
 
 // A backup directory is often a network share, on which a node's lock would outlast a crash of its machine. Instead,
 // the owner keeps touching an empty file. That needs no disk space, and no agreement between clocks.

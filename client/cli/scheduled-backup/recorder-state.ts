@@ -1,7 +1,7 @@
 import { type Epoch, WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
+import { type Coverage, endBefore, type Origin, timeCoveredBy } from '../../admin/backup/change-file.ts'
 import { DecreeError } from '../../errors.ts'
-import { type Coverage, endBefore, type Origin, timeCoveredBy } from './change-file.ts'
 
 // Turns the responses of a watch into the frames of change files. This state machine has no clock, files or network.
 // `ChangeRecorder` performs its effects, in order.

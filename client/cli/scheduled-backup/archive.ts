@@ -7,11 +7,11 @@ import { platform } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
+import { listFiles } from '../../admin/backup/directory.ts'
+import { isInFuture } from '../../admin/backup/series.ts'
+import { undefinedIfMissing } from '../../admin/backup/whole-file.ts'
+import { durationText, systemReason } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
-import { durationText, systemReason } from '../words.ts'
-import { listFiles } from './directory.ts'
-import { isInFuture } from './series.ts'
-import { undefinedIfMissing } from './whole-file.ts'
 
 /** A command is killed after this time, plus the time that its file takes at `BYTES_PER_MS_MIN`. */
 const COMMAND_MS_MAX = 300_000

@@ -1,14 +1,14 @@
 import { rm, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import type { Backup } from '../../admin/backup/backup.ts'
+import { type Chain, type Directory, listFiles, readDirectory } from '../../admin/backup/directory.ts'
+import { findEnd } from '../../admin/backup/periods.ts'
+import { openBackup } from '../../admin/backup/reader.ts'
+import { countKeysAndClose } from '../../admin/backup/recovery.ts'
+import { backupName, isInFuture, OPEN, outdatedBackups } from '../../admin/backup/series.ts'
+import { undefinedIfMissing } from '../../admin/backup/whole-file.ts'
+import { countText, entriesText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
-import { countText, entriesText } from '../words.ts'
-import type { Backup } from './backup.ts'
-import { type Chain, type Directory, listFiles, readDirectory } from './directory.ts'
-import { findEnd } from './periods.ts'
-import { openBackup } from './reader.ts'
-import { countKeysAndClose } from './recovery.ts'
-import { backupName, isInFuture, OPEN, outdatedBackups } from './series.ts'
-import { undefinedIfMissing } from './whole-file.ts'
 
 /** `keys` excludes the hidden entries, whose number changes with every index that is added or removed. */
 type Summary = Pick<Backup, 'cluster'> & { readonly keys: number; readonly history?: Chain['history'] | undefined }

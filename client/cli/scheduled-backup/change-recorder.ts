@@ -1,6 +1,9 @@
 import { dirname } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ALL_ENTRIES } from '../../../proto/wire/entries-format.ts'
+import { ChangeWriter, type CheckSpace, type Coverage, type Origin } from '../../admin/backup/change-file.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { systemReason } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
@@ -11,9 +14,6 @@ import type { Session } from '../../session/session.ts'
 import { type Feed, type FeedConsumer, openFeed } from '../../watch/feed.ts'
 import { lineageOf, splitLineage } from '../../watch/position.ts'
 import { asInt } from '../../wire/parts.ts'
-import type { ClusterAccess } from '../fetch-status.ts'
-import { systemReason } from '../words.ts'
-import { ChangeWriter, type CheckSpace, type Coverage, type Origin } from './change-file.ts'
 import {
   createRecorderState,
   type RecorderEffect,

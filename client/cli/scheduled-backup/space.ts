@@ -1,11 +1,11 @@
 import { statfs } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { sizeText } from '../../../proto/util/size.ts'
+import { listFiles } from '../../admin/backup/directory.ts'
+import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
-import { countText } from '../words.ts'
 import type { Archive } from './archive.ts'
-import { listFiles } from './directory.ts'
 import { bytesOf, type Retention } from './retention.ts'
 
 /** Four times the space below which a node on the same file system makes its cluster reject writes. */
