@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import type { DataSource } from '../../client/admin/backup/copy-target.ts'
-import { openCluster } from '../../client/cli/copy/place.ts'
+import { openCluster } from '../../client/admin/backup/copy-target.ts'
 import type { Database } from '../../client/index.ts'
 import { decodeValue } from '../../client/value.ts'
 

@@ -1,6 +1,7 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { parseSize } from '../../../proto/util/size.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
+import { type CopyTarget, openCluster } from '../../admin/backup/copy-target.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { trackRestore } from '../../admin/partial-change.ts'
@@ -18,7 +19,6 @@ import {
   progressFor,
   runAndReport,
 } from '../command-result.ts'
-import { type CopyTarget, openCluster } from '../copy/place.ts'
 import { BackupWriter, type WriterOptions } from '../scheduled-backup/writer.ts'
 import {
   clusterOf,

@@ -4,13 +4,14 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
+import type { CopyTarget } from '../../admin/backup/copy-target.ts'
 import { toRealTime } from '../../admin/backup/source.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { encodeValue } from '../../value.ts'
 import { NO_PROGRESS } from '../command-result.ts'
 import { copy, copyEntries, verifyCopy } from './copy.ts'
-import { type CopyTarget, openCopyTarget } from './place.ts'
+import { openCopyTarget } from './place.ts'
 
 /** The number of test entries. It is large enough that a copy needs several requests. */
 const COUNT = 2_500

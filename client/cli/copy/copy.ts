@@ -3,7 +3,7 @@ import { isCounter, isIndexEntry } from '../../../lang/indexes/catalog.ts'
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
-import type { DataSource } from '../../admin/backup/copy-target.ts'
+import type { CopyTarget, DataSource } from '../../admin/backup/copy-target.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { ACCESS_KEY, formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -22,7 +22,7 @@ import { type CommandResult, entryProgressReporter, type Progress, runAndReport 
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
-import { type CopyTarget, openCopyTarget, openSource } from './place.ts'
+import { openCopyTarget, openSource } from './place.ts'
 
 interface CopyCommandOptions extends SharedOptions {
   readonly undo?: boolean

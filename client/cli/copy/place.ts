@@ -1,30 +1,11 @@
 import { existsSync } from 'node:fs'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
-import type { DataSource } from '../../admin/backup/copy-target.ts'
-import {
-  createRestoreSender,
-  RESTORE_TIMEOUT_MS,
-  retryRestoreRequest,
-  type SendRestoreChunk,
-} from '../../admin/backup/restore.ts'
-import { findSources, receiveBackup } from '../../admin/backup/source.ts'
-import { type ClusterAccess, fetchClusterStatus } from '../../admin/fetch-status.ts'
-import { usesPostgres } from '../../admin/health.ts'
-import { checkAdminResponse, LeaderClient } from '../../admin/leader-client.ts'
-import { timeAheadMs } from '../../admin/remarks.ts'
+import { type CopyTarget, type DataSource, openCluster } from '../../admin/backup/copy-target.ts'
+import { retryRestoreRequest } from '../../admin/backup/restore.ts'
+import { checkAdminResponse } from '../../admin/leader-client.ts'
 import { addressesIn } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-
-/** A store that `copy` can read from or write to. */
-export interface CopyTarget extends DataSource {
-  readonly write: SendRestoreChunk
-  /**
-   * Whether the store uses the PostgreSQL backend, which does not support key ownership. Other backends may omit this
-   * method.
-   */
-  isPostgres?(): Promise<boolean>
-}
 
 /** Like `openCopyTarget`, but also accepts an etcd URL. */
 export async function openSource(
@@ -100,23 +81,5 @@ async function openPostgres(url: string, patienceMs: number): Promise<CopyTarget
     write: (request) => retryRestoreRequest(async () => checkAdminResponse(await engine.restore(request)), patienceMs),
     isPostgres: async () => true,
     close: () => engine.stop(),
-  }
-}
-
-export function openCluster(
-  access: ClusterAccess,
-  patienceMs: number = RESTORE_TIMEOUT_MS,
-  name = 'the cluster',
-): CopyTarget {
-  const leader = new LeaderClient(access)
-  return {
-    name,
-    read: async function* () {
-      yield* receiveBackup(access, await findSources(access, patienceMs))
-    },
-    write: createRestoreSender(leader, patienceMs),
-    timeAheadMs: async () => timeAheadMs(await fetchClusterStatus(access)),
-    isPostgres: async () => usesPostgres(await fetchClusterStatus(access)),
-    close: async () => leader.close(),
   }
 }

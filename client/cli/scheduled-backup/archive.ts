@@ -1,4 +1,3 @@
-// biome-ignore-all lint/style/noRestrictedGlobals: process IDs and signals involve neither the arguments nor the terminal.
 import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { once } from 'node:events'

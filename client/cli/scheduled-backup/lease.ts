@@ -46,7 +46,6 @@ export class Lease {
         await rm(join(this.#directory, name), { force: true })
       }
       signal.throwIfAborted()
-      // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
       this.#path = join(this.#directory, `${PREFIX}${machine}-${process.pid}-${randomBytes(4).toString('hex')}`)
       await writeFile(this.#path, '')
       // Of two commands that start together, at least one sees the other's file.
@@ -79,7 +78,6 @@ async function touchedMs(path: string): Promise<number | undefined> {
 
 function isRunning(pid: number): boolean {
   try {
-    // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
     return process.kill(pid, 0)
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== 'ESRCH'
