@@ -8,8 +8,8 @@ import { usesPostgres } from './health.ts'
 const POLL_MS = 250
 /** The delay before asking again if the leader's load is unknown. */
 const RETRY_MS = 5_000
-/** The share of a call's duration that counts as work. A small batch mostly waits for the network and the disks. */
-const WORK_SHARE = 0.2
+/** A rest is only as long as the call, because a small batch mostly waits for the network and the disks. */
+const REST_FACTOR = 1
 /** Batches grow with the calls' duration, so the rests must too. Otherwise a command would add to an overload. */
 const REST_MS_MAX = 2_000
 
@@ -45,7 +45,7 @@ export class BackgroundPace {
   tookMs = 0
   readonly #countCalls: CountCalls
   readonly #rest: typeof pause
-  readonly #pacer = new Pacer(REST_MS_MAX)
+  readonly #pacer = new Pacer(REST_FACTOR, REST_MS_MAX)
   #calls = 0
   #busyCalls = 0
   #pollAtMs = 0
@@ -61,7 +61,7 @@ export class BackgroundPace {
   async run<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (performance.now() >= this.#pollAtMs) void this.#poll()
     if (this.isBusy) this.#busyCalls += 1
-    const restMs = this.#pacer.restMs(WORK_SHARE * this.tookMs, this.#busyCalls)
+    const restMs = this.#pacer.restMs(this.tookMs, this.#busyCalls)
     if (restMs > 0)
       await this.#rest(restMs, undefined, { signal }).catch((error: unknown) => {
         if (!signal?.aborted) throw error

@@ -2,8 +2,8 @@ import type { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Backlog, BatchList } from './backlog.ts'
+import type { DeliveryQueue } from './delivery-queue.ts'
 import type { Feed, FeedConsumer } from './feed.ts'
-import type { Pacer } from './pacer.ts'
 import { packChange, UNPACKED_CHANGES_MAX } from './packed-change.ts'
 import { BatchAssembler, PartMarker, type WholeBatch } from './parts.ts'
 
@@ -61,7 +61,7 @@ export class Subscription implements FeedConsumer {
   after = 0
   lineage: string | undefined
   readonly #feed: Feed
-  readonly #pacer: Pacer
+  readonly #deliveries: DeliveryQueue
   readonly #parts = new BatchAssembler()
   readonly #marker: PartMarker | undefined
   /** Whether to deliver the first batch even if it is empty. Undefined after the first batch. */
@@ -77,12 +77,12 @@ export class Subscription implements FeedConsumer {
 
   constructor(
     feed: Feed,
-    pacer: Pacer,
+    deliveries: DeliveryQueue,
     { prefix, previous, parts, progress }: Interest,
     deliversEmptyFirstBatch: boolean | undefined,
   ) {
     this.#feed = feed
-    this.#pacer = pacer
+    this.#deliveries = deliveries
     this.prefix = prefix
     this.previous = previous
     this.progress = progress
@@ -167,7 +167,7 @@ export class Subscription implements FeedConsumer {
     const nowMs = performance.now()
     this.#lastBatchMs = nowMs
     this.batches.add(batch, nowMs)
-    this.#pacer.arrived(batch.bytes, nowMs)
+    this.#deliveries.arrived(batch.bytes, nowMs)
     if (!this.#isAwaited) return
     this.#isAwaited = false
     for (const subscriber of this.subscribers) subscriber.wake()
@@ -203,7 +203,7 @@ export class Subscription implements FeedConsumer {
 
   /** Moves a slow subscriber to a separate, paused subscription, so that the subscriber's backlog stops growing. */
   #detach(subscriber: Subscriber): void {
-    const own = new Subscription(this.#feed, this.#pacer, this, undefined)
+    const own = new Subscription(this.#feed, this.#deliveries, this, undefined)
     own.after = this.after
     own.lineage = this.lineage
     own.#state = 'paused'

@@ -2,9 +2,9 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { onAbort } from '../session/cancellation.ts'
 import type { Connection } from '../session/connection.ts'
+import { DeliveryQueue } from './delivery-queue.ts'
 import { type Feed, type FeedEvents, openFeed } from './feed.ts'
 import { LiveFeed } from './live-query.ts'
-import { Pacer } from './pacer.ts'
 import type { Position } from './position.ts'
 import { Watching } from './watching.ts'
 
@@ -29,7 +29,7 @@ export class Watches {
   readonly #session: Connection
   readonly feed: Feed
   readonly live: LiveFeed
-  readonly #pacer = new Pacer()
+  readonly #deliveries = new DeliveryQueue()
   readonly #all = new Set<Watching>()
   readonly #onClose = new Set<(error: DecreeError) => void>()
   #isClosed = false
@@ -62,7 +62,7 @@ export class Watches {
     const { after, lineage, deliversEmptyFirstBatch, signal, previous = false, parts, progress } = start
     const watching: Watching = new Watching(
       this.feed,
-      this.#pacer,
+      this.#deliveries,
       { prefix, previous, parts, progress },
       deliversEmptyFirstBatch,
       () => {

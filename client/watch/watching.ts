@@ -1,7 +1,7 @@
 import type { DecreeError } from '../errors.ts'
 import { Backlog, BatchList } from './backlog.ts'
+import type { Delivery, DeliveryQueue } from './delivery-queue.ts'
 import type { Feed } from './feed.ts'
-import type { Delivery, Pacer } from './pacer.ts'
 import type { WholeBatch } from './parts.ts'
 import { type Interest, type Subscriber, Subscription } from './subscription.ts'
 
@@ -15,7 +15,7 @@ interface Reader {
 export class Watching implements Subscriber {
   subscription: Subscription
   backlog: Backlog
-  readonly #pacer: Pacer
+  readonly #deliveries: DeliveryQueue
   /** Called when the watch ends. */
   readonly #release: () => void
   readonly #readers: Reader[] = []
@@ -26,11 +26,17 @@ export class Watching implements Subscriber {
   /** The error that stopped the watch, kept until a `next()` call rejects with it. */
   #error: DecreeError | undefined
 
-  constructor(feed: Feed, pacer: Pacer, interest: Interest, deliversEmptyFirstBatch: boolean, release: () => void) {
-    this.subscription = new Subscription(feed, pacer, interest, deliversEmptyFirstBatch)
+  constructor(
+    feed: Feed,
+    deliveries: DeliveryQueue,
+    interest: Interest,
+    deliversEmptyFirstBatch: boolean,
+    release: () => void,
+  ) {
+    this.subscription = new Subscription(feed, deliveries, interest, deliversEmptyFirstBatch)
     this.subscription.subscribers.add(this)
     this.backlog = new Backlog(this.subscription.batches)
-    this.#pacer = pacer
+    this.#deliveries = deliveries
     this.#release = release
   }
 
@@ -82,7 +88,7 @@ export class Watching implements Subscriber {
     if (!this.isAwaited || this.#isDeliveryDue) return
     if (this.backlog.count === 0) return this.subscription.request()
     this.#isDeliveryDue = true
-    this.#pacer.add(this.#deliver)
+    this.#deliveries.add(this.#deliver)
   }
 
   readonly #deliver: Delivery = (nowMs) => {

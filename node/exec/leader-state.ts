@@ -41,14 +41,14 @@ export class LeaderState {
   tokens: Tokens | null
   /** The current versions of the modules that were called in this term, by name. */
   readonly modules = new Map<string, Deployment>()
-  readonly pace: WaitEstimator
+  readonly waitEstimator: WaitEstimator
   readonly keyExpiry = new KeyExpiry()
 
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null, nowMs: number) {
     this.layers = new Layers(view, slot, reproposed)
     this.restore = latestRestore(this.layers)
     this.tokens = latestTokens(this.layers)
-    this.pace = new WaitEstimator(nowMs)
+    this.waitEstimator = new WaitEstimator(nowMs)
   }
 
   /** Number of executed requests whose responses have not been sent yet. */

@@ -1,18 +1,20 @@
-/** While clients are active, background work rests this many times as long as it works. */
+/** By default, work takes a sixth of the time while clients are active. */
 const REST_FACTOR = 5
 /** By default, the longest rest. It guarantees progress, and keeps the receiver of a snapshot from trying another node. */
 const REST_MS_MAX = 250
 
 /**
- * The rule for all background work: proceed in short steps, and rest after a step only if clients have been active
- * since the previous one. The work therefore runs at full speed on an idle cluster, and takes a sixth of the time on a
- * busy one.
+ * Paces background work that proceeds in short steps. The work rests after a step only if clients have been active since
+ * the previous one, so it runs at full speed on an idle cluster.
  */
 export class Pacer {
+  readonly #restFactor: number
   readonly #restMsMax: number
   #activity: number | undefined
 
-  constructor(restMsMax = REST_MS_MAX) {
+  /** A rest is `restFactor` times as long as the step before it, up to `restMsMax`. */
+  constructor(restFactor = REST_FACTOR, restMsMax = REST_MS_MAX) {
+    this.#restFactor = restFactor
     this.#restMsMax = restMsMax
   }
 
@@ -20,6 +22,6 @@ export class Pacer {
   restMs(tookMs: number, activity: number): number {
     const isIdle = activity === (this.#activity ?? activity)
     this.#activity = activity
-    return isIdle ? 0 : Math.min(this.#restMsMax, REST_FACTOR * tookMs)
+    return isIdle ? 0 : Math.min(this.#restMsMax, this.#restFactor * tookMs)
   }
 }

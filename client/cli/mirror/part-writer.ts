@@ -5,7 +5,7 @@ import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import type { Progress } from '../command-result.ts'
 import type { Copy } from './copy.ts'
-import { ListingPace } from './listing-pace.ts'
+import { ListingThrottle } from './listing-throttle.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
 
@@ -32,7 +32,7 @@ export class PartWriter {
    * the commit, so writing a busy key again and again would take ever longer.
    */
   #held: PendingRows
-  #pace: ListingPace | undefined
+  #throttle: ListingThrottle | undefined
   #isMidBatch = false
   /** Clearing a large table is slow, so it waits until there is something to write. */
   #isClearDue = false
@@ -55,7 +55,7 @@ export class PartWriter {
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
     if (first) {
       this.records = 0
-      this.#pace = last ? undefined : new ListingPace(() => this.#source.sampleRevision())
+      this.#throttle = last ? undefined : new ListingThrottle(() => this.#source.sampleRevision())
     }
     if (reset) {
       // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
@@ -65,13 +65,13 @@ export class PartWriter {
     }
     this.#isMidBatch = !last
     for (const change of changes) {
-      const isBusy = this.#pace?.count(change.revision) && (change.version > 0n || change.value === null)
+      const isBusy = this.#throttle?.count(change.revision) && (change.version > 0n || change.value === null)
       const isHeld = isBusy || this.#held.has(change.key)
       if ((isHeld ? this.#held : this.#rows).add(change)) this.records += 1
       if (this.#held.isTooLargeToHold) await this.flush()
       if (!this.#rows.isFull) continue
       await this.#writeRows()
-      await this.#pace?.rest()
+      await this.#throttle?.rest()
     }
     if (last && !first) progress.clear()
     if (!last && this.#rate.sample(this.records))

@@ -64,13 +64,13 @@ export function checkExpectedWait(
 ): Failure | null {
   const executed = leaderState.pending
   if (executed + queue.length === 0) {
-    leaderState.pace.begin(nowMs)
+    leaderState.waitEstimator.begin(nowMs)
     return null
   }
   if (queue.isExempt(request)) return null
   const waiting = queue.ahead(request)
-  const waitMs = leaderState.pace.expectedMs(waiting)
-  const responseMs = leaderState.pace.expectedMs(executed + waiting)
+  const waitMs = leaderState.waitEstimator.expectedMs(waiting)
+  const responseMs = leaderState.waitEstimator.expectedMs(executed + waiting)
   if (waitMs <= waitMsMax && responseMs <= Math.max(0, request.deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
   return overloadedFailure(`the queued requests will take about ${Math.ceil(responseMs)} ms`, responseMs)
 }

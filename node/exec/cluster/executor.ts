@@ -134,7 +134,7 @@ export class Executor {
       respondToRead: (respond, response) => {
         this.#respond({ respond, response })
         const leaderState = this.#leaderState
-        leaderState?.pace.responded(1, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
+        leaderState?.waitEstimator.responded(1, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
       },
       charge: (request, cost, program) => {
         this.#cost += cost
@@ -586,7 +586,7 @@ export class Executor {
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
     if (this.#leaderState?.established) this.#host.observer?.overloaded(1)
-    const waitMs = this.#leaderState?.pace.expectedMs(this.#backlog.ready.turns) ?? 0
+    const waitMs = this.#leaderState?.waitEstimator.expectedMs(this.#backlog.ready.turns) ?? 0
     this.#respond({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
@@ -659,7 +659,7 @@ export class Executor {
       this.#workedUntilMs = startMs + stepMs
       const turns = this.#backlog.ready.executed(executed.request, cost, startMs, stepMs)
       this.#backlog.ready.charge(turns)
-      this.#leaderState?.pace.executed(turns)
+      this.#leaderState?.waitEstimator.executed(turns)
     }
     this.#streak.charge(executed, stepMs, this.#nowMs)
     this.#filling.charge(executed, stepMs)
@@ -675,7 +675,7 @@ export class Executor {
       count += 1
       this.#budget.charge()
     }
-    leaderState.pace.responded(count, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
+    leaderState.waitEstimator.responded(count, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
   }
 
   #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {

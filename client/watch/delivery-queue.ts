@@ -25,7 +25,7 @@ interface Turn {
  * Without pacing, a busy application would keep us from reading our sockets. Changes would then queue up in the
  * network, where we cannot merge them.
  */
-export class Pacer {
+export class DeliveryQueue {
   readonly #queue: Delivery[] = []
   /** How much of this turn's budget has been spent. Null until the turn's first delivery. */
   #turn: Turn | null = null

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ListingPace } from './listing-pace.ts'
+import { ListingThrottle } from './listing-throttle.ts'
 
 test.each([
   ['rests while other clients write', { revision: 20n, changes: [1n, 2n, 15n] }, [200]],
@@ -14,9 +14,9 @@ test.each([
     now.mockReturnValue(performance.now() + 50)
     return revisions.shift() ?? 0n
   }
-  const pace = new ListingPace(sample, async (ms) => restsMs.push(ms))
-  await pace.rest()
-  for (const each of changes) pace.count(each)
-  await pace.rest()
+  const throttle = new ListingThrottle(sample, async (ms) => restsMs.push(ms))
+  await throttle.rest()
+  for (const each of changes) throttle.count(each)
+  await throttle.rest()
   expect(restsMs).toEqual(expectedMs)
 })

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { Pacer } from '../../../proto/util/pacer.ts'
 
 /** A listing rests this many times as long as the leader takes to respond. */
 const REST_FACTOR = 4
@@ -7,11 +8,11 @@ const REST_MS_MAX = 1_000
 const NEW_SHARE_MAX = 0.5
 
 /** Slows one large batch down while other clients write. The longer their requests queue, the longer it rests. */
-export class ListingPace {
+export class ListingThrottle {
   readonly #sampleRevision: () => Promise<bigint>
   readonly #rest: (ms: number) => Promise<unknown>
+  readonly #pacer = new Pacer(REST_FACTOR, REST_MS_MAX)
   #firstRevision: bigint | undefined
-  #lastRevision = 0n
   #changes = 0
   /** Those of `#changes` that were made after the batch began. */
   #newChanges = 0
@@ -36,9 +37,8 @@ export class ListingPace {
     if (!isOvertaking) return
     const beganMs = performance.now()
     const revision = await this.#sampleRevision()
-    const restMs = Math.min(REST_FACTOR * (performance.now() - beganMs), REST_MS_MAX)
-    if (this.#firstRevision !== undefined && revision !== this.#lastRevision) await this.#rest(restMs)
+    const restMs = this.#pacer.restMs(performance.now() - beganMs, Number(revision))
+    if (restMs > 0) await this.#rest(restMs)
     this.#firstRevision ??= revision
-    this.#lastRevision = revision
   }
 }
