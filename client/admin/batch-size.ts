@@ -1,7 +1,12 @@
-/** A slow batch does not shrink below this size, because a busy cluster makes every batch slow. */
+/** The bounds on the number of keys in a batch. */
+export interface BatchBounds {
+  /** The first size. A slow batch does not shrink below it, because a busy cluster makes every batch slow. Default 64. */
+  readonly keysUsualMin?: number
+  /** Default 1,000. */
+  readonly keysMax?: number
+}
+
 const KEYS_USUAL_MIN = 64
-/** The same bound for the passes that only list or count keys. */
-const READ_KEYS_USUAL_MIN = 256
 const KEYS_MAX = 1_000
 /** A batch may take this many times as long as the fastest one, whose time is mostly a round trip. */
 const SLOWDOWN_MAX = 1.5
@@ -18,6 +23,7 @@ const CAREFUL_STEP = 1.02
 /** Sizes the batches of a bulk command so that they fit the limits, and add little to the latency of other clients. */
 export class BatchSize {
   readonly #usualMin: number
+  readonly #max: number
   #keys: number
   #step = STEP
   #wasBusy = true
@@ -26,10 +32,10 @@ export class BatchSize {
   /** An upper bound on the work for one key, from the recent batch that waited least. */
   #msPerKey = Number.POSITIVE_INFINITY
 
-  /** `pass` is the migration's pass. All except `visit` only read. */
-  constructor(pass = 'visit') {
-    this.#usualMin = pass === 'visit' ? KEYS_USUAL_MIN : READ_KEYS_USUAL_MIN
-    this.#keys = this.#usualMin
+  constructor({ keysUsualMin = KEYS_USUAL_MIN, keysMax = KEYS_MAX }: BatchBounds = {}) {
+    this.#usualMin = keysUsualMin
+    this.#max = keysMax
+    this.#keys = keysUsualMin
   }
 
   get keys(): number {
@@ -46,7 +52,7 @@ export class BatchSize {
     // On a loaded cluster, every call waits for queues and checkpoints. Smaller batches would only wait more often.
     const mostlyWaits = this.#keys * this.#msPerKey < WORK_SHARE_MAX * this.#meanMs
     const isSlow = isBusy && !mostlyWaits && tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > this.#usualMin
-    this.#keys = isSlow ? this.#keys / this.#step : Math.min(KEYS_MAX, this.#keys * this.#step)
+    this.#keys = isSlow ? this.#keys / this.#step : Math.min(this.#max, this.#keys * this.#step)
   }
 
   /** Records that a batch succeeded only after it was reduced to `keys`. */

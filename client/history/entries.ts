@@ -40,7 +40,7 @@ export async function* scanPages(
   let { at, after, limit: left = Number.POSITIVE_INFINITY } = options
   parseAt(at)
   while (left > 0) {
-    const limit = Math.min(left, paging.size ?? LIMITS.pageEntriesMax)
+    const limit = Math.min(left, paging.size?.() ?? LIMITS.pageEntriesMax)
     const query = { ranges: [rangeOf(prefix, { ...options, after })], limit, reverse, keysOnly }
     for (const bound of at === undefined ? [options.from, options.to] : [])
       if (bound) checkKey(prefix + bound, prefixProblem, 'a bound, with the prefix,')

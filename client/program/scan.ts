@@ -80,8 +80,8 @@ export interface PageOptions extends Bounds, Pick<ReadOptions, 'at'> {
 
 /** How a scan fetches its pages. */
 export interface Paging {
-  /** The maximum number of entries per page. Default: `LIMITS.pageEntriesMax`. */
-  readonly size?: number
+  /** Returns the maximum number of entries in the next page. Default: `LIMITS.pageEntriesMax`. */
+  readonly size?: () => number
   /** Whether even older servers must return expiry times and owners, which costs them extra work. */
   readonly needsMetadata?: boolean
   /** Called if a partly upgraded cluster cannot return that metadata. */

@@ -61,12 +61,7 @@ return rows;`
       return run(page)
     }
   }
-  for await (const { response, rows, ...ends } of programPages(
-    run,
-    after,
-    limit,
-    size === undefined ? undefined : () => size,
-  )) {
+  for await (const { response, rows, ...ends } of programPages(run, after, limit, size)) {
     const values = readsOf(response)
     const entries = rows.map(({ key, columns: [revision, version, expires, owner] }) => ({
       key,

@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readSeries } from '../../client/admin/backup/freshness.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
+import { type BulkRequester, createBulkRequester } from '../../client/admin/prefix/programs.ts'
 import { administer } from '../../client/admin.ts'
 import { countPrefix, deletePrefix } from '../../client/cli/admin/delete-prefix.ts'
 import { connectSession } from '../../client/connect.ts'
 import { type Database, DecreeError } from '../../client/index.ts'
-import { createRequester, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -152,11 +152,10 @@ describe('with many entries', () => {
       stderr: 'error: This deletes 700 entries of "u/". To delete them anyway, add --yes.\n',
     })
     const session = await connectSession(address)
-    const ask = createRequester(session)
-    const request: Request = (program) => ask(program, {})
-    const count = await countPrefix(request, 'u/')
+    const requester = createBulkRequester(session)
+    const count = await countPrefix(requester, 'u/')
     await db.put('u/699', 'new')
-    expect(await deletePrefix(request, 'u/', count)).toMatchObject({ entries: 699 })
+    expect(await deletePrefix(requester, 'u/', count)).toMatchObject({ entries: 699 })
     session.close()
     expect((await client('delete', 'u/', '--yes', '--json')).stdout).toMatch(
       /^{"status":"done","deleted":1,"revisionBefore":\d+}\n$/,
@@ -170,9 +169,9 @@ describe('with many entries', () => {
   const keysOf = async (prefix: string) =>
     (await db.run('keys = []; for key, value in scan $prefix { keys = append(keys, key); } return keys;', { prefix }))
       .value
-  const withRequest = async (act: (request: Request) => Promise<void>) => {
+  const withRequester = async (act: (requester: BulkRequester) => Promise<void>) => {
     const session = await connectSession(address)
-    await act((program) => createRequester(session)(program, {})).finally(() => session.close())
+    await act(createBulkRequester(session)).finally(() => session.close())
   }
 
   it('a deletion counts the keys that are deleted with their owners', async () => {
@@ -184,11 +183,11 @@ describe('with many entries', () => {
   })
 
   it('an owner is not deleted if a key was attached to it after the count', () =>
-    withRequest(async (request) => {
+    withRequester(async (requester) => {
       await db.run('put "late/1" 1; put "late/2" 1;')
-      const count = await countPrefix(request, 'late/')
+      const count = await countPrefix(requester, 'late/')
       await db.put('new', 1, { owner: 'late/1' })
-      await deletePrefix(request, 'late/', count)
+      await deletePrefix(requester, 'late/', count)
       expect([await keysOf('late/'), await db.get('new')]).toEqual([['late/1'], 1])
     }))
 

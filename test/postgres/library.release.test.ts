@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { restoreBackup } from '../../client/admin/backup/restore.ts'
-import { createThrottledRequest } from '../../client/admin/prefix/programs.ts'
+import { createBulkRequester } from '../../client/admin/prefix/programs.ts'
 import { writeOwned } from '../../client/admin/prefix/writes.ts'
 import { connectSession } from '../../client/connect.ts'
 import { dialEngine } from '../../client/in-process/postgres-engine.ts'
@@ -163,7 +163,7 @@ describe('a store in PostgreSQL', () => {
       session.close()
       return engine.stop()
     })
-    const request = createThrottledRequest(session)
+    const { request } = createBulkRequester(session)
     await request(programOf('put "owner" 1;', {}))
     const writes = [{ key: 'k', value: encodeValue(1, ''), revision: 0n, expiresMs: 0, owner: 'owner' }]
     expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes, rejected: [] })

@@ -13,9 +13,9 @@ import { createRequester } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
 import { requireFeature } from '../../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
+import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
-import { BackgroundSession, leaderCallCounter, type WithSession } from '../background.ts'
-import { BatchSize } from '../batch-size.ts'
+import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
@@ -93,6 +93,8 @@ const TRIAL_KEYS_MAX = 100_000
 const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
+/** All passes except `visit` only list or count keys, so their batches can be larger. */
+const READING_BOUNDS = { keysUsualMin: 256 }
 
 /** Stores the first state, unless another copy was faster. The first `put` reveals the transaction's revision. */
 const START = `
@@ -122,19 +124,19 @@ export function createMigrator(
       }
       return cancellable({ timeoutMs, signal }, () =>
         withSession({ timeoutMs, signal }, async (session, cluster) => {
-          const background = new BackgroundSession(session, cluster && leaderCallCounter(cluster))
+          const driver = new BulkDriver(cluster && leaderCallCounter(cluster))
           const readers = await fetchReaders(modules, { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal })
           const unreadable: UnreadableWrite[] = []
           const inspect = (change: KeyChange): void => {
             const room = UNREADABLE_EXAMPLES_MAX - unreadable.length
             if (room > 0) unreadable.push(...findUnreadable(readers, change).slice(0, room))
           }
-          const runAll = () => migrate(background, prefix, program, { ...options, ...hooks, onProgress, inspect })
+          const runAll = () => migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, inspect })
           const tried = dryRun ? await runAll() : undefined
           if (program.isStored && readers.size > 0) {
             const hasSeenEnough = (keys: number) => unreadable.length > 0 || keys >= TRIAL_KEYS_MAX
             const trial = { ...options, dryRun: true, onProgress: undefined, inspect, hasSeenEnough }
-            await migrate(background, prefix, await compileBatch(source, true, options.module), trial).catch(
+            await migrate(session, driver, prefix, await compileBatch(source, true, options.module), trial).catch(
               (error: unknown) => {
                 // The real run migrates the keys before the one that fails, and then reports the failure.
                 if (!isCausedByKeys(error)) throw error
@@ -151,12 +153,14 @@ export function createMigrator(
 }
 
 async function migrate(
-  session: BackgroundSession,
+  connection: Pick<Session, 'execute'>,
+  driver: BulkDriver,
   prefix: string,
   program: BatchProgram,
   options: MigrateOptions & Hooks & Inspection,
 ): Promise<Migration> {
   const { dryRun, timeoutMs = TIMEOUT_MS, signal, progressKey: at = PROGRESS_PREFIX + program.module } = options
+  const session = driver.throttle(connection)
   const waiting = { timeoutMs, signal }
   const evaluate = async (text: string, parameters: Parameters) =>
     resultOf(await createRequester(session)(encodeProgram(text, parameters, true), waiting))
@@ -216,22 +220,25 @@ async function migrate(
     const parameters = { at, state, next: { ...next, unwritten: next.keys } }
     return session.execute(encodeProgram(REPLACE_STATE, parameters), true, waiting)
   }
-  for (let size = new BatchSize(state.pass); ; ) {
-    const { keys, skipped, madePermanent, finished, after, pass } = state
+  // Shrinking finds both a size that fits the limits and a key for which the program fails.
+  const runLargestBatch = async (keys: number) => {
+    const [response, count] = await withinLimits(keys, runBatch, isCausedByKeys).catch(async (error: unknown) => {
+      if (!isCausedByKeys(error)) throw error
+      throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after: state.after })) ?? at), error)
+    })
+    return { response, count, isShrunk: count < keys }
+  }
+  const beginPass = () => driver.createStep(state.pass === 'visit' ? {} : READING_BOUNDS)
+  for (let step = beginPass(); ; ) {
+    const { keys, skipped, madePermanent, finished, pass } = state
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
     if (finished || options.hasSeenEnough?.(keys - keysBefore))
       return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
-    // Shrinking finds both a size that fits the limits and a key for which the program fails.
-    const [response, count] = await withinLimits(size.keys, runBatch, isCausedByKeys).catch(async (error: unknown) => {
-      if (!isCausedByKeys(error)) throw error
-      throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), error)
-    })
-    if (count < size.keys) size.shrunkTo(count)
+    const { response } = await step(runLargestBatch)
     state = checkState(await resultOf(response), prefix, at)
-    size.succeeded(count, session.tookMs, session.isBusy)
-    if (state.pass !== pass) size = new BatchSize(state.pass)
+    if (state.pass !== pass) step = beginPass()
     const changes = writesIn(response) ?? []
     writes.count += changes.length
     for (const change of changes) options.inspect?.(change)

@@ -9,8 +9,7 @@ import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
-import { BackgroundPace, leaderCallCounter, type WithSession } from '../background.ts'
-import { BatchSize } from '../batch-size.ts'
+import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, newRequestId, retryTemporaryFailures, withLeader } from '../leader-client.ts'
 
@@ -93,8 +92,7 @@ export function withIndexes<T>(
 export class Indexes {
   readonly #send: (request: IndexRequest) => Promise<ModulesResponse>
   readonly #options: IndexOptions
-  readonly #pace: BackgroundPace
-  #steps = 0
+  readonly #driver: BulkDriver
 
   constructor(
     send: (request: IndexRequest) => Promise<ModulesResponse>,
@@ -103,10 +101,10 @@ export class Indexes {
   ) {
     this.#send = send
     this.#options = options
-    // The leader does not count the steps as calls, but `BackgroundPace` expects it to.
-    this.#pace = new BackgroundPace(async () => {
+    // The leader does not count the steps as calls, but the driver expects it to.
+    this.#driver = new BulkDriver(async (steps) => {
       const calls = await countCalls()
-      return calls === null ? null : calls + this.#steps
+      return calls === null ? null : calls + steps
     })
   }
 
@@ -216,14 +214,13 @@ export class Indexes {
     checksums?: GroupChecksums,
   ) {
     const total = { count: 0, faults: 0, repaired: 0, examples: [] as IndexReport['examples'] }
-    const size = new BatchSize()
+    const step = this.#driver.createStep()
     // Large records end a step early. An SQL store would fetch the remaining ones again in every step.
     let fitting = Number.POSITIVE_INFINITY
     for (let after: string | undefined = ''; after !== undefined; ) {
-      const step = { ...request, after, limit: Math.min(size.keys, fitting) }
-      const send = () => this.#request(step).finally(() => (this.#steps += 1))
-      const report: IndexReport = await this.#pace.run(send, this.#options.signal)
-      size.succeeded(report.count, this.#pace.tookMs, this.#pace.isBusy)
+      const page = { ...request, after }
+      const send = (keys: number) => this.#request({ ...page, limit: Math.min(keys, fitting) })
+      const report: IndexReport = await step((keys) => this.#driver.call(() => send(keys), this.#options.signal))
       fitting = Math.ceil(1.25 * report.count)
       if (report.checksums !== undefined) checksums?.add(report.checksums)
       for (const field of ['count', 'faults', 'repaired'] as const) total[field] += report[field]

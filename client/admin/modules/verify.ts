@@ -8,14 +8,13 @@ import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { Value } from '../../../lang/value.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { invalid } from '../../arguments.ts'
-import { scanPages } from '../../history/entries.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { decodeValue } from '../../value.ts'
 import { asInt, asList, asPairs } from '../../wire/parts.ts'
 import { leaderCallCounter, type WithSession } from '../background.ts'
 import { fetchClusterStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
-import { createThrottledRequest } from '../prefix/programs.ts'
+import { createBulkRequester, scanInSteps } from '../prefix/programs.ts'
 import { countText } from '../words.ts'
 import type { IndexOptions, IndexVerification } from './indexes.ts'
 import type { Omission } from './omissions.ts'
@@ -97,18 +96,13 @@ export async function verifyRecords(
   }
   if (selected.length > 0) {
     await withSession({ timeoutMs, signal }, async (session, cluster) => {
-      const request = createThrottledRequest(session, { timeoutMs, signal }, cluster && leaderCallCounter(cluster))
+      const requester = createBulkRequester(session, { timeoutMs, signal }, cluster && leaderCallCounter(cluster))
       // Counting the records would take almost as long as checking them. A node that is down must not delay the check.
       let recordsMax: number | undefined
       if (cluster && onProgress)
         void fetchClusterStatus(cluster).then((servers) => (recordsMax = authoritativeStatus(servers)?.held?.entries))
-      const paging = {
-        get size() {
-          return request.pageEntries()
-        },
-      }
       for (const { start, isWhole } of outermost(selected)) {
-        for await (const { entries } of scanPages(request, start, isWhole ? { limit: 1 } : {}, paging)) {
+        for await (const { entries } of scanInSteps(requester, start, isWhole ? { limit: 1 } : {})) {
           for (const entry of entries) if (!isWhole || entry.key === start) check(entry)
           onProgress?.(total.records, recordsMax)
         }

@@ -1,5 +1,4 @@
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { programOf, type Request, unexpectedResponse } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
@@ -7,7 +6,7 @@ import { asInt, NULL_VALUE } from '../../wire/parts.ts'
 import { flattenChunks, liveEntriesOf, mergeJoin } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { shiftExpiry } from '../backup/source.ts'
-import type { BulkRunner } from './programs.ts'
+import { type BulkRunner, scanInSteps } from './programs.ts'
 import type { Write } from './writes.ts'
 
 export type Difference = 'missing' | 'different' | 'added'
@@ -26,10 +25,11 @@ export interface ComparedKey {
  * cannot be read.
  */
 export async function* comparePrefix(
-  { request, aheadMs }: BulkRunner,
+  programs: BulkRunner,
   backup: Pick<BackupFile, 'read'>,
   prefix: string,
 ): AsyncGenerator<ComparedKey, void, undefined> {
+  const { request, aheadMs } = programs
   const timeMs = await createClusterClock(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
   // Expiry is based on the cluster's clock, which can be ahead of real time after a clock fault. Shift the backup's
@@ -38,7 +38,7 @@ export async function* comparePrefix(
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
   const presentEntries = flattenChunks(
-    scanPages(request, prefix, {}, { needsMetadata: true }),
+    scanInSteps(programs, prefix, {}, { needsMetadata: true }),
     ({ entries }) => entries,
   )
   for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {

@@ -4,6 +4,7 @@ import { withRows } from '../../program/deep-rows.ts'
 import { listOf, programOf, type Request, stateOf, violatesIndex } from '../../program/requests.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, asPairs, asString, isMap, mapValue, NULL_VALUE } from '../../wire/parts.ts'
+import type { BulkRequester } from './programs.ts'
 import { createWriteBatcher, type Write } from './writes.ts'
 
 /** The maximum number of records that exchange their values in one transaction. */
@@ -30,7 +31,7 @@ return skipped;
  * find the records that are still rejected. `onChanged` receives the number of records changed so far.
  */
 export async function exchangeValues(
-  request: Request,
+  { request, driver }: BulkRequester,
   writes: readonly Write[],
   onChanged: (count: number) => void,
 ): Promise<readonly Write[]> {
@@ -74,7 +75,7 @@ export async function exchangeValues(
       if (!tolerates(error)) throw error
       rejected.push(write)
     }
-    const batcher = createWriteBatcher(async (batch) => void (await inBatches(batch, send, { onRejected })))
+    const batcher = createWriteBatcher(driver, async (batch) => void (await inBatches(batch, send, { onRejected })))
     for (const write of all) await batcher.add({ ...write, value: select(write) ?? NULL_VALUE })
     await batcher.flush()
     return rejected

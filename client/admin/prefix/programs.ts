@@ -1,9 +1,9 @@
-import { LIMITS } from '../../limits.ts'
-import { createRequester, type Request } from '../../program/requests.ts'
+import { requestOf, scanPages } from '../../history/entries.ts'
+import type { Request } from '../../program/requests.ts'
+import type { PageOptions, Paging } from '../../program/scan.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
-import { BackgroundSession, type CountCalls, leaderCallCounter } from '../background.ts'
-import { BatchSize } from '../batch-size.ts'
+import { BulkDriver, type CountCalls, leaderCallCounter } from '../background.ts'
 import { withCluster } from '../diagnosis.ts'
 import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
@@ -12,12 +12,14 @@ import { timeAheadMs } from '../remarks.ts'
 /** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
 
-/** A request function that may limit how many entries the next program should handle. */
-export type BulkRequest = Request & { readonly pageEntries?: () => number }
+/** Sends the programs of a bulk command. `request` makes its calls through `driver`. */
+export interface BulkRequester {
+  readonly request: Request
+  readonly driver: BulkDriver
+}
 
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
-export interface BulkRunner {
-  readonly request: BulkRequest
+export interface BulkRunner extends BulkRequester {
   /** How far the cluster's clock is ahead of real time, in ms. Key expiry is based on the cluster's clock. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
@@ -35,32 +37,25 @@ export function withBulkRunner<T>(
 ): Promise<T> {
   return withCluster(access, timeoutMs, async (session, all) => {
     const servers = await fetchClusterStatus(all)
-    const request = createThrottledRequest(session, { timeoutMs, signal: access.signal }, leaderCallCounter(all))
-    return act({ request, aheadMs: timeAheadMs(servers), cluster: authoritativeStatus(servers)?.cluster })
+    const requester = createBulkRequester(session, { timeoutMs, signal: access.signal }, leaderCallCounter(all))
+    return act({ ...requester, aheadMs: timeAheadMs(servers), cluster: authoritativeStatus(servers)?.cluster })
   })
 }
 
-/** Returns a request function that leaves room for other clients. See `BackgroundSession`. */
-export function createThrottledRequest(
+/** Returns a requester that leaves room for other clients. */
+export function createBulkRequester(
   session: Pick<Session, 'execute'>,
   { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},
   countCalls?: CountCalls,
-): Request & { readonly pageEntries: () => number } {
-  const background = new BackgroundSession(session, countCalls)
-  const ask = createRequester(background)
-  const size = new BatchSize()
-  /** The size of the page that the next request handles, or 0 if that request is not a page. */
-  let entries = 0
-  const request: Request = async (program) => {
-    const response = await ask(program, { timeoutMs, signal })
-    if (entries > 0) size.succeeded(entries, background.tookMs, background.isBusy)
-    entries = 0
-    return response
-  }
-  const pageEntries = (): number => {
-    const isBusy = countCalls !== undefined && background.isBusy
-    entries = isBusy ? Math.min(size.keys, LIMITS.pageEntriesMax) : LIMITS.pageEntriesMax
-    return entries
-  }
-  return Object.assign(request, { pageEntries })
+): BulkRequester {
+  const driver = new BulkDriver(countCalls)
+  return { request: requestOf(driver.throttle(session), { timeoutMs, signal }), driver }
+}
+
+/** Like `scanPages`, but the driver chooses the size of each page. */
+export function scanInSteps({ request, driver }: BulkRequester, prefix: string, options: PageOptions, paging?: Paging) {
+  return driver.pages(
+    (size) => scanPages(request, prefix, options, { ...paging, size }),
+    ({ entries }) => entries.length,
+  )
 }

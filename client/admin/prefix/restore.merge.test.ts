@@ -10,7 +10,7 @@ import { runClient } from '../../testing/run-client.ts'
 import { saveBackup } from '../backup/backup.ts'
 import { openBackup } from '../backup/reader.ts'
 import { shiftExpiry } from '../backup/source.ts'
-import { createThrottledRequest } from './programs.ts'
+import { createBulkRequester } from './programs.ts'
 import { restorePrefix } from './restore.ts'
 
 const HOUR_MS = 3_600_000
@@ -183,7 +183,7 @@ test('reports concurrent writes, and does not overwrite them', async () => {
   const data = await openLocalData(directory)
   const session = await data.connect()
   const backup = await openBackup(file)
-  const request = createThrottledRequest(session)
+  const { request, driver } = createBulkRequester(session)
   const meddling: Request = async (program) => {
     if ('text' in program && program.text.includes('put key')) {
       const text = 'put "u/0001" "theirs"; put "u/0003" "theirs"; put "u/new" "theirs"; delete "u/0000";'
@@ -191,7 +191,7 @@ test('reports concurrent writes, and does not overwrite them', async () => {
     }
     return request(program)
   }
-  const found = await restorePrefix({ request: meddling, aheadMs: 0 }, backup, 'u/', { exact: true })
+  const found = await restorePrefix({ request: meddling, driver, aheadMs: 0 }, backup, 'u/', { exact: true })
   await backup.close()
   session.close()
   await data.close()
@@ -217,12 +217,12 @@ test('uses cluster time, not the local clock, to decide which entries have expir
   const data = await openLocalData(directory)
   const session = await data.connect()
   const backup = await openBackup(file)
-  const request = createThrottledRequest(session)
+  const { request, driver } = createBulkRequester(session)
   const late: Request = (program) =>
     request(
       'text' in program ? { ...program, text: program.text.replace('return now()', 'return now() + 2h') } : program,
     )
-  const check = (by: Request) => restorePrefix({ request: by, aheadMs: 0 }, backup, 'u/', { check: true })
+  const check = (by: Request) => restorePrefix({ request: by, driver, aheadMs: 0 }, backup, 'u/', { check: true })
   const [now, then] = [await check(request), await check(late)]
   await backup.close()
   session.close()

@@ -1,7 +1,7 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid, rejectDryRun } from '../../arguments.ts'
 import type { PartialChange } from '../../errors.ts'
-import { programOf, type Request, stateOf } from '../../program/requests.ts'
+import { programOf, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
@@ -158,7 +158,7 @@ export async function restorePrefix(
   onProgress: (compared: number) => void = () => {},
   onWritten: (written: number) => void = () => {},
 ): Promise<PrefixRestore> {
-  const { request } = programs
+  const { request, driver } = programs
   const hasOwners = await supportsOwners(request)
   const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
   const mustMatch = exact && !check
@@ -187,11 +187,14 @@ export async function restorePrefix(
   // Singling out a rejected write takes two requests or more, so an exact restore postpones whole batches if many fail.
   let willExchange = mustMatch
   const isPrecise = () => !willExchange || rejected.length <= ATOMIC_RECORDS_MAX
-  const puts = createWriteBatcher(async (writes) => void record(await writeUnowned(request, writes, isPrecise())))
-  const deletions = createWriteBatcher(async (writes) => {
+  const puts = createWriteBatcher(
+    driver,
+    async (writes) => void record(await writeUnowned(request, writes, isPrecise())),
+  )
+  const deletions = createWriteBatcher(driver, async (writes) => {
     undeleted.push(...record(await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)))
   })
-  const ownedPuts = createWriteBatcher(async (writes) => {
+  const ownedPuts = createWriteBatcher(driver, async (writes) => {
     const blocked = hasOwners ? record(await writeOwned(request, writes, check, isPrecise())) : writes
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
     for (const { key } of blocked) blockedKeys.add(key)
@@ -256,7 +259,7 @@ export async function restorePrefix(
     const left = [...takeRejected(), ...awaitingOwner]
     const detached = undeleted.length > 0 ? await detachFromNewOwners(request, left) : left
     await retryDeletions()
-    await putAll(await exchangeValues(request, detached, onChanged))
+    await putAll(await exchangeValues(programs, detached, onChanged))
     await retryDeletions()
   }
   for (let before = -1; rejected.length > 0 && found.written > before; ) {
@@ -265,7 +268,7 @@ export async function restorePrefix(
   }
 
   for (const { key } of [...undeleted, ...rejected.map(([write]) => write)]) blockedKeys.add(key)
-  for (const key of mustMatch ? await findChangedKeys(request, compare(), blockedKeys) : []) concurrent.add(key)
+  for (const key of mustMatch ? await findChangedKeys(programs, compare(), blockedKeys) : []) concurrent.add(key)
   return {
     ...found,
     missing: found.missing - found.owned,
@@ -291,13 +294,13 @@ async function countExpired(
 
 /** Returns the keys that differ from the backup after an exact restore, except those that were blocked or have expired. */
 async function findChangedKeys(
-  request: Request,
+  { request, driver }: BulkRunner,
   keys: AsyncIterable<ComparedKey>,
   blocked: ReadonlySet<string>,
 ): Promise<readonly string[]> {
   const expiryByKey = new Map<string, number>()
   // An owned key expires with its owner.
-  const owned = createWriteBatcher(async (writes) => {
+  const owned = createWriteBatcher(driver, async (writes) => {
     for (const { key } of (await writeOwned(request, writes, true)).blocked) expiryByKey.delete(key)
   })
   for await (const { difference, write } of keys) {

@@ -8,6 +8,7 @@ import { requireTtlSupport } from '../../released/probes.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, listValue } from '../../wire/parts.ts'
 import { countedBytes } from '../../wire/size.ts'
+import type { BulkDriver } from '../background.ts'
 
 /**
  * A conditional write, applied only if the key is still at the given revision. Revision 0 means that the key must not
@@ -39,21 +40,38 @@ const ENTRIES_MAX = 200
 /** A batch is sent once the total size of its entries reaches this many bytes. */
 const BYTES_MAX = 64 * 1024
 
-/** Collects writes, and passes them to `send` in batches that fit into one program. */
-export function createWriteBatcher(send: (writes: readonly Write[]) => Promise<void>) {
-  let writes: Write[] = []
+const bytesOf = ({ key, owner, value }: Write) => key.length + owner.length + countedBytes(value)
+
+export interface WriteBatcher {
+  add(write: Write): Promise<void>
+  /** Sends all remaining writes. */
+  flush(): Promise<void>
+}
+
+/** Collects writes, and passes them to `send` in order, in batches that fit into one program. Each batch is a step. */
+export function createWriteBatcher(
+  driver: BulkDriver,
+  send: (writes: readonly Write[]) => Promise<void>,
+): WriteBatcher {
+  const step = driver.createStep({ keysMax: ENTRIES_MAX })
+  const writes: Write[] = []
   let bytes = 0
-  const flush = async () => {
-    if (writes.length > 0) await send(writes)
-    writes = []
-    bytes = 0
+  const sendBatch = async (keys: number) => {
+    const batch = writes.splice(0, keys)
+    for (const write of batch) bytes -= bytesOf(write)
+    await send(batch)
+    return { count: batch.length }
   }
-  const add = async (write: Write) => {
-    writes.push(write)
-    bytes += write.key.length + write.owner.length + countedBytes(write.value)
-    if (writes.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await flush()
+  return {
+    async add(write) {
+      writes.push(write)
+      bytes += bytesOf(write)
+      while (writes.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await step(sendBatch)
+    },
+    async flush() {
+      while (writes.length > 0) await step(sendBatch)
+    },
   }
-  return { add, flush }
 }
 
 const forEachUnchanged = (statements: string) => (rows: string) =>

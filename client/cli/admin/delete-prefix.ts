@@ -1,4 +1,5 @@
-import type { BulkRequest } from '../../admin/prefix/programs.ts'
+import type { BulkDriver } from '../../admin/background.ts'
+import type { BulkRequester } from '../../admin/prefix/programs.ts'
 import { isTooLarge } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
 import { listOf, programOf, stateOf } from '../../program/requests.ts'
@@ -46,19 +47,22 @@ for key, value in scan $prefix after $after limit $limit {
 return found;
 `
 
-function pagesOf({ pageEntries }: BulkRequest, run: Parameters<typeof programPages>[0]) {
-  return programPages(run, null, Number.POSITIVE_INFINITY, pageEntries)
+function pagesOf(driver: BulkDriver, run: Parameters<typeof programPages>[0]) {
+  return driver.pages(
+    (size) => programPages(run, null, Number.POSITIVE_INFINITY, size),
+    ({ rows }) => rows.length,
+  )
 }
 
 /** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
-export async function countPrefix(request: BulkRequest, prefix: string): Promise<PrefixCount> {
+export async function countPrefix({ request, driver }: BulkRequester, prefix: string): Promise<PrefixCount> {
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
   // fetching the owned keys.
-  const pages = pagesOf(request, (page) => {
+  const pages = pagesOf(driver, (page) => {
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...page }
     return request(programOf(text, parameters)).catch((error: unknown) => {
       if (asInt(page.limit) !== 1n || !isTooLarge(error)) throw error
@@ -122,7 +126,7 @@ const DELETE_LARGE_OWNER =
  * deletes even its recently written keys.
  */
 export async function deletePrefix(
-  request: BulkRequest,
+  { request, driver }: BulkRequester,
   prefix: string,
   count: PrefixCount,
   onProgress: (deleted: number) => void = () => {},
@@ -133,7 +137,7 @@ export async function deletePrefix(
   const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }
   const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, ...skipped }
   const text = hasOwners ? DELETE_WITH_OWNED : DELETE
-  for await (const { rows } of pagesOf(request, (page) => request(programOf(text, { ...parameters, ...page })))) {
+  for await (const { rows } of pagesOf(driver, (page) => request(programOf(text, { ...parameters, ...page })))) {
     for (const { columns } of rows) {
       const [inside, others] = listOf(columns[0]).map(asInt)
       entries += Number(inside)

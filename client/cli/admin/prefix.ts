@@ -1,7 +1,8 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import { NO_OTHER_CLIENTS } from '../../admin/background.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { readRevision, trackChange } from '../../admin/partial-change.ts'
-import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
+import { createBulkRequester, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import type { PartialChange } from '../../errors.ts'
@@ -47,9 +48,8 @@ export async function restorePrefix(
       : withStoredData(directory, async (data) => {
           const cluster = await clusterIdOf(data)
           const session = await data.connect()
-          return act({ request: createThrottledRequest(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() =>
-            session.close(),
-          )
+          const requester = createBulkRequester(session, { timeoutMs }, NO_OTHER_CLIENTS)
+          return act({ ...requester, aheadMs: 0, cluster }).finally(() => session.close())
         })
   const found = await restorePrefixFrom(
     file,
@@ -81,16 +81,16 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
       )
     }
     const run = (progress: Progress, record: (change: PartialChange) => void) =>
-      withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async ({ request }) => {
-        const count = await countPrefix(request, prefix)
+      withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async (runner) => {
+        const count = await countPrefix(runner, prefix)
         if (count.entries > 0 && !given.yes) {
           progress.clear()
           const warning = `This deletes ${entriesText(count.entries)} of ${quoted(prefix)}${ownedText(count)}.`
           await confirm(warning, 'delete them', given.json ?? false, streams)
         }
-        const revisionBefore = count.entries > 0 ? await readRevision(request) : undefined
+        const revisionBefore = count.entries > 0 ? await readRevision(runner.request) : undefined
         record({ changed: 0, revisionBefore })
-        const { entries, ...owned } = await deletePrefix(request, prefix, count, (changed) => {
+        const { entries, ...owned } = await deletePrefix(runner, prefix, count, (changed) => {
           record({ changed, revisionBefore })
           progress.show(`${entriesText(changed)} deleted`)
         })

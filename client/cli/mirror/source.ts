@@ -3,7 +3,7 @@ import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
-import { createThrottledRequest } from '../../admin/prefix/programs.ts'
+import { createBulkRequester } from '../../admin/prefix/programs.ts'
 import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { Database } from '../../database.ts'
@@ -51,7 +51,7 @@ export class Source {
   private constructor(session: Session, options: SourceOptions) {
     const send = createRequester(session)
     this.request = (program) => send(program, { timeoutMs: options.timeoutMs })
-    this.bulkRequest = createThrottledRequest(session, { timeoutMs: options.timeoutMs })
+    this.bulkRequest = createBulkRequester(session, { timeoutMs: options.timeoutMs }).request
     this.#db = new Database(session)
     this.#options = options
   }

@@ -44,14 +44,17 @@ export function addFolderRoutes(app: Api, sessions: SessionPool): void {
     '/v1/console/count',
     { schema: { hide: true, querystring: optionalFields(COUNT) } },
     async (request, reply) => {
-      const { entries, last } = await readPage(sessions, request, reply, { size: READS_MAX.count, keysOnly: true })
+      const { entries, last } = await readPage(sessions, request, reply, {
+        size: () => READS_MAX.count,
+        keysOnly: true,
+      })
       return { reads: entries.length, last }
     },
   )
   app.get('/v1/console/rows', { schema: { hide: true, querystring: optionalFields(ROWS) } }, async (request, reply) => {
     const { filter, limit, cellLength, fieldsMax } = request.query
     const size = filter === '' ? limit : READS_MAX.rows
-    const { entries, last } = await readPage(sessions, request, reply, { size, needsMetadata: true })
+    const { entries, last } = await readPage(sessions, request, reply, { size: () => size, needsMetadata: true })
     const matches = parseFilter(filter.trim())
     const rows: TableRow[] = []
     for (const [index, entry] of entries.entries()) {

@@ -103,7 +103,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     // Fetch one extra item to detect whether there is a next page.
     const size = limit + 1
     if (delimiter === undefined) {
-      const page = await readPage(sessions, request, reply, { size, at })
+      const page = await readPage(sessions, request, reply, { size: () => size, at })
       return send({ items: page.entries, hasMore: page.last !== null, at: page.at })
     }
     if (at !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
