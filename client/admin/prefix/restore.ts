@@ -1,17 +1,17 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid, rejectDryRun } from '../../arguments.ts'
 import type { PartialChange } from '../../errors.ts'
-import { programOf, stateOf } from '../../program/requests.ts'
+import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
-import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
-import { ATOMIC_RECORDS_MAX, detachFromNewOwners, exchangeValues } from './exchange.ts'
+import { type ComparedKey, comparePrefix, createClusterClock, type Difference } from './differences.ts'
 import type { BulkRunner } from './programs.ts'
-import { createWriteBatcher, deleteUnlessOwner, type Outcome, type Write, writeOwned, writeUnowned } from './writes.ts'
+import { PrefixWriter } from './writer.ts'
+import { createWriteBatcher, type Write, writeOwned } from './writes.ts'
 
 /** Counts of the differences between the cluster and a backup, for the entries under one prefix. */
 export interface PrefixDifferences {
@@ -158,15 +158,10 @@ export async function restorePrefix(
   onProgress: (compared: number) => void = () => {},
   onWritten: (written: number) => void = () => {},
 ): Promise<PrefixRestore> {
-  const { request, driver } = programs
-  const hasOwners = await supportsOwners(request)
-  const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
+  const hasOwners = await supportsOwners(programs.request)
   const mustMatch = exact && !check
-  // Use a program that may write, because in a database the revision of a read can lag behind finished writes. The
-  // program names no key, because the access token would have to cover that key.
-  const began = mustMatch ? stateOf(await request(programOf('for key in [] { delete key; }', {}))).at : undefined
-  const [concurrent, blockedKeys] = [new Set<string>(), new Set<string>()]
-  const missingOwners: string[] = []
+  const began = mustMatch ? await readRevisionOfWrites(programs.request) : undefined
+  const writer = new PrefixWriter(programs, { check, willExchange: mustMatch, hasOwners, onWritten })
   let compared = 0
   const compare = async function* () {
     for await (const key of comparePrefix(programs, backup, prefix)) {
@@ -175,108 +170,106 @@ export async function restorePrefix(
       yield key
     }
   }
-  const rejected: NonNullable<Outcome['rejected']>[number][] = []
-  /** Records an outcome, and returns its blocked writes. */
-  const record = (outcome: Outcome): readonly Write[] => {
-    found.written += outcome.written
-    rejected.push(...(outcome.rejected ?? []))
-    onWritten(found.written)
-    return outcome.blocked
-  }
-  const undeleted: Write[] = []
-  // Singling out a rejected write takes two requests or more, so an exact restore postpones whole batches if many fail.
-  let willExchange = mustMatch
-  const isPrecise = () => !willExchange || rejected.length <= ATOMIC_RECORDS_MAX
-  const puts = createWriteBatcher(
-    driver,
-    async (writes) => void record(await writeUnowned(request, writes, isPrecise())),
-  )
-  const deletions = createWriteBatcher(driver, async (writes) => {
-    undeleted.push(...record(await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)))
-  })
-  const ownedPuts = createWriteBatcher(driver, async (writes) => {
-    const blocked = hasOwners ? record(await writeOwned(request, writes, check, isPrecise())) : writes
-    for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
-    for (const { key } of blocked) blockedKeys.add(key)
-    for (const { revision, owner } of blocked) if (revision === 0n) missingOwners.push(owner)
-  })
-  const putAll = async (writes: readonly Write[]): Promise<void> => {
-    for (const write of writes) if (write.owner === '') await puts.add(write)
-    await puts.flush()
-    for (const write of writes) if (write.owner !== '') await ownedPuts.add(write)
-    await ownedPuts.flush()
-  }
-  // Reversing the order resolves a chain of moved values in two rounds.
-  const takeRejected = () =>
-    rejected
-      .splice(0)
-      .map(([write]) => write)
-      .reverse()
-  // The keys that an undeleted key owned may be gone by now.
-  const retryDeletions = async (): Promise<void> => {
-    for (const write of undeleted.splice(0)) await deletions.add(write)
-    await deletions.flush()
-  }
+  const counts = { saved: 0, missing: 0, different: 0, added: 0 }
+  const run = { check, mustMatch, writer, counts }
 
-  // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
-  // because their owner must exist before they can be written.
-  let needsSecondPass = false
-  const expired = new Set<string>()
-  for await (const { difference, inBackup, write } of compare()) {
-    if (inBackup !== 'absent') found.saved += 1
-    if (began !== undefined && write.revision > began) concurrent.add(write.key)
-    if (inBackup === 'expired' && check) expired.add(write.key)
-    if (difference === null) continue
-    if (write.owner !== '') {
-      needsSecondPass = true
-      continue
-    }
-    found[difference] += 1
-    if (!check && (exact || difference === 'missing')) await (difference === 'added' ? deletions : puts).add(write)
-  }
-  await puts.flush()
-  await deletions.flush()
+  const { hasOwned, expired, concurrent } = await restoreUnowned(run, compare(), began)
+  const awaitingOwner = hasOwned ? await restoreOwned(run, compare(), prefix, expired) : []
+  await retryFailedWrites(run, awaitingOwner)
+  const changed = mustMatch ? await findChangedKeys(programs, compare(), writer.failedKeys) : []
 
-  if (needsSecondPass) await putAll(takeRejected())
-  const rejectedKeys = new Set(rejected.map(([{ key }]) => key))
-  const awaitingOwner: Write[] = []
-  for await (const { difference, write } of needsSecondPass ? compare() : []) {
-    if (difference === null || write.owner === '') continue
-    found[difference] += 1
-    // A real run would have restored this entry's owner by now, so a dry run assumes that the owner exists.
-    if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
-    if (mustMatch && rejectedKeys.has(write.owner)) awaitingOwner.push(write)
-    else if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
-  }
-  await ownedPuts.flush()
-
-  await retryDeletions()
-  // A later write may have freed a unique value.
-  await putAll(takeRejected())
-  if (willExchange) {
-    willExchange = false
-    const onChanged = (count: number) => onWritten(found.written + count)
-    const left = [...takeRejected(), ...awaitingOwner]
-    const detached = undeleted.length > 0 ? await detachFromNewOwners(request, left) : left
-    await retryDeletions()
-    await putAll(await exchangeValues(programs, detached, onChanged))
-    await retryDeletions()
-  }
-  for (let before = -1; rejected.length > 0 && found.written > before; ) {
-    before = found.written
-    await putAll(takeRejected())
-  }
-
-  for (const { key } of [...undeleted, ...rejected.map(([write]) => write)]) blockedKeys.add(key)
-  for (const key of mustMatch ? await findChangedKeys(programs, compare(), blockedKeys) : []) concurrent.add(key)
+  const { written, ownerless, undeleted, rejected } = writer
+  const missingOwners = ownerless.filter(({ isMissing }) => isMissing).map(({ owner }) => owner)
   return {
-    ...found,
-    missing: found.missing - found.owned,
-    kept: found.kept + undeleted.length,
-    concurrent: concurrent.size,
+    ...counts,
+    missing: counts.missing - missingOwners.length,
+    owned: missingOwners.length,
+    written,
+    kept: ownerless.length - missingOwners.length + undeleted.length,
+    concurrent: new Set([...concurrent, ...changed]).size,
     expired: await countExpired(programs, backup, missingOwners),
     ...(rejected.length > 0 && { rejected: rejected.map(([{ key }, problem]) => ({ key, problem })) }),
   }
+}
+
+/** What the phases of one restore share. */
+interface Run {
+  readonly check: boolean
+  /** Whether the restore also replaces and deletes entries. Never true together with `check`. */
+  readonly mustMatch: boolean
+  readonly writer: PrefixWriter
+  readonly counts: Record<Difference | 'saved', number>
+}
+
+/**
+ * Uses a program that may write, because in a database the revision of a read can lag behind finished writes. The program
+ * names no key, because the access token would have to cover that key.
+ */
+async function readRevisionOfWrites(request: Request): Promise<bigint> {
+  return stateOf(await request(programOf('for key in [] { delete key; }', {}))).at
+}
+
+/**
+ * The first pass restores the entries that have no owner in the backup. It also finds out whether any owned entry differs,
+ * which keys were written after the revision `began`, and in a dry run, which of the backup's keys have expired.
+ */
+async function restoreUnowned(
+  { check, mustMatch, writer, counts }: Run,
+  keys: AsyncIterable<ComparedKey>,
+  began: bigint | undefined,
+) {
+  let hasOwned = false
+  const expired = new Set<string>()
+  const concurrent: string[] = []
+  for await (const { difference, inBackup, write } of keys) {
+    if (inBackup !== 'absent') counts.saved += 1
+    if (began !== undefined && write.revision > began) concurrent.push(write.key)
+    if (inBackup === 'expired' && check) expired.add(write.key)
+    if (difference === null) continue
+    if (write.owner !== '') {
+      hasOwned = true
+      continue
+    }
+    counts[difference] += 1
+    const batcher = difference === 'added' ? writer.deletions : writer.puts
+    if (mustMatch || (difference === 'missing' && !check)) await batcher.add(write)
+  }
+  await writer.puts.flush()
+  await writer.deletions.flush()
+  return { hasOwned, expired, concurrent }
+}
+
+/**
+ * The second pass restores the owned entries, whose owners exist by now. Returns the writes that must wait, because an
+ * index has rejected their owner.
+ */
+async function restoreOwned(
+  { check, mustMatch, writer, counts }: Run,
+  keys: AsyncIterable<ComparedKey>,
+  prefix: string,
+  expired: ReadonlySet<string>,
+): Promise<readonly Write[]> {
+  await writer.retryRejected()
+  const rejectedKeys = new Set(writer.rejected.map(([{ key }]) => key))
+  const awaitingOwner: Write[] = []
+  for await (const { difference, write } of keys) {
+    if (difference === null || write.owner === '') continue
+    counts[difference] += 1
+    // A real run would have restored this entry's owner by now, so a dry run assumes that the owner exists.
+    if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
+    if (mustMatch && rejectedKeys.has(write.owner)) awaitingOwner.push(write)
+    else if (mustMatch || difference === 'missing') await writer.ownedPuts.add(write)
+  }
+  await writer.ownedPuts.flush()
+  return awaitingOwner
+}
+
+/** Repeats the writes that depended on later ones. */
+async function retryFailedWrites({ mustMatch, writer }: Run, awaitingOwner: readonly Write[]): Promise<void> {
+  await writer.retryDeletions()
+  await writer.retryRejected()
+  if (mustMatch) await writer.exchange(awaitingOwner)
+  await writer.settleRejected()
 }
 
 /** Counts the elements of `keys` whose entries in the backup have expired. */
