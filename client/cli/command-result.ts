@@ -66,6 +66,8 @@ export function progressFor(
 export interface CommandResult {
   readonly text: string
   readonly fields: object
+  /** Default 0. */
+  readonly exitStatus?: number
 }
 
 /** Runs a potentially slow command, reporting its progress and then its result or error. Returns the exit status. */
@@ -74,13 +76,13 @@ export async function runAndReport(
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
-): Promise<0 | 1> {
+): Promise<number> {
   const progress = progressFor({ json, verbose }, stderr)
   try {
-    const { text, fields } = await act(progress)
+    const { text, fields, exitStatus = 0 } = await act(progress)
     progress.clear()
     stdout.write(`${json ? JSON.stringify({ status: 'done', ...fields }) : text}\n`)
-    return 0
+    return exitStatus
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown
     progress.clear()
@@ -88,12 +90,18 @@ export async function runAndReport(
   }
 }
 
-export function withRevisionBefore({ text, fields }: CommandResult, revisionBefore: number | undefined): CommandResult {
-  if (revisionBefore === undefined) return { text, fields }
+export function withRevisionBefore(result: CommandResult, revisionBefore: number | undefined): CommandResult {
+  if (revisionBefore === undefined) return result
   return {
-    text: `${text}\n${describeRevisionBefore(revisionBefore)}`,
-    fields: { ...fields, revisionBefore },
+    ...result,
+    text: `${result.text}\n${describeRevisionBefore(revisionBefore)}`,
+    fields: { ...result.fields, revisionBefore },
   }
+}
+
+/** Marks a result that is, or may be, incomplete. */
+export function asIncomplete({ text, fields }: CommandResult): CommandResult {
+  return { text, fields: { status: 'incomplete', ...fields }, exitStatus: INCOMPLETE_STATUS }
 }
 
 /** Shows progress in the form `45 % of 12,000 entries saved, 8 s left`. */

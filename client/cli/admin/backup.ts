@@ -12,6 +12,7 @@ import { DecreeError } from '../../errors.ts'
 import { errorJson } from '../../json/response.ts'
 import { readCredentials } from '../access.ts'
 import {
+  asIncomplete,
   type CommandResult,
   entryProgressReporter,
   INCOMPLETE_STATUS,
@@ -67,7 +68,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
-      return runAndGrade(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
+      return runAndReport(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
   )
     .argument('<file>', 'the output file (- for standard output), or a directory with --every')
@@ -98,7 +99,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // An operator is waiting for a full restore, so it reports progress even to a log.
       const reporting = prefix === undefined ? { ...given, verbose: true } : given
-      return runAndGrade(reporting, streams, async (progress) => {
+      return runAndReport(reporting, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
         if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
@@ -118,17 +119,6 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'write the data directory of a new cluster’s first node, or of openLocal')
   addBackupListings(define, streams)
-}
-
-/** Like `runAndReport`, but returns a separate exit status for an incomplete result. */
-async function runAndGrade(...[given, streams, act]: Parameters<typeof runAndReport>): Promise<number> {
-  let isIncomplete = false
-  const status = await runAndReport(given, streams, async (progress) => {
-    const result = await act(progress)
-    isIncomplete = 'status' in result.fields && result.fields.status === 'incomplete'
-    return result
-  })
-  return isIncomplete ? INCOMPLETE_STATUS : status
 }
 
 function validateLocation({ directory, serverIp }: BackupCommandOptions): void {
@@ -177,7 +167,7 @@ async function backup(
     ...warnings.map((warning) => `warning: ${warning}`),
     `${text}, but ${skipped.length === 0 ? 'may be incomplete or outdated' : `lacks ${entriesText(skipped.length)}`}`,
   ]
-  return { text: lines.join('\n'), fields: { status: 'incomplete', ...made } }
+  return asIncomplete({ text: lines.join('\n'), fields: made })
 }
 
 /**

@@ -7,7 +7,14 @@ import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../a
 import { countText, entriesText } from '../../admin/words.ts'
 import type { PartialChange } from '../../errors.ts'
 import type { LocalData } from '../../in-process/local-data.ts'
-import { type CommandResult, confirm, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
+import {
+  asIncomplete,
+  type CommandResult,
+  confirm,
+  type Progress,
+  runAndReport,
+  withRevisionBefore,
+} from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
@@ -60,9 +67,8 @@ export async function restorePrefix(
   )
   const isIncomplete =
     found.rejected !== undefined || (!check && found.concurrent + found.kept + found.owned - found.expired > 0)
-  const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
-  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
-  return withRevisionBefore(result, found.revisionBefore)
+  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
+  return withRevisionBefore(isIncomplete ? asIncomplete(result) : result, found.revisionBefore)
 }
 
 async function clusterIdOf(data: LocalData): Promise<string | undefined> {

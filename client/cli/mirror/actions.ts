@@ -1,7 +1,7 @@
 // Runs what the options of `mirror` select, and words the result.
 import { countText, formatIsoSeconds } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
-import type { CommandResult } from '../command-result.ts'
+import { type CommandResult, INCOMPLETE_STATUS } from '../command-result.ts'
 import { readProgress } from './archive-progress.ts'
 import { dueRow, selectRules } from './archive-rules.ts'
 import { type MirrorOptions, mirror, openTarget } from './mirror.ts'
@@ -10,21 +10,22 @@ import type { Status } from './schema.ts'
 import { Source } from './source.ts'
 import { verify } from './verify.ts'
 
-export interface Outcome extends CommandResult {
-  readonly isComplete: boolean
-}
-
-function withProblems(text: string, schema: string, { revision, records, others }: Status, fields: object): Outcome {
+function withProblems(
+  text: string,
+  schema: string,
+  { revision, records, others }: Status,
+  fields: object,
+): CommandResult {
   const except = records > 0 ? `, except for ${countText(records, 'record')} listed in ${schema}._problems` : ''
   const problems = records + others.length
   return {
     text: [text + except, ...others].join('\n'),
     fields: { schema, revision, problems, ...fields },
-    isComplete: problems === 0,
+    exitStatus: problems === 0 ? 0 : INCOMPLETE_STATUS,
   }
 }
 
-export async function runMirror(options: MirrorOptions): Promise<Outcome> {
+export async function runMirror(options: MirrorOptions): Promise<CommandResult> {
   const { schema, archived, ...status } = await mirror(options)
   const text = `${schema} is current at revision ${status.revision}`
   if (options.archive.rules.length === 0) return withProblems(text, schema, status, {})
@@ -36,7 +37,7 @@ async function withSource<T>(options: MirrorOptions, act: (source: Source) => Pr
   return act(source).finally(() => source.close())
 }
 
-export function runVerification(options: MirrorOptions): Promise<Outcome> {
+export function runVerification(options: MirrorOptions): Promise<CommandResult> {
   return withSource(options, async (source) => {
     const target = await openTarget(source, options)
     const { schema } = target
@@ -51,12 +52,12 @@ export function runVerification(options: MirrorOptions): Promise<Outcome> {
       ? 'do not rebuild, and see docs/archive.md'
       : 'to repair the views, run mirror --rebuild'
     const summary = `${schema} has ${countText(differences, 'difference')} ${counts}; ${advice}`
-    return { ...outcome, text: [...examples, summary].join('\n'), isComplete: false }
+    return { ...outcome, text: [...examples, summary].join('\n'), exitStatus: INCOMPLETE_STATUS }
   })
 }
 
 /** Counts the records that are due, from Decree alone. */
-export function runDryRun(options: MirrorOptions): Promise<Outcome> {
+export function runDryRun(options: MirrorOptions): Promise<CommandResult> {
   return withSource(options, async (source) => {
     await source.loadModule()
     const { rules, problems } = selectRules(source.module, options.archive)
@@ -79,6 +80,6 @@ export function runDryRun(options: MirrorOptions): Promise<Outcome> {
       const except = kept === 0 ? '' : `; ${countText(kept, 'other')} cannot be archived`
       return `${countText(due, 'record')} of ${key} from before ${before} would be archived${except}`
     })
-    return { text: lines.join('\n'), fields: { keys }, isComplete: true }
+    return { text: lines.join('\n'), fields: { keys } }
   })
 }

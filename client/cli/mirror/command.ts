@@ -40,14 +40,8 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
     const once = given.once === true || reload !== undefined
     const run = given.dryRun ? runDryRun : given.verify ? runVerification : runMirror
-    let isComplete = true
-    const status = await runAndReport(given, streams, async () => {
-      const options = { source, url, schema: given.schema, once, reload, archive, progress, log } as const
-      const outcome = await run(options).finally(progress.clear)
-      isComplete = outcome.isComplete
-      return outcome
-    })
-    return isComplete ? status : INCOMPLETE_STATUS
+    const options = { source, url, schema: given.schema, once, reload, archive, progress, log } as const
+    return runAndReport(given, streams, () => run(options).finally(progress.clear))
   })
     .argument('<module>', "the name of a deployed module, or the path of a module's file or directory")
     .argument('<url>', 'postgres://user@host:port/database; the password can be in PGPASSWORD')

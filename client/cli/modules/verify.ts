@@ -4,7 +4,7 @@ import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeKeyVerification } from '../../admin/modules/verify.ts'
 import { Rate } from '../../admin/rate.ts'
 import { countText } from '../../admin/words.ts'
-import { INCOMPLETE_STATUS, type Progress, runAndReport } from '../command-result.ts'
+import { asIncomplete, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { readSource, warnAboutIgnoredFiles } from './check-file.ts'
@@ -23,8 +23,7 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
     const source = readSource(file, given.encoding)
     const previous = given.previous === undefined ? undefined : readSource(given.previous, given.encoding)
     const prefix = checkArgument(given.prefix ?? '', '--prefix')
-    let [hasMisfits, isIncomplete] = [false, false]
-    const status = await runAndReport({ ...given, verbose: true }, streams, async (progress) => {
+    return runAndReport({ ...given, verbose: true }, streams, async (progress) => {
       const options = { previous, prefix, timeoutMs: explicitTimeoutOf(given), onProgress: showChecked(progress) }
       const found = await modulesOf(clusterOf(given)).verify(source, {
         ...options,
@@ -32,8 +31,8 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
         onIndexProgress: showIndexProgress(progress),
       })
       const { misfits, keys, indexes = [], omissions = [] } = found
-      hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
-      isIncomplete = indexes.some(({ state }) => state !== 'ready' && state !== 'new')
+      const hasMisfits = misfits > 0 || indexes.some(({ faults }) => faults > 0)
+      const isIncomplete = indexes.some(({ state }) => state !== 'ready' && state !== 'new')
       const omittedBy = (name: string) =>
         omissions.filter(({ index }) => index === name).map((omission) => `  ${describeOmission(omission)}`)
       const lines = [
@@ -42,12 +41,9 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
       ]
       const text =
         escapeInvisible(lines.join('\n')) || `no declaration has changed${prefix === '' ? '' : ' under this prefix'}`
-      return {
-        text,
-        fields: { ...(isIncomplete && { status: 'incomplete' }), ...(hasMisfits && { status: 'misfits' }), ...found },
-      }
+      if (hasMisfits) return { text, fields: { status: 'misfits', ...found }, exitStatus: 1 }
+      return isIncomplete ? asIncomplete({ text, fields: found }) : { text, fields: found }
     })
-    return hasMisfits ? 1 : isIncomplete ? INCOMPLETE_STATUS : status
   })
     .option('--previous <file>', 'the version in use; report only the records that the change makes unreadable')
     .option('--prefix <text>', 'check only the keys with this prefix, and no indexes')
