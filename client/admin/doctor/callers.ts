@@ -1,8 +1,7 @@
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { type CallerTotals, callersOf, callerText } from '../callers.ts'
-import { clientLine } from '../command-lines.ts'
 import { countText, durationText, formatIsoSeconds, sentence } from '../words.ts'
-import { addressesOf, type Rule, runningMembers, type View } from './view.ts'
+import { type Rule, runningMembers, tokenLine } from './view.ts'
 
 /** Overload has ended if no call has failed for this long. */
 const ONGOING_MS = 5_000
@@ -107,8 +106,4 @@ function linesOf(callers: readonly CallerTotals[], describe: (caller: CallerTota
   const lines = callers.slice(0, CALLERS_SHOWN).map((caller) => sentence(describe(caller)))
   if (callers.length > lines.length) lines.push(`The same holds for ${callers.length - lines.length} more.`)
   return escapeInvisible(lines.join(' '))
-}
-
-function tokenLine(view: View, words: string): string {
-  return clientLine(addressesOf(view), `token ${words}`)
 }

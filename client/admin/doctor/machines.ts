@@ -4,7 +4,7 @@ import { type CallerTotals, callersOf, callerText } from '../callers.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, sentence } from '../words.ts'
-import { addressesOf, earlierStatus, type Rule, runningMembers, slowDisksOf } from './view.ts'
+import { earlierStatus, type Rule, runningMembers, slowDisksOf, tokenLine } from './view.ts'
 
 /**
  * The minimum free memory for a node. A heavily loaded node can need this much for queued requests, responses and
@@ -218,16 +218,14 @@ export const lowFileLimit: Rule = (view) =>
     const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} allowed`
     const isMany = ({ connections }: CallerTotals) => connections >= LEAK_SHARE * clientsMax
     const most = load?.callers.find((caller) => caller.kind !== 'certificate' && isMany(caller))
-    // Standby connections make no calls, so only the node that a client uses knows its token.
-    const token =
-      most && callersOf(view.servers).find((caller) => caller.kind === 'token' && caller.name && isMany(caller))
+    const token = most && tokenOf(most, callersOf(view.servers).filter(isMany))
     const cause = most ? ` ${sentence(`${callerText(most)} has ${most.connections} of them`)}` : ''
     const raise =
       'the limit, and restart the node: `LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for Docker, or '
     const fix = token
       ? {
           remedy: `The token ${token.name} has ${token.connections} connections to the cluster. If it needs them, raise ${raise}\`ulimit -n 65536\` in a shell. If its client leaks them, restart that client, or shut it out:`,
-          commands: [clientLine(addressesOf(view), `token suspend ${token.name}`)],
+          commands: [tokenLine(view, `suspend ${token.name}`)],
         }
       : {
           remedy: `${most ? 'If that client leaks connections, restart it. Otherwise raise' : 'Raise'} ${raise}in the shell that starts it:`,
@@ -243,3 +241,13 @@ export const lowFileLimit: Rule = (view) =>
       ...fix,
     }
   })
+
+/**
+ * Returns the totals of the token that `caller` uses, if only one of `suspects` fits. Standby connections make no calls,
+ * so only the node that a client uses knows its token. The other nodes report its address.
+ */
+function tokenOf(caller: CallerTotals, suspects: readonly CallerTotals[]): CallerTotals | undefined {
+  const tokens = suspects.filter(({ kind, name }) => kind === 'token' && name !== '')
+  if (caller.kind === 'token') return tokens.find(({ name }) => name === caller.name)
+  return tokens.length === 1 ? tokens[0] : undefined
+}

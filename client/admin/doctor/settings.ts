@@ -48,11 +48,11 @@ export const differingSettings: Rule = (view) => {
 }
 
 /** Reports nodes whose `--suspect` timeout is too short. The timeout must exceed the round-trip time to every peer. */
-export const shortSuspectTimeout: Rule = (view) =>
-  runningMembers(view).flatMap(({ address, peers, process }) => {
+export const shortSuspectTimeout: Rule = (view) => {
+  // A slow disk at either end inflates the round trip.
+  const slow = slowDisksOf(view)
+  return runningMembers(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
-    // A slow disk at either end inflates the round trip.
-    const slow = slowDisksOf(view)
     const far = peers.filter((peer) => (peer.roundTripMs ?? 0) >= suspectMs && !slow.has(peer.address))
     if (far.length === 0 || slow.has(address)) return []
     const longestMs = Math.max(...far.map(({ roundTripMs }) => roundTripMs ?? 0))
@@ -66,6 +66,7 @@ export const shortSuspectTimeout: Rule = (view) =>
       remedy: `Set --suspect to ${Math.ceil((2 * longestMs) / 50) * 50}ms or more on all nodes, and restart them one at a time.`,
     }
   })
+}
 
 export const volatileNodes: Rule = (view) => {
   const nodes = runningMembers(view).filter(({ process }) => process?.settings?.memory === true)

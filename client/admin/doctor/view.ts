@@ -1,5 +1,6 @@
 import type { MemberStatus, StatusResponse } from '../../../proto/gen/decree/v1/store.ts'
 import type { Series } from '../backup/freshness.ts'
+import { clientLine } from '../command-lines.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
 import type { StoredIndex } from '../modules/indexes.ts'
@@ -30,6 +31,11 @@ export function membersOf({ servers }: View): readonly MemberStatus[] {
 
 export function addressesOf(view: View): string[] {
   return membersOf(view).map(({ address }) => address)
+}
+
+/** Returns the `token` command with these words, addressed to all members. */
+export function tokenLine(view: View, words: string): string {
+  return clientLine(addressesOf(view), `token ${words}`)
 }
 
 /** The members that are running and can be examined. */

@@ -161,6 +161,28 @@ export const MACHINE_CASES = {
       nodes: [B],
     },
     {
+      servers: healthy({
+        [A]: withLoad({ callers: [callerLoad({ name: 'shop', connections: 500 })] }),
+        [B]: { process: { clients: 900 }, ...withLoad({ callers: [callerLoad({ name: 'job', connections: 870 })] }) },
+      }),
+      fragments: ['The token job has 870 of them.', 'The token job has 870 connections to the cluster.'],
+      nodes: [B],
+      commands: [/ token suspend job$/],
+    },
+    {
+      servers: healthy({
+        [A]: withLoad({ callers: [callerLoad({ name: 'shop', connections: 500 })] }),
+        [B]: {
+          process: { clients: 900 },
+          ...withLoad({ callers: [callerLoad({ kind: 'address', name: '10.0.0.9', connections: 870 })] }),
+        },
+        [C]: withLoad({ callers: [callerLoad({ name: 'job', connections: 700 })] }),
+      }),
+      fragments: ['The client at 10.0.0.9 has 870 of them.', 'If that client leaks connections, restart it.'],
+      nodes: [B],
+      commands: ['ulimit -n 65536'],
+    },
+    {
       servers: healthy({ [B]: { process: { clients: 840 } } }),
       fragments: [
         `${B} has little capacity for more clients: 840 connections of 928 allowed, because its limit on open files is 1,024.`,
