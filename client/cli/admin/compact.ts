@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { AdminClient, type CompactResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { compareKeys } from '../../../lang/value-operations.ts'
+import { AdminClient, type CompactResponse, type MemberStatus } from '../../../proto/gen/decree/v1/store.ts'
 import { sizeText } from '../../../proto/util/size.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../../admin/fetch-status.ts'
 import { highestApplied } from '../../admin/health.ts'
@@ -10,6 +11,7 @@ import {
   fetchStatusAwaitingLeader,
   routeToLeader,
 } from '../../admin/leader-client.ts'
+import { nodeOf } from '../../admin/presence.ts'
 import { readyToStop } from '../../admin/ready-to-stop.ts'
 import { countText, listText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
@@ -34,16 +36,18 @@ export function addCompactCommand(define: Define, streams: Streams): void {
       const route = routeToLeader(servers)
       if ('why' in route) throw new DecreeError('unreachable', route.why)
       const { leader } = route
-      const members = leader.members.map(({ address }) => address).sort()
-      const unknown = wanted.find((address) => !members.includes(address))
-      if (unknown !== undefined) throw invalid(`${unknown} is not a member; the members are ${listText(members)}`)
+      const members = leader.members.toSorted((a, b) => compareKeys(a.address, b.address))
+      const addresses = members.map(({ address }) => address)
+      const unknown = wanted.find((address) => !addresses.includes(address))
+      if (unknown !== undefined) throw invalid(`${unknown} is not a member; the members are ${listText(addresses)}`)
       // The leader comes last, so that the leadership moves only once.
-      const order = [...members.filter((address) => address !== leader.address), leader.address]
-      const chosen = order.filter((each) => wanted.length === 0 || wanted.includes(each))
+      const order = [...members.filter(({ id }) => id !== leader.id), leader]
+      const chosen = order.filter(({ address }) => wanted.length === 0 || wanted.includes(address))
       const nodes: object[] = []
-      const compact = async (address: string): Promise<void> => {
+      const compact = async (member: MemberStatus): Promise<void> => {
+        const { address } = member
         // A lagging node would copy values that the others have already deleted.
-        await waitUntilCaughtUp(fetch, address, progress, access.signal)
+        await waitUntilCaughtUp(fetch, member, progress, access.signal)
         // A smaller cluster cannot spare any node.
         if (members.length > 2) await waitUntilSpare(access, address, options, nodes.length > 0, progress)
         const compacting = compactNode(access, address === leader.address ? route.address : address)
@@ -51,18 +55,19 @@ export function addCompactCommand(define: Define, streams: Streams): void {
         nodes.push({ address, bytesBefore, bytesAfter })
         if (!given.json)
           streams.stdout.write(`${address}: ${sizeText(bytesBefore)} before, ${sizeText(bytesAfter)} now\n`)
-        await waitUntilCaughtUp(fetch, address, progress, access.signal)
+        await waitUntilCaughtUp(fetch, member, progress, access.signal)
       }
-      for (const address of chosen) {
-        await compact(address).catch((error: unknown) => {
+      for (const member of chosen) {
+        await compact(member).catch((error: unknown) => {
           if (!(error instanceof DecreeError) || nodes.length === chosen.length) throw error
-          const status = statusAt(servers, address)
+          const node = nodeOf(servers, member)
           const why =
-            error.code === 'version_mismatch' && status !== undefined
-              ? `${address} runs version ${status.version}, which cannot compact its data file. Upgrade it first`
+            error.code === 'version_mismatch' && node?.reached
+              ? `${member.address} runs version ${node.status.version}, which cannot compact its data file. Upgrade it first`
               : error.message.replace(/\.$/, '')
           const { code, outcome, subject } = error
-          const message = `${why}. Not compacted: ${listText(chosen.slice(nodes.length))}.`
+          const left = chosen.slice(nodes.length).map(({ address }) => address)
+          const message = `${why}. Not compacted: ${listText(left)}.`
           throw new DecreeError(code, message, { outcome, subject, cause: error })
         })
       }
@@ -71,27 +76,23 @@ export function addCompactCommand(define: Define, streams: Streams): void {
   })
 }
 
-function statusAt(servers: readonly ServerStatus[], address: string) {
-  return servers.flatMap((server) => (server.reached && server.status.address === address ? server.status : []))[0]
-}
-
 /** Waits until a member has all decrees that any node had at the previous check. A busy cluster is always a bit ahead. */
 export async function waitUntilCaughtUp(
   fetch: () => Promise<readonly ServerStatus[]>,
-  address: string,
+  member: MemberStatus,
   progress: Pick<Progress, 'show'>,
   signal?: AbortSignal,
 ): Promise<void> {
+  const { address } = member
   const untilMs = performance.now() + CATCH_UP_MS_MAX
   for (let before: readonly ServerStatus[] | undefined; performance.now() < untilMs; ) {
     const servers = await fetch()
-    const status = statusAt(servers, address)
-    if (status !== undefined && status.complete >= highestApplied(before ?? servers)) return
-    const node = servers.find((server) => server.address === address)
+    const node = nodeOf(servers, member)
+    if (node?.reached && node.status.complete >= highestApplied(before ?? servers)) return
     // A node that is catching up can be too busy to respond in time.
-    if (status === undefined && node?.reached === false && node.isTimeout !== true)
+    if (node?.reached === false && node.isTimeout !== true)
       throw new DecreeError('unreachable', `${address} cannot be reached: ${node.why}`)
-    progress.show(`waiting for ${address} to ${status === undefined ? 'respond' : 'catch up'}`)
+    progress.show(`waiting for ${address} to ${node?.reached ? 'catch up' : 'respond'}`)
     before = servers
     await pause(POLL_MS, undefined, { signal })
   }
