@@ -103,6 +103,8 @@ test('lost rows stop the mirror, and --accept-loss saves what an old dump still 
   await mirrors.prints('mirror', 'is current')
   postgres.query(`DELETE FROM losses._archive_entry WHERE value -> 'at' = '0'`)
   await expect(mirrors.died).rejects.toThrow(/exit status 1.*has 4 records, but Decree has moved 5/s)
+  const { status, stdout } = await mirrors.once('losses', '--verify')
+  expect([status, stdout.includes('do not rebuild'), stdout.includes('--rebuild')]).toEqual([5, true, false])
 })
 
 test('an archive needs rights for its prefix and its record, and consent if an index would ignore it', async () => {
