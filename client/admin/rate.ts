@@ -1,24 +1,20 @@
 /** The minimum interval between samples, in ms. */
 const SAMPLE_INTERVAL_MS = 250
+/** The window spans several checkpoints, during which a transfer slows down. */
+const WINDOW_MS = 30_000
 
 /** Measures how fast a count grows, and estimates the remaining time. */
 export class Rate {
   /** Zero until there are two samples. */
   perSecond = 0
-  readonly #windowMs: number
   #samples: readonly { readonly count: number; readonly atMs: number }[] = []
 
-  /** The default window spans several checkpoints, during which a transfer slows down. */
-  constructor(windowMs = 30_000) {
-    this.#windowMs = windowMs
-  }
-
-  /** Returns false if it is too soon for another sample. A lower count restarts the measurement. */
+  /** Returns false if it is too soon for another sample. A lower count, or 0, restarts the measurement. */
   sample(count: number, atMs = performance.now()): boolean {
     const last = this.#samples.at(-1)
     if (last !== undefined && atMs - last.atMs < SAMPLE_INTERVAL_MS) return false
-    const recent = this.#samples.filter((each) => each === last || atMs - each.atMs <= this.#windowMs)
-    const earlier = count < (last?.count ?? 0) ? [] : recent
+    const recent = this.#samples.filter((each) => each === last || atMs - each.atMs <= WINDOW_MS)
+    const earlier = count === 0 || count < (last?.count ?? 0) ? [] : recent
     const [first] = earlier
     this.perSecond = first === undefined ? 0 : (1_000 * (count - first.count)) / (atMs - first.atMs)
     this.#samples = [...earlier, { count, atMs }]

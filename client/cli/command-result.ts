@@ -3,10 +3,10 @@ import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import type { OnEntries } from '../admin/backup/restore.ts'
 import { describeRevisionBefore } from '../admin/partial-change.ts'
-import { Rate } from '../admin/rate.ts'
-import { durationText, entriesText } from '../admin/words.ts'
+import { durationText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
+import { createMeter, type Meter, type Noun } from './meter.ts'
 import { reportCommandFailure } from './output.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
@@ -22,11 +22,14 @@ const QUIET_MS = 60_000
 export const INCOMPLETE_STATUS = 5
 
 export interface Progress {
+  /** Shows a status that has no count. */
   readonly show: (text: string) => void
+  /** Begins to show a count. `verb` says what has happened to the things counted, such as `saved`. */
+  readonly meter: (noun: Noun, verb: string) => Meter
   readonly clear: () => void
 }
 
-export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
+export const NO_PROGRESS: Progress = { show: () => {}, meter: () => () => {}, clear: () => {} }
 
 /**
  * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically,
@@ -51,7 +54,7 @@ export function createProgress(
     if (isTerminal && lastText !== '') stderr.write(ERASE)
     dueAtMs = undefined
   }
-  return { show, clear }
+  return { show, meter: (noun, verb) => createMeter(show, noun, verb), clear }
 }
 
 /** Without a terminal, the command may be a scheduled job, which by default stays quiet unless it fails or is slow. */
@@ -104,13 +107,19 @@ export function asIncomplete({ text, fields }: CommandResult): CommandResult {
   return { text, fields: { status: 'incomplete', ...fields }, exitStatus: INCOMPLETE_STATUS }
 }
 
-/** Shows progress in the form `45 % of 12,000 entries saved, 8 s left`. */
-export function entryProgressReporter(progress: Progress, done: string): OnEntries {
-  const rate = new Rate()
-  return ({ entries, all }) => {
-    if (!rate.sample(entries) && entries < all) return
-    const text = `${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`
-    progress.show(entries < all ? rate.withTimeLeft(text, all) : text)
+/** Returns a meter for the progress of a backup, restore or copy. */
+export function meterEntries(progress: Progress, verb: string): OnEntries {
+  const meter = progress.meter('entry', verb)
+  return ({ entries, all }) => meter(entries, all)
+}
+
+/** Returns a meter for `undoRestore`, which reports the number of entries that are left. */
+export function meterUndo(progress: Progress): (left: number) => void {
+  const meter = progress.meter('entry', 'deleted')
+  let total: number | undefined
+  return (left) => {
+    total ??= left
+    meter(total - left, total)
   }
 }
 

@@ -14,8 +14,9 @@ import { readCredentials } from '../access.ts'
 import {
   asIncomplete,
   type CommandResult,
-  entryProgressReporter,
   INCOMPLETE_STATUS,
+  meterEntries,
+  meterUndo,
   type Progress,
   progressFor,
   runAndReport,
@@ -142,7 +143,7 @@ async function backup(
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = {
-    onProgress: entryProgressReporter(progress, 'saved'),
+    onProgress: meterEntries(progress, 'saved'),
     guard: removeOnSignal,
     end: to !== process.stdout,
   }
@@ -197,8 +198,8 @@ async function runScheduledBackups(
     throw new UsageError(`--min-free takes a size such as 500MB or 10GiB, not ${quoted(given.minFree)}.`)
   const progress = progressFor({ json, verbose: true }, stderr)
   const steps = {
-    saved: entryProgressReporter(progress, 'saved'),
-    verified: entryProgressReporter(progress, 'verified'),
+    saved: meterEntries(progress, 'saved'),
+    verified: meterEntries(progress, 'verified'),
   }
   const warn = (warning: string): void => {
     progress.clear()
@@ -292,10 +293,10 @@ async function restore(
       : await (await import('../../in-process/local-data.ts')).openRestoreTarget(directory)
   const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
-      await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
+      await undoRestore(target.write, meterUndo(progress))
       return { text: 'the restore was undone, and the cluster has no entries', fields: { entries: 0 } }
     }
-    const onProgress = entryProgressReporter(progress, 'restored')
+    const onProgress = meterEntries(progress, 'restored')
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
     const point = pointOf(given, 'restore it', streams, progress)
     const run = (report: typeof onProgress) => restoreFile(file, point, target.write, report, aheadMs, isPostgres)

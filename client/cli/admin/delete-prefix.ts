@@ -55,7 +55,11 @@ function pagesOf(driver: BulkDriver, run: Parameters<typeof programPages>[0]) {
 }
 
 /** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
-export async function countPrefix({ request, driver }: BulkRequester, prefix: string): Promise<PrefixCount> {
+export async function countPrefix(
+  { request, driver }: BulkRequester,
+  prefix: string,
+  onProgress: (counted: number) => void = () => {},
+): Promise<PrefixCount> {
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
@@ -72,6 +76,7 @@ export async function countPrefix({ request, driver }: BulkRequester, prefix: st
   for await (const { after, response, rows } of pages) {
     if (after === null) revision = stateOf(response).at
     entries += rows.length
+    onProgress(entries)
     for (const { key, columns } of rows) {
       const owned = asList(columns[0])
       if (owned === undefined || owned.length > OWNED_KEYS_MAX) {

@@ -14,7 +14,6 @@ import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Str
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 
-const BAR_COLUMNS = 24
 const CHANGED = 'the program has changed since the previous run; keys that were migrated then are not visited again'
 const PERMANENT = 'the program removes an expiry time or owner; to keep it, write "put … ttl keep"'
 
@@ -63,10 +62,11 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     .option('--yes', 'do not ask for confirmation if records become unreadable for a deployed module')
 }
 
-/** Shows a progress bar, and prints each warning as soon as it applies. */
+/** Shows the progress, and prints each warning as soon as it applies. */
 function createDisplay(progress: Progress, { stderr }: Streams) {
   const printed = new Set<string>()
-  let all = 1
+  const meter = progress.meter('key', 'visited')
+  let all: number | undefined
   const warn = (warning: string): void => {
     if (printed.has(warning)) return
     printed.add(warning)
@@ -76,14 +76,12 @@ function createDisplay(progress: Progress, { stderr }: Streams) {
   return {
     warn,
     onCounted(count: number): void {
-      all = Math.max(1, count)
+      all = count
     },
     onProgress({ keys, skipped, madePermanent, hasProgramChanged, wasFinished }: Migration): void {
       if (hasProgramChanged) warn(CHANGED)
       if (madePermanent > 0 && !wasFinished) warn(PERMANENT)
-      const share = Math.min(1, (keys + skipped) / all)
-      const bar = '#'.repeat(Math.floor(BAR_COLUMNS * share)).padEnd(BAR_COLUMNS, '.')
-      progress.show(`[${bar}] ${Math.floor(100 * share)} %, ${countText(keys, 'key')}`)
+      meter(keys + skipped, all)
     },
   }
 }

@@ -47,7 +47,7 @@ export async function restorePrefix(
   const prefix = checkArgument(text, 'the prefix')
   const timeoutMs = explicitTimeoutOf(given)
   progress.show(`checking ${file}`)
-  const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
+  const onProgress = progress.meter('entry', 'compared')
   const point = pointOf(given, 'restore it', streams, progress)
   const use: Parameters<typeof restorePrefixFrom>[3] = async (act) =>
     directory === undefined
@@ -88,7 +88,7 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
     }
     const run = (progress: Progress, record: (change: PartialChange) => void) =>
       withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async (runner) => {
-        const count = await countPrefix(runner, prefix)
+        const count = await countPrefix(runner, prefix, progress.meter('entry', 'counted'))
         if (count.entries > 0 && !given.yes) {
           progress.clear()
           const warning = `This deletes ${entriesText(count.entries)} of ${quoted(prefix)}${ownedText(count)}.`
@@ -96,9 +96,10 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
         }
         const revisionBefore = count.entries > 0 ? await readRevision(runner.request) : undefined
         record({ changed: 0, revisionBefore })
+        const meter = progress.meter('entry', 'deleted')
         const { entries, ...owned } = await deletePrefix(runner, prefix, count, (changed) => {
           record({ changed, revisionBefore })
-          progress.show(`${entriesText(changed)} deleted`)
+          meter(changed, count.entries + count.outside)
         })
         const left = count.entries - entries
         const rest =

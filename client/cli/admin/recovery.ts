@@ -1,8 +1,7 @@
 import type { BackupFile } from '../../admin/backup/reader.ts'
 import { openBackupAt, type RecoveryPoint, type Selection } from '../../admin/backup/recovery.ts'
-import { Rate } from '../../admin/rate.ts'
-import { countText, entriesText } from '../../admin/words.ts'
 import { confirm, NO_PROGRESS, progressFor } from '../command-result.ts'
+import type { Meter } from '../meter.ts'
 import type { SharedOptions, Streams } from '../shared-options.ts'
 import { parsePoint } from './point.ts'
 
@@ -35,14 +34,9 @@ export function pointOf(
     progress.clear()
     streams.stderr.write(`warning: ${warning}\n`)
   }
-  const reporter = (describe: (count: number) => string) => {
-    const rate = new Rate()
-    return (count: number, share: number) => {
-      if (rate.sample(share)) progress.show(rate.withTimeLeft(describe(count), 1))
-    }
-  }
-  const onReplayed = reporter((changes) => `sorting the changes: ${countText(changes, 'change')}`)
-  const onChecked = reporter((entries) => `checking the backup: ${entriesText(entries)}`)
+  const meterShare = (meter: Meter) => (count: number, share: number) => meter(count, { share })
+  const onReplayed = meterShare(progress.meter('change', 'sorted'))
+  const onChecked = meterShare(progress.meter('entry', 'of the backup checked'))
   return { at, confirm: ask, onPassedOver, onReplayed, onChecked }
 }
 

@@ -18,7 +18,7 @@ import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
 import { asString } from '../../wire/parts.ts'
-import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
+import { type CommandResult, meterEntries, meterUndo, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
@@ -77,7 +77,7 @@ async function run(
   const target = await openCopyTarget(to, credentials, patienceMs)
   const act = async (): Promise<CommandResult> => {
     if (given.undo) {
-      await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
+      await undoRestore(target.write, meterUndo(progress))
       return { text: `the copy was undone, and ${target.name} has no entries`, fields: { entries: 0 } }
     }
     const source = await openSource(from, credentials, patienceMs)
@@ -95,12 +95,12 @@ export async function copy(
 ): Promise<CommandResult> {
   const copied = await trackRestore(
     'copied',
-    entryProgressReporter(progress, 'copied'),
+    meterEntries(progress, 'copied'),
     (report) => copyEntries(source, target, report),
     reportOnExit,
   )
   const { entries, revision, timeMs } = copied
-  const { changed, wrong } = await verifyCopy(source, target, copied, entryProgressReporter(progress, 'compared'))
+  const { changed, wrong } = await verifyCopy(source, target, copied, meterEntries(progress, 'compared'))
   if (wrong !== null) {
     const remedy = `delete the data of ${target.name} and copy again`
     throw new DecreeError('internal', `verification failed: ${JSON.stringify(wrong)} differs; ${remedy}`)

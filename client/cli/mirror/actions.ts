@@ -66,13 +66,14 @@ export function runDryRun(options: MirrorOptions): Promise<CommandResult> {
     const keys = []
     for (const rule of rules) {
       const counts = { key: rule.key, before: formatIsoSeconds(nowMs - rule.ageMs), due: 0, kept: 0 }
+      const meter = options.progress.meter('record', `of ${rule.key} read`)
       let read = 0
       for await (const { records } of scanRecords(source.bulkRequest, rule.declared)) {
         const rows = records.map((record) => dueRow(rule, rule.declared, record, nowMs - rule.ageMs))
         counts.due += rows.filter((row) => typeof row === 'string').length
         counts.kept += rows.filter((row) => row === null).length
         read += records.length
-        options.progress.show(`${countText(read, 'record')} of ${rule.key} read`)
+        meter(read)
       }
       keys.push(counts)
     }

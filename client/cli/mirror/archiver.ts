@@ -1,6 +1,6 @@
-import { Rate } from '../../admin/rate.ts'
 import { countText, formatIsoSeconds } from '../../admin/words.ts'
 import { LIMITS } from '../../limits.ts'
+import type { Meter } from '../meter.ts'
 import { dueRow, type Rule, timeOf } from './archive-rules.ts'
 import type { Archives } from './archives.ts'
 import type { Layout } from './layout.ts'
@@ -25,7 +25,7 @@ interface Pass {
   isRaced: boolean
   moved: number
   kept: number
-  readonly rate: Rate
+  readonly meter: Meter
 }
 
 /** Chooses the records to archive, one batch per key and step. */
@@ -95,7 +95,8 @@ export class Archiver {
     // If either clock is ahead, records would leave before the module rejects their repeated requests.
     const before = Math.min(this.#archives.nowMs, Date.now()) - ageMs
     const after = [`${-(2n ** 63n)}`, ''] as const
-    const pass = { before, after, isExhausted: false, isRaced: false, moved: 0, kept: 0, rate: new Rate() }
+    const meter = this.#reporter.progress.meter('record', `of ${name} archived`)
+    const pass = { before, after, isExhausted: false, isRaced: false, moved: 0, kept: 0, meter }
     this.#passes.set(name, pass)
     return pass
   }
@@ -131,17 +132,16 @@ export class Archiver {
       if (row === null) pass.kept += 1
       return typeof row === 'string' ? { key, revision: Number(revision), row } : []
     })
-    this.#showProgress(relation, pass)
+    this.#showProgress(pass)
     if (records.length > 0) await this.#archives.move(relation, pass.before, records)
     return true
   }
 
-  #showProgress({ name }: Relation, { moved, rate, after, isExhausted }: Pass): void {
-    if (isExhausted || !rate.sample(moved) || moved === 0) return
+  #showProgress({ moved, meter, after, isExhausted }: Pass): void {
+    if (isExhausted || moved === 0) return
     const time = new Date(Number(after[0]))
     const reached = Number.isNaN(time.getTime()) ? after[0] : formatIsoSeconds(time.getTime())
-    const text = `${countText(moved, 'record')} of ${name} archived, up to ${reached}, ${Math.round(rate.perSecond)} per second`
-    this.#reporter.progress.show(text)
+    meter(moved, undefined, `up to ${reached}`)
   }
 
   async #finish(rule: Rule, { name }: Relation, { before, kept, isRaced }: Pass): Promise<void> {

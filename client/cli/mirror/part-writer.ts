@@ -1,9 +1,8 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { Rate } from '../../admin/rate.ts'
-import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import type { Progress } from '../command-result.ts'
+import type { Meter } from '../meter.ts'
 import type { Copy } from './copy.ts'
 import { ListingThrottle } from './listing-throttle.ts'
 import { PendingRows } from './rows.ts'
@@ -25,7 +24,7 @@ export class PartWriter {
   readonly #copy: Copy
   readonly #keys: readonly DeclaredKey[]
   readonly #reporter: Reporter
-  readonly #rate = new Rate()
+  readonly #meter: Meter
   #rows: PendingRows
   /**
    * The updates made during a large batch, which are newer than `#rows`. PostgreSQL keeps every version of a row until
@@ -42,6 +41,7 @@ export class PartWriter {
     this.#copy = copy
     this.#keys = keys
     this.#reporter = reporter
+    this.#meter = reporter.progress.meter('record', 'copied')
     this.#rows = this.#noRows()
     this.#held = this.#noRows()
   }
@@ -51,7 +51,6 @@ export class PartWriter {
   }
 
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
-    const { progress } = this.#reporter
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
     if (first) {
       this.records = 0
@@ -73,9 +72,8 @@ export class PartWriter {
       await this.#writeRows()
       await this.#throttle?.rest()
     }
-    if (last && !first) progress.clear()
-    if (!last && this.#rate.sample(this.records))
-      progress.show(`${countText(this.records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
+    if (last && !first) this.#reporter.progress.clear()
+    if (!last) this.#meter(this.records)
   }
 
   /** Writes all changes that have been added. */

@@ -86,6 +86,7 @@ async function compareRecords(
   findings: Findings,
   progress: Progress,
 ): Promise<void> {
+  const meter = progress.meter('record', 'compared')
   const surplus: string[] = []
   const deleted = new Set<string>()
   let endRevision: bigint | undefined
@@ -111,7 +112,7 @@ async function compareRecords(
         }
         findings.compared += own.length - changed.size
         findings.changed += changed.size
-        progress.show(`${countText(findings.compared, 'record')} compared`)
+        meter(findings.compared)
       }
     }
     endRevision = await source.sampleRevision()

@@ -1,10 +1,10 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { IndexProgress, IndexVerification, StoredIndex } from '../../admin/modules/indexes.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
-import { Rate } from '../../admin/rate.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { confirm, type Progress, runAndReport } from '../command-result.ts'
+import type { Meter } from '../meter.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table } from '../table.ts'
 
@@ -44,12 +44,21 @@ function formatList(indexes: readonly StoredIndex[]): string {
   return table(['id', 'name', 'state', 'keys and columns', 'declared by'], rows).join('\n')
 }
 
+/** What each action counts, and the words before the index's name. */
+const INDEX_METERS = {
+  building: ['record', 'indexed in'],
+  comparing: ['key', 'compared for'],
+  removing: ['entry', 'removed from'],
+} as const
+
 export function showIndexProgress(progress: Progress): (step: IndexProgress) => void {
-  const rate = new Rate()
-  return ({ action, name, count, records = 0 }) => {
-    rate.sample(count)
-    const total = records >= count ? ` of about ${records.toLocaleString('en-US')}` : ''
-    progress.show(rate.withTimeLeft(`${action} ${name}: ${count.toLocaleString('en-US')}${total} done`, records))
+  let latest: { readonly verb: string; readonly meter: Meter } | undefined
+  return ({ action, name, count, records }) => {
+    const [noun, words] = INDEX_METERS[action]
+    const verb = `${words} ${name}`
+    if (latest?.verb !== verb) latest = { verb, meter: progress.meter(noun, verb) }
+    // `records` is only an estimate of the final count.
+    latest.meter(count, records === undefined ? undefined : { share: count / records })
   }
 }
 

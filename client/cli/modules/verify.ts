@@ -2,8 +2,6 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { describeOmission } from '../../admin/modules/omissions.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { describeKeyVerification } from '../../admin/modules/verify.ts'
-import { Rate } from '../../admin/rate.ts'
-import { countText } from '../../admin/words.ts'
 import { asIncomplete, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
@@ -54,9 +52,6 @@ export function addVerifyCommand(define: Define, streams: Streams): void {
 }
 
 export function showChecked(progress: Progress): (records: number, recordsMax?: number) => void {
-  const rate = new Rate()
-  return (records, recordsMax = 0) => {
-    rate.sample(records)
-    progress.show(rate.withTimeLeft(`${countText(records, 'record')} checked`, recordsMax, true))
-  }
+  const meter = progress.meter('record', 'checked')
+  return (records, recordsMax) => meter(records, recordsMax === undefined ? undefined : { atMost: recordsMax })
 }

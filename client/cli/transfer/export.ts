@@ -16,7 +16,6 @@ import { formatCell, formatText, isFormula } from './cell.ts'
 import type { DeclaredTable } from './declared-table.ts'
 import type { ExportedEntry, WithSource } from './export-source.ts'
 import type { ExportCommandOptions, ExportFormat } from './options.ts'
-import { Pace } from './pace.ts'
 import { formatRow } from './postgres-csv.ts'
 import { inColumn, writeValue } from './postgres-values.ts'
 import { createFieldWarner, EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
@@ -40,7 +39,7 @@ export async function exportEntries(
 ): Promise<0 | 1> {
   if (options.columns !== undefined && options.as === undefined) checkColumns(options.columns)
   const progress = createProgress(stderr)
-  const pace = new Pace(null, performance.now())
+  const meter = progress.meter('entry', 'exported')
   const print = async (text: string) => {
     if (!stdout.write(text)) await once(stdout, 'drain')
   }
@@ -70,9 +69,8 @@ export async function exportEntries(
         owned += found.filter(({ owner = '' }) => owner !== '').length
         if (isTable(options.format) && !hasExpiry)
           omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
-        const line = pace.report({ atMs: performance.now(), entries, bytes: 0 })
         // Skip the progress line if the entries are printed to a terminal, where progress is already visible.
-        if (line !== null && stdout.isTTY !== true) progress.show(line)
+        if (stdout.isTTY !== true) meter(entries)
       }
       await print(end)
     })

@@ -18,7 +18,6 @@ import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
 import { type Convert, warnOfDeployedKeys } from './declared.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
-import { Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
 import { SEEN_KEYS_MAX, SeenKeys } from './seen-keys.ts'
 import { createSource, type Origin, type Source } from './source.ts'
@@ -70,7 +69,7 @@ export async function importFiles(
     const convert = options.convert ?? (await warnOfDeployedKeys(accessOf(connection), notify))
     const send = createRequester(connection.session)
     const revisionBefore = await readRevision((program) => send(program, { timeoutMs: options.timeoutMs }))
-    const pace = new Pace(known?.bytes ?? null, performance.now())
+    const meter = progress.meter('entry', 'imported')
     let changed = 0
     const release = reportOnSignal({ stderr })(() =>
       describePartialChange('imported', { changed, revisionBefore }, true),
@@ -84,8 +83,7 @@ export async function importFiles(
         notify,
         onStored: (entries) => {
           changed = entries
-          const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
-          if (text !== null) progress.show(text)
+          meter(entries, known && { share: source.bytes / known.bytes })
         },
       },
     ).finally(release)
