@@ -3,10 +3,10 @@ import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import type { OnEntries } from '../admin/backup/restore.ts'
 import { describeRevisionBefore } from '../admin/partial-change.ts'
-import { Rate } from '../admin/rate.ts'
-import { durationText, entriesText } from '../admin/words.ts'
+import { durationText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
+import { createMeter, type Meter, type Noun } from './meter.ts'
 import { reportCommandFailure } from './output.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
@@ -22,11 +22,14 @@ const QUIET_MS = 60_000
 export const INCOMPLETE_STATUS = 5
 
 export interface Progress {
+  /** Shows a status that has no count. */
   readonly show: (text: string) => void
+  /** Begins to show a count. `verb` says what has happened to the things counted, such as `saved`. */
+  readonly meter: (noun: Noun, verb: string) => Meter
   readonly clear: () => void
 }
 
-export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
+export const NO_PROGRESS: Progress = { show: () => {}, meter: () => () => {}, clear: () => {} }
 
 /**
  * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically,
@@ -51,7 +54,7 @@ export function createProgress(
     if (isTerminal && lastText !== '') stderr.write(ERASE)
     dueAtMs = undefined
   }
-  return { show, clear }
+  return { show, meter: (noun, verb) => createMeter(show, noun, verb), clear }
 }
 
 /** Without a terminal, the command may be a scheduled job, which by default stays quiet unless it fails or is slow. */
@@ -66,6 +69,8 @@ export function progressFor(
 export interface CommandResult {
   readonly text: string
   readonly fields: object
+  /** Default 0. */
+  readonly exitStatus?: number
 }
 
 /** Runs a potentially slow command, reporting its progress and then its result or error. Returns the exit status. */
@@ -74,13 +79,13 @@ export async function runAndReport(
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
-): Promise<0 | 1> {
+): Promise<number> {
   const progress = progressFor({ json, verbose }, stderr)
   try {
-    const { text, fields } = await act(progress)
+    const { text, fields, exitStatus = 0 } = await act(progress)
     progress.clear()
     stdout.write(`${json ? JSON.stringify({ status: 'done', ...fields }) : text}\n`)
-    return 0
+    return exitStatus
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown
     progress.clear()
@@ -88,21 +93,33 @@ export async function runAndReport(
   }
 }
 
-export function withRevisionBefore({ text, fields }: CommandResult, revisionBefore: number | undefined): CommandResult {
-  if (revisionBefore === undefined) return { text, fields }
+export function withRevisionBefore(result: CommandResult, revisionBefore: number | undefined): CommandResult {
+  if (revisionBefore === undefined) return result
   return {
-    text: `${text}\n${describeRevisionBefore(revisionBefore)}`,
-    fields: { ...fields, revisionBefore },
+    ...result,
+    text: `${result.text}\n${describeRevisionBefore(revisionBefore)}`,
+    fields: { ...result.fields, revisionBefore },
   }
 }
 
-/** Shows progress in the form `45 % of 12,000 entries saved, 8 s left`. */
-export function entryProgressReporter(progress: Progress, done: string): OnEntries {
-  const rate = new Rate()
-  return ({ entries, all }) => {
-    if (!rate.sample(entries) && entries < all) return
-    const text = `${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`
-    progress.show(entries < all ? rate.withTimeLeft(text, all) : text)
+/** Marks a result that is, or may be, incomplete. */
+export function asIncomplete({ text, fields }: CommandResult): CommandResult {
+  return { text, fields: { status: 'incomplete', ...fields }, exitStatus: INCOMPLETE_STATUS }
+}
+
+/** Returns a meter for the progress of a backup, restore or copy. */
+export function meterEntries(progress: Progress, verb: string): OnEntries {
+  const meter = progress.meter('entry', verb)
+  return ({ entries, all }) => meter(entries, all)
+}
+
+/** Returns a meter for `undoRestore`, which reports the number of entries that are left. */
+export function meterUndo(progress: Progress): (left: number) => void {
+  const meter = progress.meter('entry', 'deleted')
+  let total: number | undefined
+  return (left) => {
+    total ??= left
+    meter(total - left, total)
   }
 }
 

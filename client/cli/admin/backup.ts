@@ -1,8 +1,8 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { parseSize } from '../../../proto/util/size.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
+import { type CopyTarget, openCluster } from '../../admin/backup/copy-target.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
-import { BackupWriter, type WriterOptions } from '../../admin/backup/writer.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { trackRestore } from '../../admin/partial-change.ts'
 import { parseValidity } from '../../admin/tokens.ts'
@@ -12,14 +12,16 @@ import { DecreeError } from '../../errors.ts'
 import { errorJson } from '../../json/response.ts'
 import { readCredentials } from '../access.ts'
 import {
+  asIncomplete,
   type CommandResult,
-  entryProgressReporter,
   INCOMPLETE_STATUS,
+  meterEntries,
+  meterUndo,
   type Progress,
   progressFor,
   runAndReport,
 } from '../command-result.ts'
-import { type CopyTarget, openCluster } from '../copy/place.ts'
+import { BackupWriter, type WriterOptions } from '../scheduled-backup/writer.ts'
 import {
   clusterOf,
   type Define,
@@ -67,7 +69,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
-      return runAndGrade(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
+      return runAndReport(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
   )
     .argument('<file>', 'the output file (- for standard output), or a directory with --every')
@@ -98,7 +100,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // An operator is waiting for a full restore, so it reports progress even to a log.
       const reporting = prefix === undefined ? { ...given, verbose: true } : given
-      return runAndGrade(reporting, streams, async (progress) => {
+      return runAndReport(reporting, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
         if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
@@ -118,17 +120,6 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'write the data directory of a new cluster’s first node, or of openLocal')
   addBackupListings(define, streams)
-}
-
-/** Like `runAndReport`, but returns a separate exit status for an incomplete result. */
-async function runAndGrade(...[given, streams, act]: Parameters<typeof runAndReport>): Promise<number> {
-  let isIncomplete = false
-  const status = await runAndReport(given, streams, async (progress) => {
-    const result = await act(progress)
-    isIncomplete = 'status' in result.fields && result.fields.status === 'incomplete'
-    return result
-  })
-  return isIncomplete ? INCOMPLETE_STATUS : status
 }
 
 function validateLocation({ directory, serverIp }: BackupCommandOptions): void {
@@ -152,7 +143,7 @@ async function backup(
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = {
-    onProgress: entryProgressReporter(progress, 'saved'),
+    onProgress: meterEntries(progress, 'saved'),
     guard: removeOnSignal,
     end: to !== process.stdout,
   }
@@ -177,7 +168,7 @@ async function backup(
     ...warnings.map((warning) => `warning: ${warning}`),
     `${text}, but ${skipped.length === 0 ? 'may be incomplete or outdated' : `lacks ${entriesText(skipped.length)}`}`,
   ]
-  return { text: lines.join('\n'), fields: { status: 'incomplete', ...made } }
+  return asIncomplete({ text: lines.join('\n'), fields: made })
 }
 
 /**
@@ -207,8 +198,8 @@ async function runScheduledBackups(
     throw new UsageError(`--min-free takes a size such as 500MB or 10GiB, not ${quoted(given.minFree)}.`)
   const progress = progressFor({ json, verbose: true }, stderr)
   const steps = {
-    saved: entryProgressReporter(progress, 'saved'),
-    verified: entryProgressReporter(progress, 'verified'),
+    saved: meterEntries(progress, 'saved'),
+    verified: meterEntries(progress, 'verified'),
   }
   const warn = (warning: string): void => {
     progress.clear()
@@ -302,10 +293,10 @@ async function restore(
       : await (await import('../../in-process/local-data.ts')).openRestoreTarget(directory)
   const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
-      await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
+      await undoRestore(target.write, meterUndo(progress))
       return { text: 'the restore was undone, and the cluster has no entries', fields: { entries: 0 } }
     }
-    const onProgress = entryProgressReporter(progress, 'restored')
+    const onProgress = meterEntries(progress, 'restored')
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
     const point = pointOf(given, 'restore it', streams, progress)
     const run = (report: typeof onProgress) => restoreFile(file, point, target.write, report, aheadMs, isPostgres)

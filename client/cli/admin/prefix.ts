@@ -1,17 +1,25 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import { NO_OTHER_CLIENTS } from '../../admin/background.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { readRevision, trackChange } from '../../admin/partial-change.ts'
-import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
-import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
+import { createBulkRequester, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import type { PartialChange } from '../../errors.ts'
 import type { LocalData } from '../../in-process/local-data.ts'
-import { type CommandResult, confirm, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
+import {
+  asIncomplete,
+  type CommandResult,
+  confirm,
+  type Progress,
+  runAndReport,
+  withRevisionBefore,
+} from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
+import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from './delete-prefix.ts'
 import { pointOf } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 
@@ -39,7 +47,7 @@ export async function restorePrefix(
   const prefix = checkArgument(text, 'the prefix')
   const timeoutMs = explicitTimeoutOf(given)
   progress.show(`checking ${file}`)
-  const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
+  const onProgress = progress.meter('entry', 'compared')
   const point = pointOf(given, 'restore it', streams, progress)
   const use: Parameters<typeof restorePrefixFrom>[3] = async (act) =>
     directory === undefined
@@ -47,9 +55,8 @@ export async function restorePrefix(
       : withStoredData(directory, async (data) => {
           const cluster = await clusterIdOf(data)
           const session = await data.connect()
-          return act({ request: createThrottledRequest(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() =>
-            session.close(),
-          )
+          const requester = createBulkRequester(session, { timeoutMs }, NO_OTHER_CLIENTS)
+          return act({ ...requester, aheadMs: 0, cluster }).finally(() => session.close())
         })
   const found = await restorePrefixFrom(
     file,
@@ -60,9 +67,8 @@ export async function restorePrefix(
   )
   const isIncomplete =
     found.rejected !== undefined || (!check && found.concurrent + found.kept + found.owned - found.expired > 0)
-  const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
-  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
-  return withRevisionBefore(result, found.revisionBefore)
+  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
+  return withRevisionBefore(isIncomplete ? asIncomplete(result) : result, found.revisionBefore)
 }
 
 async function clusterIdOf(data: LocalData): Promise<string | undefined> {
@@ -81,18 +87,19 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
       )
     }
     const run = (progress: Progress, record: (change: PartialChange) => void) =>
-      withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async ({ request }) => {
-        const count = await countPrefix(request, prefix)
+      withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async (runner) => {
+        const count = await countPrefix(runner, prefix, progress.meter('entry', 'counted'))
         if (count.entries > 0 && !given.yes) {
           progress.clear()
           const warning = `This deletes ${entriesText(count.entries)} of ${quoted(prefix)}${ownedText(count)}.`
           await confirm(warning, 'delete them', given.json ?? false, streams)
         }
-        const revisionBefore = count.entries > 0 ? await readRevision(request) : undefined
+        const revisionBefore = count.entries > 0 ? await readRevision(runner.request) : undefined
         record({ changed: 0, revisionBefore })
-        const { entries, ...owned } = await deletePrefix(request, prefix, count, (changed) => {
+        const meter = progress.meter('entry', 'deleted')
+        const { entries, ...owned } = await deletePrefix(runner, prefix, count, (changed) => {
           record({ changed, revisionBefore })
-          progress.show(`${entriesText(changed)} deleted`)
+          meter(changed, count.entries + count.outside)
         })
         const left = count.entries - entries
         const rest =

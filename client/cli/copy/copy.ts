@@ -3,6 +3,7 @@ import { isCounter, isIndexEntry } from '../../../lang/indexes/catalog.ts'
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { MODULE_KEY_PREFIX, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
+import type { CopyTarget, DataSource } from '../../admin/backup/copy-target.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { ACCESS_KEY, formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -17,12 +18,11 @@ import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
 import { asString } from '../../wire/parts.ts'
-import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
+import { type CommandResult, meterEntries, meterUndo, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
-import type { DataSource } from './data-source.ts'
-import { type CopyTarget, openCopyTarget, openSource } from './place.ts'
+import { openCopyTarget, openSource } from './place.ts'
 
 interface CopyCommandOptions extends SharedOptions {
   readonly undo?: boolean
@@ -77,7 +77,7 @@ async function run(
   const target = await openCopyTarget(to, credentials, patienceMs)
   const act = async (): Promise<CommandResult> => {
     if (given.undo) {
-      await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
+      await undoRestore(target.write, meterUndo(progress))
       return { text: `the copy was undone, and ${target.name} has no entries`, fields: { entries: 0 } }
     }
     const source = await openSource(from, credentials, patienceMs)
@@ -95,12 +95,12 @@ export async function copy(
 ): Promise<CommandResult> {
   const copied = await trackRestore(
     'copied',
-    entryProgressReporter(progress, 'copied'),
+    meterEntries(progress, 'copied'),
     (report) => copyEntries(source, target, report),
     reportOnExit,
   )
   const { entries, revision, timeMs } = copied
-  const { changed, wrong } = await verifyCopy(source, target, copied, entryProgressReporter(progress, 'compared'))
+  const { changed, wrong } = await verifyCopy(source, target, copied, meterEntries(progress, 'compared'))
   if (wrong !== null) {
     const remedy = `delete the data of ${target.name} and copy again`
     throw new DecreeError('internal', `verification failed: ${JSON.stringify(wrong)} differs; ${remedy}`)

@@ -1,11 +1,10 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { Rate } from '../../admin/rate.ts'
-import { countText } from '../../admin/words.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import type { Progress } from '../command-result.ts'
+import type { Meter } from '../meter.ts'
 import type { Copy } from './copy.ts'
-import { ListingPace } from './listing-pace.ts'
+import { ListingThrottle } from './listing-throttle.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
 
@@ -25,14 +24,14 @@ export class PartWriter {
   readonly #copy: Copy
   readonly #keys: readonly DeclaredKey[]
   readonly #reporter: Reporter
-  readonly #rate = new Rate()
+  readonly #meter: Meter
   #rows: PendingRows
   /**
    * The updates made during a large batch, which are newer than `#rows`. PostgreSQL keeps every version of a row until
    * the commit, so writing a busy key again and again would take ever longer.
    */
   #held: PendingRows
-  #pace: ListingPace | undefined
+  #throttle: ListingThrottle | undefined
   #isMidBatch = false
   /** Clearing a large table is slow, so it waits until there is something to write. */
   #isClearDue = false
@@ -42,6 +41,7 @@ export class PartWriter {
     this.#copy = copy
     this.#keys = keys
     this.#reporter = reporter
+    this.#meter = reporter.progress.meter('record', 'copied')
     this.#rows = this.#noRows()
     this.#held = this.#noRows()
   }
@@ -51,11 +51,10 @@ export class PartWriter {
   }
 
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
-    const { progress } = this.#reporter
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
     if (first) {
       this.records = 0
-      this.#pace = last ? undefined : new ListingPace(() => this.#source.sampleRevision())
+      this.#throttle = last ? undefined : new ListingThrottle(() => this.#source.sampleRevision())
     }
     if (reset) {
       // Pending rows are older than the listing. Those of other tables will be repeated by the main watch.
@@ -65,17 +64,16 @@ export class PartWriter {
     }
     this.#isMidBatch = !last
     for (const change of changes) {
-      const isBusy = this.#pace?.count(change.revision) && (change.version > 0n || change.value === null)
+      const isBusy = this.#throttle?.count(change.revision) && (change.version > 0n || change.value === null)
       const isHeld = isBusy || this.#held.has(change.key)
       if ((isHeld ? this.#held : this.#rows).add(change)) this.records += 1
       if (this.#held.isTooLargeToHold) await this.flush()
       if (!this.#rows.isFull) continue
       await this.#writeRows()
-      await this.#pace?.rest()
+      await this.#throttle?.rest()
     }
-    if (last && !first) progress.clear()
-    if (!last && this.#rate.sample(this.records))
-      progress.show(`${countText(this.records, 'record')} copied, ${Math.round(this.#rate.perSecond)} per second`)
+    if (last && !first) this.#reporter.progress.clear()
+    if (!last) this.#meter(this.records)
   }
 
   /** Writes all changes that have been added. */

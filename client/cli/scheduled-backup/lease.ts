@@ -3,8 +3,8 @@ import { open, readdir, readFile, readlink, rm, utimes, writeFile } from 'node:f
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { undefinedIfMissing } from '../../admin/backup/whole-file.ts'
 import { DecreeError } from '../../errors.ts'
-import { undefinedIfMissing } from './whole-file.ts'
 
 // A backup directory is often a network share, on which a node's lock would outlast a crash of its machine. Instead,
 // the owner keeps touching an empty file. That needs no disk space, and no agreement between clocks.
@@ -46,7 +46,6 @@ export class Lease {
         await rm(join(this.#directory, name), { force: true })
       }
       signal.throwIfAborted()
-      // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
       this.#path = join(this.#directory, `${PREFIX}${machine}-${process.pid}-${randomBytes(4).toString('hex')}`)
       await writeFile(this.#path, '')
       // Of two commands that start together, at least one sees the other's file.
@@ -79,7 +78,6 @@ async function touchedMs(path: string): Promise<number | undefined> {
 
 function isRunning(pid: number): boolean {
   try {
-    // biome-ignore lint/style/noRestrictedGlobals: process IDs involve neither the arguments nor the terminal.
     return process.kill(pid, 0)
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== 'ESRCH'

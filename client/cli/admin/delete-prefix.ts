@@ -1,10 +1,11 @@
+import type { BulkDriver } from '../../admin/background.ts'
+import type { BulkRequester } from '../../admin/prefix/programs.ts'
 import { isTooLarge } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
 import { listOf, programOf, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
-import type { BulkRequest } from './programs.ts'
 
 /**
  * Before deleting an owner, such as a lease, we check its keys for concurrent writes. If the owner has more than this
@@ -46,19 +47,26 @@ for key, value in scan $prefix after $after limit $limit {
 return found;
 `
 
-function pagesOf({ pageEntries }: BulkRequest, run: Parameters<typeof programPages>[0]) {
-  return programPages(run, null, Number.POSITIVE_INFINITY, pageEntries)
+function pagesOf(driver: BulkDriver, run: Parameters<typeof programPages>[0]) {
+  return driver.pages(
+    (size) => programPages(run, null, Number.POSITIVE_INFINITY, size),
+    ({ rows }) => rows.length,
+  )
 }
 
 /** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
-export async function countPrefix(request: BulkRequest, prefix: string): Promise<PrefixCount> {
+export async function countPrefix(
+  { request, driver }: BulkRequester,
+  prefix: string,
+  onProgress: (counted: number) => void = () => {},
+): Promise<PrefixCount> {
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
   // fetching the owned keys.
-  const pages = pagesOf(request, (page) => {
+  const pages = pagesOf(driver, (page) => {
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...page }
     return request(programOf(text, parameters)).catch((error: unknown) => {
       if (asInt(page.limit) !== 1n || !isTooLarge(error)) throw error
@@ -68,6 +76,7 @@ export async function countPrefix(request: BulkRequest, prefix: string): Promise
   for await (const { after, response, rows } of pages) {
     if (after === null) revision = stateOf(response).at
     entries += rows.length
+    onProgress(entries)
     for (const { key, columns } of rows) {
       const owned = asList(columns[0])
       if (owned === undefined || owned.length > OWNED_KEYS_MAX) {
@@ -122,7 +131,7 @@ const DELETE_LARGE_OWNER =
  * deletes even its recently written keys.
  */
 export async function deletePrefix(
-  request: BulkRequest,
+  { request, driver }: BulkRequester,
   prefix: string,
   count: PrefixCount,
   onProgress: (deleted: number) => void = () => {},
@@ -133,7 +142,7 @@ export async function deletePrefix(
   const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }
   const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, ...skipped }
   const text = hasOwners ? DELETE_WITH_OWNED : DELETE
-  for await (const { rows } of pagesOf(request, (page) => request(programOf(text, { ...parameters, ...page })))) {
+  for await (const { rows } of pagesOf(driver, (page) => request(programOf(text, { ...parameters, ...page })))) {
     for (const { columns } of rows) {
       const [inside, others] = listOf(columns[0]).map(asInt)
       entries += Number(inside)
