@@ -6,7 +6,7 @@ import { compareKeys } from '../../lang/value-operations.ts'
 import { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { ChangeSorter } from './change-sorter.ts'
 
-// The limits give three levels of runs, runs of several blocks, and no runs.
+// The limits give merged runs, runs of several blocks, and no runs.
 it.each([1, 150_000, undefined])('a sorter that holds %s bytes keeps the last changes, and shows no file', (bytes) => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-sorter-'))
   vi.stubEnv('TMPDIR', directory)
@@ -26,4 +26,18 @@ it.each([1, 150_000, undefined])('a sorter that holds %s bytes keeps the last ch
   const expected = [...latest.values()].sort((a, b) => compareKeys(a.key, b.key))
   expect(JSON.stringify([[...sorter], [...sorter]])).toBe(JSON.stringify([expected, expected]))
   expect(readdirSync(directory)).toEqual([])
+})
+
+it('the work of adding a change does not grow with the number of changes', () => {
+  const sorter = new ChangeSorter(1)
+  const encode = vi.spyOn(KeyChange, 'encode')
+  onTestFinished(() => {
+    sorter.close()
+    encode.mockRestore()
+  })
+  for (let n = 0; n < 1_100; n++) {
+    encode.mockClear()
+    sorter.add({ ...KeyChange.decode(new Uint8Array()), key: `${n}` })
+    expect(encode.mock.calls.length).toBeLessThanOrEqual(33)
+  }
 })

@@ -15,7 +15,10 @@ const HELD_BYTES_MAX = 24 * 2 ** 20
 /** The memory that a key needs besides its text. */
 const KEY_BYTES = 80
 const BLOCK_BYTES = 64 * 1024
-/** This many runs of one level are merged into one, because each needs a descriptor, and a block while it is read. */
+/**
+ * This many runs are merged into one, because each needs a descriptor, and a block while it is read. Merged runs are not merged
+ * again: that would block the process for minutes, and a node closes a connection that is silent for so long.
+ */
 const RUNS_MAX = 32
 
 /** Returns the next change in key order, or undefined at the end. */
@@ -91,7 +94,7 @@ export class ChangeSorter {
     }
     run.flush()
     this.#held.length = this.#keyBytes = 0
-    while (this.#runs.at(-RUNS_MAX)?.level === run.level) {
+    if (this.#runs.at(-RUNS_MAX)?.level === run.level) {
       const next = mergeCursors(this.#runs.slice(-RUNS_MAX).map((each) => each.cursor()))
       run = this.#addRun(run.level + 1)
       for (let change = next(); change; change = next()) run.append(encodeChange(change))
