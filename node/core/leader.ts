@@ -244,7 +244,9 @@ export function tickLeader(step: Step, phase: Leading): void {
   if (!hasMajority(step, phase, phase.ruling)) return becomeFollower(step, null)
   const ticksMax = 3 * options.suspectTicksMax * backoffFactor(step)
   if (phase.stage === 'completing') {
-    if (state.sync === null && state.tick - phase.since > ticksMax) return retryElection(step, 0)
+    // `tickSync` limits the wait for a source, but not the wait for this node's disk.
+    const awaitsSource = state.sync !== null && state.durableToken >= state.sync.token
+    if (!awaitsSource && state.tick - phase.since > ticksMax) return retryElection(step, 0)
     catchUpBeforeLeading(step, phase)
   }
   const { inFlight } = phase
