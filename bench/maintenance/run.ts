@@ -71,7 +71,8 @@ async function backup(cluster: ProcessCluster, db: Database): Promise<void> {
   try {
     await waitFor('the backup', async () => (await lagMs()) < 1_000)
     const lagsMs: number[] = []
-    for (let [step, beganMs] = [1, performance.now()]; step <= 500; step += 1) {
+    const beganMs = performance.now()
+    for (let step = 1; step <= 500; step += 1) {
       await Promise.all(Array.from({ length: 20 }, () => write(db)))
       if (step % 7 === 0) lagsMs.push(await lagMs())
       await pause(Math.max(0, beganMs + 20 * step - performance.now()))

@@ -135,7 +135,8 @@ export class BulkDriver {
   /** Programs continue during a poll, so the leader may or may not have counted the latest ones. */
   async #poll(): Promise<void> {
     this.#pollAtMs = Number.POSITIVE_INFINITY
-    const [before, ownMin] = [this.#others, this.#calls]
+    const before = this.#others
+    const ownMin = this.#calls
     const all = await this.#countCalls(ownMin)
     const now = all === null ? null : { min: all - this.#calls - 1, max: all - ownMin }
     // The count can fall when the leader changes.

@@ -58,7 +58,8 @@ export class ChangeSorter {
   /** Starts reading. Several cursors can be in use at the same time. */
   cursor(): Cursor {
     this.#sorted ??= this.#sort()
-    const [offsets, reader] = [this.#sorted.values(), new WireReader(this.#held.bytes)]
+    const offsets = this.#sorted.values()
+    const reader = new WireReader(this.#held.bytes)
     const held: Cursor = () => {
       const { value } = offsets.next()
       if (value === undefined) return undefined
@@ -114,8 +115,10 @@ export class ChangeSorter {
 export function mergeCursors(cursors: readonly Cursor[]): Cursor {
   if (cursors.length <= 1) return cursors[0] ?? (() => undefined)
   const half = cursors.length >> 1
-  const [nextOlder, nextNewer] = [mergeCursors(cursors.slice(0, half)), mergeCursors(cursors.slice(half))]
-  let [older, newer] = [nextOlder(), nextNewer()]
+  const nextOlder = mergeCursors(cursors.slice(0, half))
+  const nextNewer = mergeCursors(cursors.slice(half))
+  let older = nextOlder()
+  let newer = nextNewer()
   return () => {
     const order = older === undefined ? 1 : newer === undefined ? -1 : compareKeys(older.key, newer.key)
     const first = order < 0 ? older : newer
@@ -156,7 +159,9 @@ class Run {
   }
 
   cursor(): Cursor {
-    let [index, position, reader] = [0, 0, new WireReader(Buffer.alloc(0))]
+    let index = 0
+    let position = 0
+    let reader = new WireReader(Buffer.alloc(0))
     return () => {
       if (reader.pos === reader.len) {
         const length = this.#blockLengths[index++]

@@ -39,11 +39,9 @@ describe('control characters in stored text', () => {
   test('are escaped in a CSV export to a terminal, but not to a file', async () => {
     const server = await serveHostileText()
     const table = async (isTTY: boolean) => {
-      const [stdin, stdout, stderr] = [
-        new PassThrough(),
-        Object.assign(new PassThrough(), { isTTY }),
-        new PassThrough(),
-      ]
+      const stdin = new PassThrough()
+      const stdout = Object.assign(new PassThrough(), { isTTY })
+      const stderr = new PassThrough()
       expect(await clientCommand(['--server-ip', server, 'export', '--format', 'csv'], { stdin, stdout, stderr })).toBe(
         0,
       )

@@ -95,7 +95,8 @@ describe('client format', () => {
   })
 
   test('--check lists unformatted files, and --write formats them', async () => {
-    const [good, bad] = [file('good', 'get "a";\n'), file('bad', 'get"a";')]
+    const good = file('good', 'get "a";\n')
+    const bad = file('bad', 'get"a";')
     expect(await run(['format', '--check', good])).toEqual({ status: 0, stdout: '', stderr: '' })
     expect(await run(['format', '--check', good, bad])).toMatchObject({
       status: 1,
@@ -111,7 +112,8 @@ describe('client format', () => {
   })
 
   test('reports and skips a file with a syntax error, and formats the rest', async () => {
-    const [wrong, bad] = [file('wrong', 'put"a"'), file('bad', 'get"a";')]
+    const wrong = file('wrong', 'put"a"')
+    const bad = file('bad', 'get"a";')
     const { status, stderr } = await run(['format', '--write', wrong, bad])
     expect(status).toBe(1)
     expect(stderr).toContain(`${wrong}: error: expected`)
@@ -133,7 +135,8 @@ describe('client format', () => {
   })
 
   test('--json prints all results on one line', async () => {
-    const [wrong, bad] = [file('wrong', 'put"a"'), file('bad', 'get"a";')]
+    const wrong = file('wrong', 'put"a"')
+    const bad = file('bad', 'get"a";')
     expect(JSON.parse((await run(['format', '--json', bad])).stdout)).toEqual({
       status: 'formatted',
       programs: [{ file: bad, changed: true, text: 'get "a";\n' }],

@@ -316,9 +316,11 @@ async function* rereadParts(path: string, from: number, to: number): AsyncGenera
   try {
     let number = 0
     for await (const { isFirst, body } of framesIn(path)) {
-      for (const { changes } of isFirst ? [] : partsIn(body)) {
-        if (number >= from) yield changes
-        if (++number === to) return
+      if (!isFirst) {
+        for (const { changes } of partsIn(body)) {
+          if (number >= from) yield changes
+          if (++number === to) return
+        }
       }
     }
     throw new Error('it is truncated')

@@ -79,8 +79,10 @@ export async function readDirectory(path: string, shouldVerify = (_backup: strin
       unusable.push({ ...file, problem: `${file.path} cannot be used: it is truncated` })
   const chains = historiesOf(readable).flatMap((history) => {
     const found = chainsOf(history)
-    for (const file of found.length === 0 ? history.files : [])
-      unusable.push({ ...file, problem: `${file.path} is from another cluster or history, or its backup is missing` })
+    if (found.length === 0) {
+      for (const file of history.files)
+        unusable.push({ ...file, problem: `${file.path} is from another cluster or history, or its backup is missing` })
+    }
     return found
   })
   return { path, files, chains, unusable }
@@ -129,7 +131,8 @@ function historiesOf(files: readonly Readable[]): readonly History<Readable>[] {
 /** Links the files of one history. */
 function chainsOf(history: History<Readable>): readonly Chain[] {
   const files = history.files.toSorted((a, b) => compareCoverage(a.origin, b.origin))
-  const [backups, changes] = [files.filter(({ number }) => number === 0), files.filter(({ number }) => number > 0)]
+  const backups = files.filter(({ number }) => number === 0)
+  const changes = files.filter(({ number }) => number > 0)
   const revisionByName = new Map(backups.map(({ namedMs, origin }) => [namedMs, origin.revision]))
   const backedUpMs = new Map(backups.map(({ origin }) => [origin.revision, origin.timeMs]))
   const unfinished = unfinishedFiles(changes)

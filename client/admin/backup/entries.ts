@@ -33,7 +33,8 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
   second: AsyncGenerator<B, undefined>,
 ): AsyncGenerator<readonly [A | undefined, B | undefined]> {
   try {
-    let [a, b] = [(await first.next()).value, (await second.next()).value]
+    let a = (await first.next()).value
+    let b = (await second.next()).value
     while (a !== undefined || b !== undefined) {
       const order = a === undefined ? 1 : b === undefined ? -1 : compareKeys(a.key, b.key)
       yield [order > 0 ? undefined : a, order < 0 ? undefined : b]

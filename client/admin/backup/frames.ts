@@ -59,7 +59,8 @@ export async function* framesIn(path: string, isStartOnly = false): AsyncGenerat
     return all.subarray(0, bytes)
   }
   try {
-    let [at, checksum] = [0, 0]
+    let at = 0
+    let checksum = 0
     for (let header = await take(HEADER_BYTES); header !== undefined; header = await take(HEADER_BYTES)) {
       checksum = crc32(header.subarray(0, CHECKED_BYTES), checksum)
       if (checksum !== header.readUInt32LE(CHECKED_BYTES)) throw new Error(`it is damaged at byte ${at}`)

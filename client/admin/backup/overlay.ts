@@ -30,7 +30,9 @@ export class Overlay {
 
   /** Opens the full backup as the one that would have been made at `reached`. Closing the result closes the overlay. */
   async open(path: string, reached: Reached, onChecked: BackupCheck['onChecked']): Promise<BackupFile> {
-    let [added, hasOwners, isCorrected] = [0, false, false]
+    let added = 0
+    let hasOwners = false
+    let isCorrected = false
     const correct = (counter: KeyChange): void => {
       isCorrected = true
       if (counter.value === undefined) added -= 1

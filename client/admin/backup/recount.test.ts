@@ -5,7 +5,8 @@ import { asString } from '../../wire/parts.ts'
 import { ChangeSorter } from '../change-sorter.ts'
 import { Recount } from './recount.ts'
 
-const [GROUP, ALL] = ['\0x/1#sa\0', '\0x/12#']
+const GROUP = '\0x/1#sa\0'
+const ALL = '\0x/12#'
 const catalogOf = (...indexes: (readonly [id: number, count?: number])[]) =>
   JSON.stringify(
     indexes.map(([id, count]) => {

@@ -56,7 +56,8 @@ export class Recount {
 
   #checkBefore(end: string): void {
     for (; this.#change && compareKeys(this.#change.key, end) < 0; this.#change = this.#next()) {
-      const [change, actual] = [this.#change, this.#actual]
+      const change = this.#change
+      const actual = this.#actual
       this.#actual = NO_TOTALS
       // A deletion is always final, and the removal of an index deletes its counters before its entries.
       const stored = isCounter(change.key) ? asString(change.value) : undefined

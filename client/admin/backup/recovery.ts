@@ -53,21 +53,23 @@ async function recoverLatest(path: string, selection: Selection): Promise<Backup
   const directory = await readDirectory(path)
   const histories = new Set(directory.chains.map(({ history }) => history))
   const ends = new Map<Chain['history'], HistoryEnd & { readonly cluster: string; readonly text: string }>()
-  for (const history of histories.size > 1 ? histories : []) {
-    const chains = directory.chains.filter((chain) => chain.history === history)
-    // An unreadable file may belong to any history, unless it is named after a readable backup.
-    const unusable = directory.unusable.filter((file) =>
-      directory.chains.every((chain) => chain.namedMs !== file.namedMs || chain.history === history),
-    )
-    const own = { ...directory, chains, unusable }
-    const end = await findEnd(own)
-    if (end === undefined) continue
-    const { chain, coverage, problem } = end
-    const { cluster } = chain.origin
-    const text = `${chain.path} --at ${coverage.revision}  (cluster ${cluster}, until ${new Date(coverage.timeMs).toISOString()}${problem ? `; ${problem}` : ''})`
-    const timeMs = coverage.timeMs - (chain.timeAheadMs ?? 0)
-    const state = { isDamaged: problem !== undefined, isUnused: await isUnused(own) }
-    ends.set(history, { ...coverage, timeMs, cluster, text, ...state })
+  if (histories.size > 1) {
+    for (const history of histories) {
+      const chains = directory.chains.filter((chain) => chain.history === history)
+      // An unreadable file may belong to any history, unless it is named after a readable backup.
+      const unusable = directory.unusable.filter((file) =>
+        directory.chains.every((chain) => chain.namedMs !== file.namedMs || chain.history === history),
+      )
+      const own = { ...directory, chains, unusable }
+      const end = await findEnd(own)
+      if (end === undefined) continue
+      const { chain, coverage, problem } = end
+      const { cluster } = chain.origin
+      const text = `${chain.path} --at ${coverage.revision}  (cluster ${cluster}, until ${new Date(coverage.timeMs).toISOString()}${problem ? `; ${problem}` : ''})`
+      const timeMs = coverage.timeMs - (chain.timeAheadMs ?? 0)
+      const state = { isDamaged: problem !== undefined, isUnused: await isUnused(own) }
+      ends.set(history, { ...coverage, timeMs, cluster, text, ...state })
+    }
   }
   const found = selectChains(directory.chains, undefined, ends)
   if (found.length > 1) {
@@ -235,7 +237,9 @@ async function replayChain(
       following = batch
       return false
     }
-    const [before, from, to] = [count, shareAt(reached), shareAt(batch)]
+    const before = count
+    const from = shareAt(reached)
+    const to = shareAt(batch)
     for await (const part of batch.parts) {
       for (const change of part) if (!(prefix && isIndexEntry(change.key))) changes.add(change)
       count += part.length

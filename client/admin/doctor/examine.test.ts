@@ -59,7 +59,8 @@ it('ignores a brief silence between nodes, a join in progress and a temporarily 
   const joining = (entries: number) =>
     healthy({ [A]: added(60_000), [D]: { complete: 0, held: { ...WITH_TOMBSTONES, entries } } }, [A, B])
   expect(findingsOf({ servers: joining(50), before: joining(40) })).toEqual([])
-  const [early, late] = [healthy({ [A]: added(1_000), [D]: DOWN }), healthy({ [A]: added(2_000), [D]: DOWN })]
+  const early = healthy({ [A]: added(1_000), [D]: DOWN })
+  const late = healthy({ [A]: added(2_000), [D]: DOWN })
   expect(findingsOf({ servers: late, before: early })).toEqual([])
 })
 

@@ -129,7 +129,8 @@ export class Indexes {
     const nameOf = (index: DeclaredIndex) => `${module.name}.${index.name}`
     const missing = module.indexes.filter((index) => before.get(definitionOf(index))?.state !== 'ready')
     for (const [done, index] of missing.entries()) {
-      const [name, definition] = [nameOf(index), definitionOf(index)]
+      const name = nameOf(index)
+      const definition = definitionOf(index)
       if (before.get(definition)?.state === 'removing') await this.#remove(name, definition)
       while ((await this.#request({ action: 'add', name, definition }).catch(explainOlderLeader)).faults > 0)
         await this.#remove(name, definition)
@@ -175,7 +176,8 @@ export class Indexes {
     const stored = await this.list()
     const results: IndexVerification[] = []
     for (const index of indexes) {
-      const [{ name }, definition] = [index, definitionOf(index)]
+      const { name } = index
+      const definition = definitionOf(index)
       const state = stored.find((each) => each.definition === definition)?.state ?? (isDeployed ? 'absent' : 'new')
       if (state !== 'ready' && name === rebuild)
         throw invalid(`the index ${name} is not ready; deploy the module to build it`)

@@ -119,7 +119,8 @@ function judge(
   key: string,
   read: () => Value,
 ): Match<DeclaredKey> | undefined {
-  const [now, before] = [matchRecord(keys, key, read), previous && matchRecord(previous, key, read)]
+  const now = matchRecord(keys, key, read)
+  const before = previous && matchRecord(previous, key, read)
   if (before === undefined) return now
   if (before.problem !== undefined) return now?.problem === before.problem ? { declared: now.declared } : now
   if (now === undefined)
@@ -144,7 +145,8 @@ interface Range {
 
 /** Returns the range that contains a declaration's keys under `prefix`, or undefined if there can be none. */
 function rangeOf({ name, parts, parameters }: DeclaredKey, prefix: string): Range | undefined {
-  const [start, isWhole] = [declaredPrefix(parts), parameters.length === 0]
+  const start = declaredPrefix(parts)
+  const isWhole = parameters.length === 0
   if (start.startsWith(prefix)) return { name, start, isWhole }
   return !isWhole && prefix.startsWith(start) ? { name, start: prefix, isWhole } : undefined
 }

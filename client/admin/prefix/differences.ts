@@ -43,7 +43,8 @@ export async function* comparePrefix(
   )
   for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {
     // Treat expired entries as absent. The cluster may still return them, because it deletes them after a delay.
-    const [saved, present] = [then && hasExpired(then) ? undefined : then, now && hasExpired(now) ? undefined : now]
+    const saved = then && hasExpired(then) ? undefined : then
+    const present = now && hasExpired(now) ? undefined : now
     yield {
       difference: differenceOf(saved, present, aheadMs),
       inBackup: then === undefined ? 'absent' : saved === undefined ? 'expired' : 'valid',

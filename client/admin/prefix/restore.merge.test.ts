@@ -223,7 +223,8 @@ test('uses cluster time, not the local clock, to decide which entries have expir
       'text' in program ? { ...program, text: program.text.replace('return now()', 'return now() + 2h') } : program,
     )
   const check = (by: Request) => restorePrefix({ request: by, driver, aheadMs: 0 }, backup, 'u/', { check: true })
-  const [now, then] = [await check(request), await check(late)]
+  const now = await check(request)
+  const then = await check(late)
   await backup.close()
   session.close()
   await data.close()

@@ -279,7 +279,8 @@ async function countExpired(
   keys: readonly string[],
 ): Promise<number> {
   if (keys.length === 0) return 0
-  const [unexpired, nowMs] = [new Set(keys), (await createClusterClock(request))() - aheadMs]
+  const unexpired = new Set(keys)
+  const nowMs = (await createClusterClock(request))() - aheadMs
   for await (const page of backup.read())
     for (const { key, expiresMs } of page) if (expiresMs !== 0 && expiresMs <= nowMs) unexpired.delete(key)
   return keys.filter((key) => !unexpired.has(key)).length

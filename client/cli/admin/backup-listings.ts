@@ -50,7 +50,8 @@ async function readBackups(path: string, verify = false): Promise<Directory> {
 
 async function printBackups(path: string, { verify, json }: ListOptions, { stdout, stderr }: Streams): Promise<0 | 1> {
   const directory = await readBackups(path, verify)
-  const [{ periods, ...found }, end] = [await describeDirectory(directory), await findEnd(directory)]
+  const { periods, ...found } = await describeDirectory(directory)
+  const end = await findEnd(directory)
   const problems = [...new Set(found.problems.concat(end?.problem ?? []))]
   const histories = [...new Set(periods.map(({ history }) => history))]
   if (json) {
@@ -136,7 +137,8 @@ async function* latestChanges(
     const latest = new Map(parts.flatMap((part) => part.filter(matches)).map((change) => [change.key, change]))
     return yield* [...latest.values()].sort((a, b) => a.revision - b.revision)
   }
-  const [byKey, byRevision] = [new ChangeSorter(), new ChangeSorter()]
+  const byKey = new ChangeSorter()
+  const byRevision = new ChangeSorter()
   try {
     for await (const part of parts) for (const change of part) if (matches(change)) byKey.add(change)
     for (const change of byKey)
@@ -153,7 +155,8 @@ function changeLine(
   { timeMs, merged }: ChangeBatch,
   { json, prefix }: ChangesOptions,
 ): string {
-  const [time, text] = [new Date(timeMs).toISOString(), formatValue(value ?? NULL_VALUE, 'compact')]
+  const time = new Date(timeMs).toISOString()
+  const text = formatValue(value ?? NULL_VALUE, 'compact')
   if (json) return `{"time":"${time}","revision":${revision},"merged":${merged},"key":${quoted(key)},"value":${text}}\n`
   const when = `${time}${merged ? ' or earlier' : ''}  revision ${revision}`
   return `${when}  ${prefix ? `${quoted(key)}  ` : ''}${value === undefined ? 'deleted' : text}\n`

@@ -297,7 +297,8 @@ async function restore(
       return { text: 'the restore was undone, and the cluster has no entries', fields: { entries: 0 } }
     }
     const onProgress = meterEntries(progress, 'restored')
-    const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
+    const aheadMs = await target.timeAheadMs?.()
+    const isPostgres = await target.isPostgres?.()
     const point = pointOf(given, 'restore it', streams, progress)
     const run = (report: typeof onProgress) => restoreFile(file, point, target.write, report, aheadMs, isPostgres)
     // A direct restore leaves no partial result to report.

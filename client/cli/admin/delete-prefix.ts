@@ -60,7 +60,9 @@ export async function countPrefix(
   prefix: string,
   onProgress: (counted: number) => void = () => {},
 ): Promise<PrefixCount> {
-  let [entries, outside, revision] = [0, 0, 0n]
+  let entries = 0
+  let outside = 0
+  let revision = 0n
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
@@ -136,7 +138,8 @@ export async function deletePrefix(
   count: PrefixCount,
   onProgress: (deleted: number) => void = () => {},
 ): Promise<PrefixExtent> {
-  let [entries, outside] = [0, 0]
+  let entries = 0
+  let outside = 0
   const revision = encodeValue(count.revision, 'revision')
   const hasOwners = await supportsOwners(request)
   const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }

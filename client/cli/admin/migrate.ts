@@ -24,7 +24,8 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     (given, [text = '', file = '']) => {
       const { dryRun, progressKey } = given
       warnAboutIgnoredFiles(streams.stderr, file, given.module)
-      const [prefix, source] = [checkArgument(text, 'the prefix'), readSource(file, given.encoding)]
+      const prefix = checkArgument(text, 'the prefix')
+      const source = readSource(file, given.encoding)
       const module = given.module === undefined ? undefined : readSource(given.module, given.encoding)
       return runAndReport(given, streams, async (progress) => {
         const { onProgress, onCounted, warn } = createDisplay(progress, streams)

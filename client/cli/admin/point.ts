@@ -23,7 +23,9 @@ const ZONES = new Map(
 
 const CLOCK = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(:(?<second>\d\d)([.,](?<fraction>\d+))?)?( (?<half>[ap]m))?`
 const ZONE = String.raw` ?((?<zone>[a-z]{1,4})|(utc|gmt)?(?<sign>[+-])(?<hours>[01]\d|2[0-3])(:?(?<minutes>[0-5]\d))?( [a-z]+| \(.*\))?)`
-const [YEAR, MONTH, DAY] = [String.raw`(?<year>\d{4})`, '(?<month>[a-z]{3})', String.raw`(?<day>\d\d?)`]
+const YEAR = String.raw`(?<year>\d{4})`
+const MONTH = '(?<month>[a-z]{3})'
+const DAY = String.raw`(?<day>\d\d?)`
 const FORMS = [
   // ISO 8601, the logs, PostgreSQL and systemd.
   String.raw`${YEAR}-(?<month>\d\d)-${DAY}[t ]${CLOCK}${ZONE}`,

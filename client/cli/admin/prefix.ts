@@ -139,7 +139,8 @@ function describePrefixRestore(
   prefix: string,
   { check, exact }: PrefixMode,
 ): string {
-  const [name, since] = [quoted(prefix), time.toISOString() + (revision === undefined ? '' : `, revision ${revision}`)]
+  const name = quoted(prefix)
+  const since = time.toISOString() + (revision === undefined ? '' : `, revision ${revision}`)
   if (saved === 0 && written + kept + concurrent === 0) {
     const present = `the cluster contains ${entriesText(added)} with this prefix`
     return `nothing to restore: the backup of ${since} contains no entries of ${name}, and ${present}; check the prefix and the file`

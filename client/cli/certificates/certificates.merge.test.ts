@@ -80,7 +80,9 @@ describe('certificates issued by `client cert`', () => {
     await cert('init')
     await cert('node', '127.0.0.1', 'db1.example.org')
     await cert('client', 'alice')
-    const [node, named, alice] = [identity('127.0.0.1'), identity('db1.example.org'), identity('alice')]
+    const node = identity('127.0.0.1')
+    const named = identity('db1.example.org')
+    const alice = identity('alice')
     const accepted = { serverIs: 'ok', clientIs: 'ok' }
     expect(await handshake(node, alice)).toEqual(accepted)
     expect(await handshake(node, named)).toEqual(accepted)
@@ -91,7 +93,8 @@ describe('certificates issued by `client cert`', () => {
     await cert('init')
     await cert('node', '127.0.0.1', '127.0.0.2', 'db1')
     await cert('client', 'alice')
-    const [node, alice] = [identity('127.0.0.1'), identity('alice')]
+    const node = identity('127.0.0.1')
+    const alice = identity('alice')
     const wrongName = { serverIs: 'ERR_TLS_CERT_ALTNAME_INVALID', clientIs: 'ok' }
     expect(await handshake(identity('127.0.0.2'), alice)).toEqual(wrongName)
     expect(await handshake(identity('db1'), alice, 'db2')).toEqual(wrongName)
@@ -143,7 +146,8 @@ describe('certificates issued by `client cert`', () => {
     expect(seconds(Date.parse(validTo))).toBe(seconds(start + 2 * DAY_MS))
     vi.useRealTimers()
 
-    const [node, alice] = [identity('127.0.0.1'), identity('alice')]
+    const node = identity('127.0.0.1')
+    const alice = identity('alice')
     expect(await handshake(node, alice)).toEqual({ serverIs: 'CERT_HAS_EXPIRED', clientIs: 'ok' })
     await cert('node', '127.0.0.1')
     expect(await handshake(identity('127.0.0.1'), alice)).toEqual({ serverIs: 'ok', clientIs: 'ok' })
@@ -252,7 +256,8 @@ describe('client cert', () => {
   test('rejects a CA that is damaged or was created by another tool', async () => {
     await cert('init')
     await cert('client', 'web')
-    const [ca, key] = [read('ca.pem'), read('ca-key.pem')]
+    const ca = read('ca.pem')
+    const key = read('ca-key.pem')
     writeFileSync('ca-key.pem', read('web-key.pem'))
     expect(await usageErrorOf('client', 'a')).toBe('ca-key.pem is not the key of ca.pem; restore both from one backup.')
     writeFileSync('ca.pem', read('web.pem'))

@@ -87,7 +87,8 @@ export async function issue(
  * both use `db1.pem`.
  */
 function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {
-  const [earlier, earlierKey] = [readIfExists(certificate), readIfExists(key)]
+  const earlier = readIfExists(certificate)
+  const earlierKey = readIfExists(key)
   const [who, remedy] =
     owner.type === 'node'
       ? [`the node ${owner.hosts[0]}`, 'use another name or address of the node']

@@ -37,10 +37,8 @@ afterEach(() => {
 })
 
 async function withStores<T>(act: (source: CopyTarget, target: CopyTarget) => Promise<T>): Promise<T> {
-  const [source, target] = [
-    await openCopyTarget(from, PLAIN_CREDENTIALS, 1_000),
-    await openCopyTarget(to, PLAIN_CREDENTIALS, 1_000),
-  ]
+  const source = await openCopyTarget(from, PLAIN_CREDENTIALS, 1_000)
+  const target = await openCopyTarget(to, PLAIN_CREDENTIALS, 1_000)
   try {
     return await act(source, target)
   } finally {

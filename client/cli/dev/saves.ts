@@ -19,7 +19,8 @@ export async function* savedFiles(
   generated: () => readonly string[],
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  const [polled, yielded] = [new Map<string, string>(), new Map<string, string>()]
+  const polled = new Map<string, string>()
+  const yielded = new Map<string, string>()
   for (; !signal.aborted; await pause(POLL_MS)) {
     for (const file of [...files, ...generated()]) {
       // An error is a state like any other. The caller reports it when it reads the file.

@@ -38,7 +38,8 @@ export function completeString(
   if (!quote && (token.text !== '_' || !/^(:|[=!]?=)$/.test(section.tokens[index - 1]?.text ?? ''))) return []
   // An unclosed string extends to the next quote, or to the end of the declaration.
   const isClosed = quote && source.isScannable && !token.text.includes('\n')
-  const [before, after] = [source.text.slice(0, token.start), source.text.slice(isClosed ? token.end : cursor + 1)]
+  const before = source.text.slice(0, token.start)
+  const after = source.text.slice(isClosed ? token.end : cursor + 1)
   const { values = [] } = caseOf(expectedAt(`${before}"_"${after}`, token.start, token.start), 'string') ?? {}
   return Array.from(values, (text) => {
     const written = JSON.stringify(text)

@@ -21,7 +21,8 @@ const TAIL = '\nexport program later(n: int): int { return n; }\n'
 /** Builds a module around a program's body, in which `^` marks the cursor. */
 function edit(body: string) {
   const text = `${HEAD}export program f(p: Seat, all: [Seat]) {\n  ${body}\n}${TAIL}`
-  const [source, cursor] = [new Source(text.replace('^', '')), text.indexOf('^')]
+  const source = new Source(text.replace('^', ''))
+  const cursor = text.indexOf('^')
   return { source, cursor, place: source.placeAt(cursor)! }
 }
 
@@ -107,7 +108,8 @@ program save(org: string, tasks: [Task]) { for t in tasks { put task(org, t.id) 
 
 function editTasks(body: string) {
   const text = `${TASKS}export program f(old: Task, from: string): Task {\n  ${body}\n}${TAIL}`
-  const [source, cursor] = [new Source(text.replace('^', '')), text.indexOf('^')]
+  const source = new Source(text.replace('^', ''))
+  const cursor = text.indexOf('^')
   return { source, cursor, token: source.placeAt(cursor)?.token as Token }
 }
 
@@ -213,7 +215,8 @@ it('finds, describes and renames a constant and the variable of a catch', () => 
     'module m; const FEE = 3; export program f() { try { abort {FEE: FEE}; } catch why { return why.FEE; } }',
   )
   const placeOf = (text: string) => source.placeAt(source.text.indexOf(text))!
-  const [constant, reason] = [placeOf('FEE}'), placeOf('why.')]
+  const constant = placeOf('FEE}')
+  const reason = placeOf('why.')
   expect([constant, reason].map((place) => findDefinition(source, place))).toEqual([
     placeOf('FEE =').token,
     placeOf('why {').token,
@@ -245,7 +248,8 @@ it('answers within the file after any edit', () => {
   const typed = fc.constantFrom('', '.', ').', '"', '{', '}', '/*', '$"{', '😀', '\nprogram ', '('.repeat(70))
   const property = fc.property(fc.noBias(fc.nat(text.length)), fc.nat(40), typed, (at, deleted, inserted) => {
     const source = new Source(text.slice(0, at) + inserted + text.slice(at + deleted))
-    const [cursor, place] = [at + inserted.length, source.placeAt(at)]
+    const cursor = at + inserted.length
+    const place = source.placeAt(at)
     for (const { start, end } of diagnose(source)) expect(start <= end && end <= source.text.length).toBe(true)
     expect(complete(source, cursor).from).toBeLessThanOrEqual(cursor)
     expect(describeCall(source, cursor)?.active ?? 0).toBeGreaterThanOrEqual(0)
@@ -267,7 +271,8 @@ export program f() { p = page byId() limit 5; return [get byTitle("a", "b", 1), 
 
 /** Puts the cursor at `^` in an excerpt of `INDEXED`. */
 function inIndexed(excerpt: string) {
-  const [source, cursor] = [new Source(INDEXED), INDEXED.indexOf(excerpt.replace('^', '')) + excerpt.indexOf('^')]
+  const source = new Source(INDEXED)
+  const cursor = INDEXED.indexOf(excerpt.replace('^', '')) + excerpt.indexOf('^')
   return { source, cursor, place: source.placeAt(cursor)! }
 }
 

@@ -22,7 +22,8 @@ export class ModuleView {
 
   /** The `open` documents take the place of their saved files. Without them, the view contains only the document. */
   constructor(document: TextDocument, open?: readonly TextDocument[]) {
-    const [path, own] = [pathOf(document), textOf(document)]
+    const path = pathOf(document)
+    const own = textOf(document)
     const byPath = new Map(open?.map((each) => [pathOf(each), each]))
     const unsaved = new Map(Array.from(byPath, ([each, opened]) => [each, textOf(opened)]))
     const siblings = open === undefined ? [] : siblingsOf(path, own, unsaved)

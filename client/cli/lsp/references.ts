@@ -56,7 +56,8 @@ function occurrencesOf(source: Source, at: number, failure = 'the module must co
 function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): ReadonlyMap<number, string> {
   const meanings = new Map<number, string>()
   /** The fields of the record that ends at each token, and of the record that the literal at each token should be. */
-  const [records, literals] = [new Map<number, Fields>(), new Map<number, Fields>()]
+  const records = new Map<number, Fields>()
+  const literals = new Map<number, Fields>()
   if (!isModule(text)) compile(text)
   const compiled =
     isModule(text) &&
@@ -78,9 +79,11 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
     if (type?.kind === 'named') meanings.set(type.at, `type ${type.name}`)
     if (type?.kind === 'record' && type.base) addType({ ...type.base, kind: 'named' })
     if (type && 'of' in type) addType(type.of)
-    for (const field of type?.kind === 'record' ? type.fields : []) {
-      meanings.set(field.at, `field ${field.at}`)
-      addType(field.type)
+    if (type?.kind === 'record') {
+      for (const field of type.fields) {
+        meanings.set(field.at, `field ${field.at}`)
+        addType(field.type)
+      }
     }
   }
   const constants = new Set(module.constants?.map(({ name }) => name))
@@ -138,13 +141,18 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
         const { fields } = node.yields === 'groups' && 'key' in scanned ? groupType(scanned) : columnsType(scanned)
         for (const { at } of fields) yielded.add(meanings.get(at))
       }
-      for (const { at, isShort } of node.type === 'map' ? node.entries : []) {
-        if (isShort) short.add(tokens[at])
-        else addField(at, literals.get(node.at))
+      if (node.type === 'map') {
+        for (const { at, isShort } of node.entries) {
+          if (isShort) short.add(tokens[at])
+          else addField(at, literals.get(node.at))
+        }
       }
-      for (const { type, at } of 'steps' in node ? node.steps : [])
-        if (type === 'member') addField(at + 1, records.get(at - 1))
-      for (const index of 'names' in node ? node.names.keys() : []) addVariable(forOf(tokens, node.at) + 1 + 2 * index)
+      if ('steps' in node) {
+        for (const { type, at } of node.steps) if (type === 'member') addField(at + 1, records.get(at - 1))
+      }
+      if ('names' in node) {
+        for (const index of node.names.keys()) addVariable(forOf(tokens, node.at) + 1 + 2 * index)
+      }
     }
   }
   for (const [at, meaning] of meanings)
@@ -156,7 +164,8 @@ type Fields = readonly Field[]
 
 /** Returns the index of the word `for` in the loop or comprehension that begins at the token `first`. */
 function forOf(tokens: readonly Token[], first: number): number {
-  let [at, depth] = [first, 0]
+  let at = first
+  let depth = 0
   for (; at < tokens.length && (depth > 1 || tokens[at]?.text !== 'for'); at += 1)
     depth += depthChange(tokens[at]?.text ?? '')
   return at

@@ -10,7 +10,8 @@ import type { Description, Suggestion } from './suggestion.ts'
 
 /** Returns the suggestions for the text between `from` and the cursor. */
 export function complete(source: Source, cursor: number): { from: number; suggestions: readonly Suggestion[] } {
-  const [before, after] = [source.text.slice(0, cursor), source.text.slice(cursor)]
+  const before = source.text.slice(0, cursor)
+  const after = source.text.slice(cursor)
   // The placeholder stands for the rest of the word, so that `seat.` parses.
   const filled = new Source(`${before}_${after}`)
   const place = filled.placeAt(cursor)
@@ -138,7 +139,8 @@ function findCallable({ sections }: Source, called: string): Section | undefined
 }
 
 export function describeCallable(source: Source, name: string): Description | undefined {
-  const [declared, builtin] = [findCallable(source, name), builtins.get(name)]
+  const declared = findCallable(source, name)
+  const builtin = builtins.get(name)
   if (declared !== undefined) return describeDeclaration(source, declared)
   return builtin && { detail: builtin.signature, documentation: builtin.summary }
 }

@@ -188,9 +188,13 @@ function failureLog(log: (line: string) => void) {
 }
 
 function problemLog(log: (line: string) => void): Reporter['problem'] {
-  let [count, untilMs] = [0, 0]
+  let count = 0
+  let untilMs = 0
   return (key, problem) => {
-    if (performance.now() >= untilMs) [count, untilMs] = [0, performance.now() + 60_000]
+    if (performance.now() >= untilMs) {
+      count = 0
+      untilMs = performance.now() + 60_000
+    }
     count += 1
     if (count <= PROBLEMS_MAX) log(`warning: ${quoted(key)}: ${problem}`)
     if (count === PROBLEMS_MAX + 1) log('warning: more records have problems; see the view _problems')

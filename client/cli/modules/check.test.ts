@@ -69,7 +69,8 @@ test("check accepts another release's file until the module changes, but not an 
 })
 
 test('types recommends a .gen.ts file, and updates an existing one with its options', async () => {
-  const [file, out] = [save('bank.decree', BANK), join(directory, 'bank.gen.ts')]
+  const file = save('bank.decree', BANK)
+  const out = join(directory, 'bank.gen.ts')
   expect((await runClient(['types', file])).stderr).toContain(`prefer --out ${out}`)
   await runClient(['types', '--int', 'number', '--out', out, file])
   save('bank.decree', BANK.replace('greet', 'welcome'))
@@ -93,7 +94,8 @@ test.each([
   ['bank.json', ['--openapi'], true],
   ['src/{name}.ts', [], false],
 ])('check verifies the output file %s', async (name, flags, isFound) => {
-  const [file, out] = [save('bank.decree', BANK), ['--out', join(directory, name)]]
+  const file = save('bank.decree', BANK)
+  const out = ['--out', join(directory, name)]
   const check = () => runClient(['check', ...(isFound ? [] : out), file])
   save('bank.ts', 'export {}')
   expect((await runClient(['check', ...out, file])).stderr).toContain('this file is missing')
@@ -137,7 +139,8 @@ test.each([
 })
 
 test('check rejects two files that declare one module, but accepts one file under two paths', async () => {
-  const [a, b] = [save('a.decree', BANK), save('b.decree', BANK)]
+  const a = save('a.decree', BANK)
+  const b = save('b.decree', BANK)
   const stderr = expect.stringContaining(`${b}:1:1: error: ${a} also declares the module bank`)
   expect(await runClient(['check', a, b])).toEqual({ status: 1, stdout: '', stderr })
   expect(await runClient(['check', a, `${directory}/./a.decree`])).toEqual(PASSED)

@@ -106,7 +106,8 @@ export function addModuleCommands(define: Define, streams: Streams): void {
     runAndReport(given, streams, async () => {
       const { ifHash, json = false, yes } = given
       if (!yes) await confirm(`Calls of the programs in ${quoted(name)} will fail.`, 'remove it', json, streams)
-      const [modules, timeoutMs] = [modulesOf(clusterOf(given)), explicitTimeoutOf(given)]
+      const modules = modulesOf(clusterOf(given))
+      const timeoutMs = explicitTimeoutOf(given)
       const indexes = await modules.listIndexes({ timeoutMs }).catch(noneIfUnavailable)
       if (!(await modules.remove(name, { ifHash, timeoutMs }))) throw notDeployed(name)
       const unused = json ? [] : indexes.filter((index) => String(index.modules) === name)

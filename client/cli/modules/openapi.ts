@@ -18,10 +18,8 @@ export function openApiOf({ name, doc, types, indexes, programs, parts }: Module
   }
   // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
   // has added a field.
-  const [open, closed] = [
-    { schemaName, isClosed: false },
-    { schemaName, isClosed: true },
-  ]
+  const open = { schemaName, isClosed: false }
+  const closed = { schemaName, isClosed: true }
   const programSchemas = programs.flatMap((program) => [
     [requestName(program), recordSchema(program.parameters, closed, true)],
     [committedName(program), committedSchema(program, open)],

@@ -15,7 +15,9 @@ export function siblingsOf(
   text: string,
   unsaved: ReadonlyMap<string, string> = new Map(),
 ): readonly ModuleFile[] {
-  const [directory, module, own] = [dirname(path), moduleOf(text), declaredNames(text)]
+  const directory = dirname(path)
+  const module = moduleOf(text)
+  const own = declaredNames(text)
   if (module === undefined || !isSourceName(basename(path))) return []
   const open = [...unsaved.keys()].filter((each) => dirname(each) === directory).map((each) => basename(each))
   const names = new Set([...(ifReadable(() => sourceNames(directory)) ?? []), ...open.filter(isSourceName)])

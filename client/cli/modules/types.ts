@@ -50,7 +50,8 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
     else {
       found.push(...partialModuleWarnings(file, module.source))
       const path = outputPath(file, module, options)
-      const [original, recommended] = [`${file}.ts`, recommendedPath(file)]
+      const original = `${file}.ts`
+      const recommended = recommendedPath(file)
       if (out !== undefined || isDirectory(file)) checkReplaceable(path, written)
       // `dev` may have written the recommended file, with options that the application depends on.
       const isAdopted = out === undefined && path === recommended

@@ -129,7 +129,8 @@ test('changes to different programs merge in the generated file', () => {
         `module m;\nexport program a() {\nb();\n${a}}\nexport program b() {\n${b}}\nprogram c() {}\nprogram d() {}`,
       ),
     )
-  const [a, b] = ['c();\nabort "a";\n', 'd();\n\nabort "b";\n']
+  const a = 'c();\nabort "a";\n'
+  const b = 'd();\n\nabort "b";\n'
   const versions = { left: generate(a, ''), base: generate('', ''), right: generate('', b) }
   for (const [name, text] of Object.entries(versions)) writeFileSync(join(cwd, name), text)
   expect(String(execFileSync('git', ['merge-file', '-p', ...Object.keys(versions)], { cwd }))).toBe(generate(a, b))

@@ -237,7 +237,8 @@ function objectType(fields: readonly Field[], mayBeAbsent: (field: Field) => boo
   // Use an index signature for an empty record, because TypeScript's `{}` accepts almost any value.
   if (fields.length === 0) return `{ readonly [key: string]: ${context.undeclared} }`
   const members = fields.map((field) => {
-    const [name, type] = [isWord(field.name) ? field.name : quote(field.name), typeOf(field.type, context)]
+    const name = isWord(field.name) ? field.name : quote(field.name)
+    const type = typeOf(field.type, context)
     return mayBeAbsent(field) ? `readonly ${name}?: ${type} | undefined` : `readonly ${name}: ${type}`
   })
   return `{\n${indent(members.join('\n'))}\n}`

@@ -52,7 +52,8 @@ async function start(options: ConstructorParameters<typeof Screen>[0] = {}, beha
 const LEFT = '\x1b[D'
 const UP = '\x1b[A'
 const DOWN = '\x1b[B'
-const [PASTE, PASTE_END] = ['\x1b[200~', '\x1b[201~']
+const PASTE = '\x1b[200~'
+const PASTE_END = '\x1b[201~'
 const CTRL_C = '\x03'
 
 function sentTo({ programs: requests }: FakeServer): readonly string[] {

@@ -33,7 +33,8 @@ function countedBackups({ chains }: Directory): readonly number[] {
 
 /** Lists the backups whose files the latest state and a resumed recording need, whatever their names. */
 async function neededBackups(directory: Directory): Promise<readonly number[]> {
-  const [newest, end] = [directory.chains.at(-1), await findEnd(directory)]
+  const newest = directory.chains.at(-1)
+  const end = await findEnd(directory)
   // After an idle period, the newest backup is also linked to its predecessor's last file, which adds nothing.
   const own = newest && { ...newest, changes: newest.changes.filter(({ namedMs }) => namedMs === newest.namedMs) }
   const ownEnd = own?.changes.length ? await findEnd({ ...directory, chains: [own] }) : undefined
@@ -118,7 +119,8 @@ export class Retention {
   async prune(madeMs?: number, isPending = (_path: string) => false): Promise<number> {
     const directory = await readDirectory(this.#directory)
     const { chains } = directory
-    const [times, newest] = [countedBackups(directory), chains.at(-1)]
+    const times = countedBackups(directory)
+    const newest = chains.at(-1)
     const recent = new Set([
       ...times.slice(0, this.#keep),
       ...(madeMs === undefined ? await neededBackups(directory) : []),

@@ -63,7 +63,8 @@ export class SpaceBudget {
     const { bavail, blocks, bsize } = await statfs(this.#directory)
     // Some network file systems report no size.
     if (blocks === 0) return
-    const [diskBytes, disk] = [blocks * bsize, `the disk of ${this.#directory}`]
+    const diskBytes = blocks * bsize
+    const disk = `the disk of ${this.#directory}`
     const reservedBytes = this.#minFreeBytes ?? Math.min(FREE_BYTES_DEFAULT, diskBytes / 2)
     if (reservedBytes >= diskBytes) throw invalid(`--min-free must be less than the ${sizeText(diskBytes)} of ${disk}`)
     const spareBytes = bavail * bsize - reservedBytes

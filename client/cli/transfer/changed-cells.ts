@@ -15,7 +15,8 @@ export function changedCells(
 ): readonly ChangedCell[] {
   const keyAt = indexOfName(names, key)
   const endOf = (from: number) => (raw.includes(delimiter, from) ? raw.indexOf(delimiter, from) : raw.length)
-  let [at, breaks] = [0, 0]
+  let at = 0
+  let breaks = 0
   return cells.flatMap((cell, index) => {
     const bare = raw.slice(at, endOf(at))
     const start = at + bare.length - bare.trimStart().length
@@ -24,7 +25,8 @@ export function changedCells(
     const firstBreak = breaks
     at = endOf(start + (isQuoted ? inQuotes : cell).length) + 1
     breaks += countLines(cell)
-    const [column = '', isKey] = [names[index], index === keyAt]
+    const column = names[index] ?? ''
+    const isKey = index === keyAt
     const read = (isKey ? keyText : isObject(value) ? value[column] : value) ?? null
     if (bare === '' || (read !== null && typeof read !== 'string')) return []
     if (returns.some((each) => each >= firstBreak && each < breaks))

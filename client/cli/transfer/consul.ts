@@ -30,7 +30,8 @@ export function resembleConsulEntries(records: readonly object[]): boolean {
  */
 export function consulEntry(record: Input, note: FieldWarner): Entry | string {
   const fields = lowerCaseFields(Object(record))
-  const [key, value] = [fields.get('key'), fields.get('value') ?? '']
+  const key = fields.get('key')
+  const value = fields.get('value') ?? ''
   if (typeof key !== 'string' || typeof value !== 'string') return 'not a Consul entry'
   if (Number(fields.get('flags') ?? 0) !== 0) note('field', 'flags', 'has no counterpart and is left out')
   return validateEntry(key, contentOf(value))

@@ -70,7 +70,8 @@ export async function declaredTable(file: string, options: ExportCommandOptions,
       const parts = parseKey(key)
       return columns.map(({ name, form, zone, partAt }) =>
         inColumn(name, () => {
-          const [field, part] = [fields.get(name), parts[partAt]]
+          const field = fields.get(name)
+          const part = parts[partAt]
           if (part === undefined) return writeValue(field, form, zone)
           if (String(toLanguageValue(field ?? NULL_VALUE) ?? part) !== String(part))
             throw invalid('differs between the key and the value; rename the part in the module')

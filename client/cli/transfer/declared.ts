@@ -137,8 +137,11 @@ function buildEntry(
   const value = isWrapped ? (fields.get(VALUE) ?? null) : isRow ? Object.fromEntries(fields) : given
   const problem = typeProblem(languageValueOf(value), type, 'the value')
   if (problem !== undefined) return problem
-  for (const field of type.kind === 'record' && isObject(value) ? Object.keys(value) : [])
-    if (!declaredFields.includes(field)) warn('field', field, `is stored, but ${abbreviate(name)} does not declare it`)
+  if (type.kind === 'record' && isObject(value)) {
+    for (const field of Object.keys(value))
+      if (!declaredFields.includes(field))
+        warn('field', field, `is stored, but ${abbreviate(name)} does not declare it`)
+  }
   return value === null ? 'the value is null' : [joinKey(fillParts(declared.parts, args)), value, expiresMs]
 }
 

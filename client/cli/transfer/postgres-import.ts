@@ -34,7 +34,8 @@ export function readPostgresTable(
   const entryOf = (cells: readonly Cell[]) => {
     if (cells.length !== names.length) return `the header has ${names.length} cells, but the row has ${cells.length}`
     const read = ({ at, type }: Column): Input => {
-      const [name = '', cell = null] = [names[at], cells[at]]
+      const name = names[at] ?? ''
+      const cell = cells[at] ?? null
       const onLoss = (what: string, topic?: string) => note('column', name, what, topic)
       return cell === null ? null : inColumn(name, () => readValue(cell, type, { zone, onLoss }))
     }

@@ -33,7 +33,8 @@ export async function* readTable(
   /** Returns the location of `row` in the file, and advances `line` to the next row. */
   const take = (row: Buffer): FilePlace & { readonly returns: readonly number[] } => {
     const returns: number[] = []
-    let [start, first] = [0, line]
+    let start = 0
+    let first = line
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
       const hadReturn = returnLines.delete(line)
       line += 1

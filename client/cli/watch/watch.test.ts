@@ -59,7 +59,9 @@ async function serving(batches: readonly WatchBatch[]) {
  * Starts the watch command. The returned `stop` function interrupts the command and returns its exit status and output.
  */
 function start(server: FakeServer, command: Partial<WatchCommand> = {}) {
-  const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
+  const stdin = new PassThrough()
+  const stdout = new PassThrough()
+  const stderr = new PassThrough()
   const output = { stdout: '', stderr: '' }
   stdout.on('data', (data) => {
     output.stdout += data

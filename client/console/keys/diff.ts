@@ -18,7 +18,9 @@ export function diffLines(before: string, after: string): readonly DiffLine[] {
   const old = before.split('\n')
   const now = after.split('\n')
   const lines: DiffLine[] = []
-  for (let [i, j] = [0, 0]; i < old.length || j < now.length; ) {
+  let i = 0
+  let j = 0
+  while (i < old.length || j < now.length) {
     const [nextI, nextJ] = nearestMatch(old, now, i, j)
     for (const text of old.slice(i, nextI)) lines.push({ type: 'removed', text })
     for (const text of now.slice(j, nextJ)) lines.push({ type: 'added', text })

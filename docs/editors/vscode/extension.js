@@ -24,7 +24,8 @@ function filterOf({ scheme, fsPath }) {
 
 async function serve({ languageId, uri }) {
   if (languageId !== 'decree') return
-  const [script, filter] = [uri.scheme === 'file' ? installedScript(uri.fsPath) : '', filterOf(uri)]
+  const script = uri.scheme === 'file' ? installedScript(uri.fsPath) : ''
+  const filter = filterOf(uri)
   const { client: previous, filters = [] } = servers.get(script) ?? {}
   if (filters.some(({ scheme, pattern }) => scheme === filter.scheme && pattern === filter.pattern)) return
   // A running client cannot select more documents, so it is replaced.

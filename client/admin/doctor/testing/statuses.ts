@@ -2,7 +2,9 @@ import type { HeldStatus, ProcessStatus, StatusResponse } from '../../../../prot
 import type { ServerStatus } from '../../fetch-status.ts'
 
 /** The member addresses of the test cluster that `healthy()` returns. `A` is the leader. */
-export const [A, B, C] = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:50051'] as const
+export const A = '10.0.0.1:50051'
+export const B = '10.0.0.2:50051'
+export const C = '10.0.0.3:50051'
 
 /** A test's overrides for a node's status. */
 type StatusOverrides = Partial<Omit<StatusResponse, 'process'>> & {

@@ -103,7 +103,8 @@ async function inspectRevision(client: EtcdClient, revision: bigint) {
 }
 
 async function* pagesOf(client: EtcdClient, revision: bigint): AsyncGenerator<readonly KeyValue[]> {
-  let [key, limit] = [ZERO, FIRST_PAGE_ENTRIES]
+  let key = ZERO
+  let limit = FIRST_PAGE_ENTRIES
   for (;;) {
     const request = { ...DEFAULTS, key, rangeEnd: ZERO, revision, limit: BigInt(limit) }
     const { kvs, more } = await client.request(KVDefinition, KVDefinition.methods.range, request)

@@ -93,7 +93,9 @@ export class View {
   #layOut({ text, cursor: target }: Content): Layout {
     const looks = new Array<HighlightStyle | undefined>(text.length)
     const isColoured = showsColours(this.#output) && !text.startsWith('.')
-    for (const { look, start, end } of isColoured ? highlight(text) : []) looks.fill(look, start, end)
+    if (isColoured) {
+      for (const { look, start, end } of highlight(text)) looks.fill(look, start, end)
+    }
     const rows = [PROMPT]
     let column = PROMPT.length
     let cursor = { row: 0, column }
