@@ -113,7 +113,7 @@ export class Decrees {
     const excessBytes = body.byteLength - this.#bounds.batchBytesMax
     if (excessBytes > 0 && excessBytes > epochBytes(patch))
       fail(`the body of slot ${slot} has ${body.byteLength} bytes`)
-    if (slot === 1) this.uptime.founded()
+    if (slot === 1) this.uptime.skipGracePeriod()
     const { revision, timeMs } = patch
     if (timeMs < this.#timeMs) fail(`the time of slot ${slot} went back by ${this.#timeMs - timeMs} ms`)
     if (revision < this.#revision) fail(`slot ${slot} ends at revision ${revision}, after ${this.#revision}`)
@@ -122,6 +122,7 @@ export class Decrees {
     const previousMs = this.#timeMs
     this.#timeMs = timeMs
     const restored = this.restore?.add(slot, patch) ?? new Set()
+    if (restored.size > 0 && this.restore?.isFinished === true) this.uptime.skipGracePeriod()
     for (const [key, entry] of patch.entries) {
       if (restored.has(key)) this.#addRestored(slot, key, entry)
       else this.#addEntry(slot, key, entry, revision)

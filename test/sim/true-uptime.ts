@@ -35,8 +35,8 @@ export class TrueUptime {
     this.#lateMs = lateMs
   }
 
-  /** Called when the first slot is chosen. Cancels any grace period, because a new cluster has no keys to protect. */
-  founded(): void {
+  /** Called when the first slot is chosen, and when a restore finishes. No client has been renewing such a cluster's keys. */
+  skipGracePeriod(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
   }
 
