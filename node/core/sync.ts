@@ -225,9 +225,9 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
  */
 function awaitNextChunk(step: Step, from: NodeId, { chunk, cursor, continues }: Body<'syncChunk'>): void {
   const { state, options } = step
-  // A new leader must send heartbeats between chunks, so it takes them one at a time.
-  if (continues === undefined || state.sync === null || state.phase.type === 'leading')
-    return sendSyncRequest(step, from, cursor, false)
+  // A new leader must send heartbeats between chunks, so it takes them one at a time. It waits for its disk, as in a union.
+  if (state.phase.type === 'leading') return sendSyncRequest(step, from, cursor, false, 0)
+  if (continues === undefined || state.sync === null) return sendSyncRequest(step, from, cursor, false)
   const since = state.sync.received?.since ?? state.tick
   const bytes = (state.sync.received?.bytes ?? 0) + chunk.length
   state.sync = { ...state.sync, cursor, received: { bytes, since }, progressAt: state.tick }

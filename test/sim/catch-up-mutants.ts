@@ -62,6 +62,7 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
   { ...mutant('a source below the floor spoils a snapshot', [SYNC, 'state.sync?.whole &&', 'false &&']), nodes: 5 },
   { ...mutant('only the leader replaces a lagging source', [SYNC, 'isLeaderMember ?', 'false ?']), nodes: 5 },
   mutant('a new leader fetches rows faster than it writes them', [SYNC, 'cursor, true, 0)', 'cursor, true)']),
+  mutant('a new leader fetches a snapshot faster than it writes it', [SYNC, 'cursor, false, 0)', 'cursor, false)']),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',
