@@ -9,6 +9,7 @@ const BURST = 12
 const REPORT = 'n = 0; for i in range(2000) { n += i; } return n;'
 const OVERTAKING_MAX = 3
 const TIMEOUT_MS = 1_000
+const ignore = (): void => undefined
 
 /** A fault: a job floods a node with costly reads. An application's cheap reads must not take turns with them. */
 export class CostlyCallers {
@@ -34,11 +35,12 @@ export class CostlyCallers {
     const send = (mark: string, session: string, caller: Request['caller'], text: string): void => {
       const kind = { type: 'program', text, parameters: new Map() } as const
       const request = { session, number: 1, acked: 0, deadlineMs: 0, caller, kind }
-      const responded = ({ type }: { readonly type: string }): void => {
-        if (type === 'committed') order += mark
-        if (order.length === 2 * BURST && type === 'committed') this.#check(order)
-      }
-      for (let n = 0; n < BURST; n += 1) machine.submit(request, TIMEOUT_MS, responded, () => undefined, false)
+      // The responses can come in another order, because only some reads wait for pending writes.
+      machine.runObservers.set(session, () => {
+        order += mark
+        if (order.length === 2 * BURST) this.#check(order)
+      })
+      for (let n = 0; n < BURST; n += 1) machine.submit(request, TIMEOUT_MS, ignore, ignore, false)
     }
     send('j', `r${2 * this.bursts + 1_000}`, job, REPORT)
     send('a', `r${2 * this.bursts + 1_001}`, app, 'return 1;')

@@ -92,6 +92,8 @@ export class Machine {
   readonly disk: SimDisk
   readonly clock: MachineClock
   readonly damage: MachineDamage
+  /** By session, the functions to call whenever the node has run one of its requests. */
+  readonly runObservers = new Map<string, () => void>()
   /** Whether the node has been removed from the cluster. It can rejoin only after its data is wiped. */
   isRemoved = false
   /** Whether the node automatically asks to join the cluster when it starts without data. */
@@ -770,6 +772,12 @@ export class Machine {
           if ((this.#engine?.executor.unsentResponses ?? 0) > 0)
             this.#world.witness.record('answer waited for the next turn')
           schedule.after(this.#options.turnMs, () => this.#ifRunning(generation, run))
+        },
+        loadObserver: {
+          charge: ({ session }) => {
+            if (generation === this.#generation) this.runObservers.get(session)?.()
+          },
+          overloaded: () => undefined,
         },
         workClock: this.#workClock,
         later: (ms, run) => {
