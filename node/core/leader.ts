@@ -8,7 +8,7 @@ import { backoffFactor, becomeFollower, retryElection } from './roles.ts'
 import { beginRound, onContact, recordVote } from './rounds.ts'
 import { type InFlight, type Leading, type Preparing, randomInt } from './state.ts'
 import type { Step } from './step.ts'
-import { startSync } from './sync.ts'
+import { startSync, syncAwaitsDisk } from './sync.ts'
 import { type Accepted, type Ballot, type Config, compareBallots, type Decree, type NodeId } from './types.ts'
 
 /** The leader remembers the proposal times of this many recent slots, so that it can measure vote latency. */
@@ -245,7 +245,7 @@ export function tickLeader(step: Step, phase: Leading): void {
   const ticksMax = 3 * options.suspectTicksMax * backoffFactor(step)
   if (phase.stage === 'completing') {
     // `tickSync` limits the wait for a source, but not the wait for this node's disk.
-    const awaitsSource = state.sync !== null && state.durableToken >= state.sync.token
+    const awaitsSource = state.sync !== null && !syncAwaitsDisk(state)
     if (!awaitsSource && state.tick - phase.since > ticksMax) return retryElection(step, 0)
     catchUpBeforeLeading(step, phase)
   }

@@ -265,7 +265,7 @@ export interface Sync {
   readonly after: number
   /** The cursor at which the next chunk must start. */
   readonly cursor: string
-  /** The latest request is sent only once the write with this token is durable. */
+  /** The latest request is sent only once the write with this token is durable. 0 unless it requests a series. */
   readonly token: number
   /** The size of the chunks that have answered the latest request, and the tick at which the first one arrived. */
   readonly received?: { readonly bytes: number; readonly since: number }

@@ -1,5 +1,6 @@
 import { completeUpTo, merge } from './merging.ts'
 import type { Body } from './messages.ts'
+import type { State } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
@@ -10,6 +11,8 @@ import type { NodeId } from './types.ts'
 const SYNC_TIMEOUT_FACTOR = 3
 /** The maximum number of chunks in the response to one request. */
 const SERIES_CHUNKS_MAX = 64
+/** The `seriesBytes` of the shortest series, which has a single chunk. */
+const ONE_CHUNK = 0
 
 /**
  * Called on each tick. Starts a sync if this node has been lagging for a while, and switches to another source if the
@@ -18,7 +21,7 @@ const SERIES_CHUNKS_MAX = 64
 export function tickSync(step: Step): void {
   const { state, options, rules } = step
   if (state.sync !== null) {
-    if (state.durableToken < state.sync.token) state.sync.progressAt = state.tick
+    if (syncAwaitsDisk(state)) state.sync.progressAt = state.tick
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
@@ -37,6 +40,11 @@ export function tickSync(step: Step): void {
   else if (state.tick - state.behindSince >= 2 * options.heartbeatTicks) {
     startSync(step, firstSource(step))
   }
+}
+
+/** Whether the next request of a sync is held back until the previous chunk is durable. */
+export function syncAwaitsDisk({ sync, durableToken }: State): boolean {
+  return sync !== null && durableToken < sync.token
 }
 
 /**
@@ -125,13 +133,17 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
  * The search ends at the leader, so it cannot spin.
  */
 function skipSource(step: Step, source: NodeId): void {
-  const { state, rules } = step
-  const { leader } = state
-  if (leader === null || leader === source || state.phase.type === 'leading') return
-  if (rules.completeThrough(state.marks) >= state.knownChosen) return
+  const leader = leaderAhead(step, source)
+  if (leader === null) return
   // A lagging node's configuration may not contain the leader yet.
-  const isLeaderMember = state.config.members.some(({ id }) => id === leader)
+  const isLeaderMember = step.state.config.members.some(({ id }) => id === leader)
   startSync(step, isLeaderMember ? nextSource(step, source) : leader)
+}
+
+/** Returns the leader if this node follows it and still lags, unless the leader is `source`. */
+function leaderAhead({ state, rules }: Step, source: NodeId): NodeId | null {
+  if (state.leader === source || state.phase.type === 'leading') return null
+  return rules.completeThrough(state.marks) < state.knownChosen ? state.leader : null
 }
 
 /**
@@ -157,10 +169,10 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
  * lossy link, where every long snapshot changes its source, this node would never catch up. A source lags too much if it
  * is not ahead of this node, or if it needs a whole snapshot itself.
  */
-function wouldSpoilSnapshot({ state, rules }: Step, from: NodeId, { upTo }: Body<'syncChunk'>): boolean {
+function wouldSpoilSnapshot(step: Step, from: NodeId, { upTo }: Body<'syncChunk'>): boolean {
+  const { state, rules } = step
+  if (leaderAhead(step, from) === null) return false
   const complete = rules.completeThrough(state.marks)
-  const mayAskLeader = state.leader !== null && state.leader !== from && state.phase.type !== 'leading'
-  if (!mayAskLeader || complete >= state.knownChosen) return false
   if (state.sync?.whole && rules.isBelowFloor(upTo, state.highestPeerFloor)) return true
   return upTo <= complete && complete < (state.syncMark?.upTo ?? 0)
 }
@@ -184,8 +196,7 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
   // deleted key. Resuming from the saved position could skip that key and leave it in the store forever.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
-  // Wait until the chunk is durable. A node drops chunks while its disk lags, and an interrupted union starts over.
-  if (cursor !== '') return sendSyncRequest(step, from, cursor, true, 0)
+  if (cursor !== '') return sendSyncRequest(step, from, cursor, true, ONE_CHUNK)
   state.sync = null
   if (state.phase.type === 'leading') {
     state.phase.union = state.phase.union?.filter((id) => id !== from) ?? null
@@ -225,8 +236,9 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
  */
 function awaitNextChunk(step: Step, from: NodeId, { chunk, cursor, continues }: Body<'syncChunk'>): void {
   const { state, options } = step
-  // A new leader must send heartbeats between chunks, so it takes them one at a time. It waits for its disk, as in a union.
-  if (state.phase.type === 'leading') return sendSyncRequest(step, from, cursor, false, 0)
+  // A new leader must send heartbeats between chunks, so it takes them one at a time.
+  if (state.phase.type === 'leading') return sendSyncRequest(step, from, cursor, false, ONE_CHUNK)
+  // Releases up to 0.3.0 send no series.
   if (continues === undefined || state.sync === null) return sendSyncRequest(step, from, cursor, false)
   const since = state.sync.received?.since ?? state.tick
   const bytes = (state.sync.received?.bytes ?? 0) + chunk.length

@@ -129,8 +129,7 @@ export class Replica {
   }
 
   receive({ cluster, from, to, body }: Message<MemberBody>): void {
-    // The other members can keep committing without this node, which would then run out of memory. It catches up later.
-    if (this.#host.isBacklogged() && ['accept', 'chosen', 'syncChunk', 'syncEnd'].includes(body.type)) return
+    if (this.#host.isBacklogged() && this.#couldFillMemory(body)) return
     const isForThisNode = to === this.#options.id
     if (body.type === 'repairRequest' || body.type === 'repairCopies') {
       if (isForThisNode) this.#repair.receive(from, body, this.core.state)
@@ -145,6 +144,16 @@ export class Replica {
       if (body.type === 'handoff') this.#handoffBallot = body.ballot.counter + 1
       this.step({ type: 'message', message })
     }
+  }
+
+  /**
+   * Whether to drop a message while writes are piling up. The other members can keep committing without this node, which
+   * would then run out of memory. It catches up later.
+   */
+  #couldFillMemory({ type }: MemberBody): boolean {
+    // A series has a limited size, and the next one waits for the disk. Dropping its last chunk would cost a timeout.
+    if (type === 'syncChunk') return (this.core.state.sync?.token ?? 0) === 0
+    return type === 'accept' || type === 'chosen' || type === 'syncEnd'
   }
 
   /** Cuts off the part of a chunk that would take too long to merge. The core then requests that part again. */

@@ -48,6 +48,11 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     "send.some(({ body }) => body.type === 'heartbeat')",
   ]),
   mutant('a backlogged node keeps accepting', ['node/engine/replica.ts', 'this.#host.isBacklogged()', 'false']),
+  mutant('a backlogged node drops the rest of a series', [
+    'node/engine/replica.ts',
+    '(this.core.state.sync?.token ?? 0) === 0',
+    'true',
+  ]),
   mutant('a snapshot keeps the latest replaced value', [
     'node/store/checked/undo-log.ts',
     '!== UNCHANGED) return',
@@ -61,8 +66,8 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
   mutant('a lagging source spoils a snapshot', [SYNC, 'return upTo <= complete &&', 'return false &&']),
   { ...mutant('a source below the floor spoils a snapshot', [SYNC, 'state.sync?.whole &&', 'false &&']), nodes: 5 },
   { ...mutant('only the leader replaces a lagging source', [SYNC, 'isLeaderMember ?', 'false ?']), nodes: 5 },
-  mutant('a new leader fetches rows faster than it writes them', [SYNC, 'cursor, true, 0)', 'cursor, true)']),
-  mutant('a new leader fetches a snapshot faster than it writes it', [SYNC, 'cursor, false, 0)', 'cursor, false)']),
+  mutant('a new leader fetches rows faster than it writes them', [SYNC, 'true, ONE_CHUNK)', 'true)']),
+  mutant('a new leader fetches a snapshot faster than it writes it', [SYNC, 'false, ONE_CHUNK)', 'false)']),
   mutant('a damaged file is installed', [
     'node/store/checked/loading.ts',
     ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',

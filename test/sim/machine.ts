@@ -386,9 +386,13 @@ export class Machine {
   /** Checks that a node whose writes are piling up takes no further decree. */
   #deliver(engine: Engine, message: PeerMessage): void {
     const isDecree = message.type === 'core' && message.message.body.type === 'accept'
+    const isChunk = message.type === 'core' && message.message.body.type === 'syncChunk'
     const isBacklogged = this.#store?.isBacklogged === true
     const accepted = engine.core?.state.accepted
+    const syncMark = engine.core?.state.syncMark
     engine.receive(message)
+    const hasStoredChunk = isChunk && engine.core !== null && engine.core.state.syncMark !== syncMark
+    if (isBacklogged && hasStoredChunk) this.#world.witness.record('backlogged node continued a series')
     if (!isDecree || !isBacklogged || accepted === undefined) return
     this.#world.witness.record('decree reached a backlogged node')
     if (engine.core !== null && engine.core.state.accepted !== accepted)

@@ -99,6 +99,7 @@ export const WITNESSES = [
   'crash between checkpoint and truncation',
   'writes waited for a checkpoint',
   'decree reached a backlogged node',
+  'backlogged node continued a series',
   'snapshot read after its rows were replaced',
   'snapshot abandoned for lack of space',
   'watch resumed from memory',
