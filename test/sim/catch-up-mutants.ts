@@ -53,6 +53,11 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     '(this.core.state.sync?.token ?? 0) === 0',
     'true',
   ]),
+  mutant('a backlogged node takes any chunk', [
+    'node/engine/replica.ts',
+    '(this.core.state.sync?.token ?? 0) === 0',
+    'false',
+  ]),
   mutant('a snapshot keeps the latest replaced value', [
     'node/store/checked/undo-log.ts',
     '!== UNCHANGED) return',

@@ -383,20 +383,22 @@ export class Machine {
     })
   }
 
-  /** Checks that a node whose writes are piling up takes no further decree. */
+  /** Checks that a node whose writes are piling up takes no further decree, and no chunk outside a series. */
   #deliver(engine: Engine, message: PeerMessage): void {
-    const isDecree = message.type === 'core' && message.message.body.type === 'accept'
-    const isChunk = message.type === 'core' && message.message.body.type === 'syncChunk'
-    const isBacklogged = this.#store?.isBacklogged === true
-    const accepted = engine.core?.state.accepted
-    const syncMark = engine.core?.state.syncMark
+    const state = engine.core?.state
+    if (state === undefined || message.type !== 'core' || this.#store?.isBacklogged !== true)
+      return engine.receive(message)
+    const { accepted, token, sync } = state
+    const { type } = message.message.body
     engine.receive(message)
-    const hasStoredChunk = isChunk && engine.core !== null && engine.core.state.syncMark !== syncMark
-    if (isBacklogged && hasStoredChunk) this.#world.witness.record('backlogged node continued a series')
-    if (!isDecree || !isBacklogged || accepted === undefined) return
-    this.#world.witness.record('decree reached a backlogged node')
-    if (engine.core !== null && engine.core.state.accepted !== accepted)
-      throw new Failure('invariants', `${this.name} accepted a decree despite its backlog`)
+    if (type === 'accept') {
+      this.#world.witness.record('decree reached a backlogged node')
+      if (state.accepted !== accepted)
+        throw new Failure('invariants', `${this.name} accepted a decree despite its backlog`)
+    } else if (type === 'syncChunk' && state.token !== token) {
+      this.#world.witness.record('backlogged node continued a series')
+      if (!sync?.token) throw new Failure('invariants', `${this.name} stored a single chunk despite its backlog`)
+    }
   }
 
   unreachable(address: string): void {
