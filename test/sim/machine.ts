@@ -25,6 +25,7 @@ import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
 import { BusyLeader } from './busy-leader.ts'
 import { checkChangedKeys } from './catching-up.ts'
+import { deliverChecked } from './delivery.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
 import type { CrashKind } from './files.ts'
@@ -377,28 +378,10 @@ export class Machine {
       if (message.type === 'core' && this.#store !== null) {
         this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
       }
-      this.#deliver(this.#engine, message)
+      deliverChecked(this.name, this.#engine, message, this.#store?.isBacklogged === true, this.#world)
       this.damage.checkRepairs()
       ticker?.rest()
     })
-  }
-
-  /** Checks that a node whose writes are piling up takes no further decree, and no chunk outside a series. */
-  #deliver(engine: Engine, message: PeerMessage): void {
-    const state = engine.core?.state
-    if (state === undefined || message.type !== 'core' || this.#store?.isBacklogged !== true)
-      return engine.receive(message)
-    const { accepted, token, sync } = state
-    const { type } = message.message.body
-    engine.receive(message)
-    if (type === 'accept') {
-      this.#world.witness.record('decree reached a backlogged node')
-      if (state.accepted !== accepted)
-        throw new Failure('invariants', `${this.name} accepted a decree despite its backlog`)
-    } else if (type === 'syncChunk' && state.token !== token) {
-      this.#world.witness.record('backlogged node continued a series')
-      if (!sync?.token) throw new Failure('invariants', `${this.name} stored a single chunk despite its backlog`)
-    }
   }
 
   unreachable(address: string): void {
