@@ -1,7 +1,7 @@
+// The console's page uses this file, and has no parser. Do not import one here.
+
 import { splitDeclarations } from '../parse/declarations.ts'
-import { parseIncrementally } from '../parse/incremental.ts'
 import { scan } from '../parse/scan.ts'
-import { variablesOf } from './constants.ts'
 
 /** A declaration that has not been parsed. `from` and `to` are offsets in its module's source. */
 export type DeclarationText = ReturnType<typeof declarationsOf>[number]
@@ -22,13 +22,6 @@ export function declarationsOf(text: string) {
     const to = tokens[end - 1]?.to ?? 0
     return { kind, hasModifier, name: words[nameAt] ?? '', words: words.slice(start, end), from, to }
   })
-}
-
-/** Returns the names of the variables in a module's programs, or none if the module has a syntax error. */
-export function variableNamesOf(text: string): ReadonlySet<string> {
-  const outcome = parseIncrementally(scan(text).shape)
-  const programs = outcome.type === 'tree' && outcome.tree.type === 'module' ? outcome.tree.programs : []
-  return new Set(programs.flatMap(variablesOf).map(({ name }) => name))
 }
 
 /** Returns the constants, types, keys and indexes that the words mention, directly or indirectly. */

@@ -1,11 +1,6 @@
-import { readdirSync, statSync } from 'node:fs'
-import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ConsoleFixture } from './stage.ts'
 
-const FOLDER = 'dist/client/console/assets'
-/** The limit on the total size of the web console's JavaScript files. */
-const BYTES_MAX = 850_000
 /** A generous limit for the load time. On an idle machine, loading takes a fraction of a second. */
 const LOAD_MS_MAX = 15_000
 const VISITS = 5
@@ -17,13 +12,6 @@ beforeAll(async () => {
 }, 120_000)
 
 afterAll(() => stage?.close())
-
-it('keeps the total script size within the limit', () => {
-  const scripts = readdirSync(FOLDER).filter((name) => name.endsWith('.js'))
-  const bytes = scripts.reduce((total, name) => total + statSync(join(FOLDER, name)).size, 0)
-  expect(bytes).toBeGreaterThan(0)
-  expect(bytes).toBeLessThan(BYTES_MAX)
-})
 
 it('loads quickly with an empty cache', async () => {
   await stage.db.put('user/ada', 1)

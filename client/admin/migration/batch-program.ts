@@ -1,5 +1,8 @@
 import { hash } from 'node:crypto'
-import { borrow, declarationsOf, variableNamesOf } from '../../../lang/module/borrow.ts'
+import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
+import { variablesOf } from '../../../lang/module/constants.ts'
+import { parseIncrementally } from '../../../lang/parse/incremental.ts'
+import { scan } from '../../../lang/parse/scan.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../../../lang/source.ts'
 import { MIGRATION_PROGRAM } from '../../../proto/wire/modules.ts'
 import { invalid } from '../../arguments.ts'
@@ -222,4 +225,11 @@ function withoutExport(text: string): string {
     if (kind === 'program' && hasModifier) result = text.slice(0, from) + text.slice(from).replace('export', '      ')
   }
   return result
+}
+
+/** Returns the names of the variables in a module's programs, or none if the module has a syntax error. */
+function variableNamesOf(text: string): ReadonlySet<string> {
+  const outcome = parseIncrementally(scan(text).shape)
+  const programs = outcome.type === 'tree' && outcome.tree.type === 'module' ? outcome.tree.programs : []
+  return new Set(programs.flatMap(variablesOf).map(({ name }) => name))
 }
