@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -26,7 +26,7 @@ it('a small ledger is backed up, repaired and restored under load, also if the d
   let output = ''
   for (const stream of [first.stdout, first.stderr]) stream.on('data', (data) => (output += data))
   const progress = join(place, 'ledger/drill/progress.json')
-  const isReplaced = () => readFileSync(progress, 'utf8').includes('replacement')
+  const isReplaced = () => existsSync(progress) && readFileSync(progress, 'utf8').includes('replacement')
   await Promise.race([closed, waitFor('the replacement', isReplaced, LIMIT_MS)])
   expect(isReplaced(), output).toBe(true)
   interrupt()

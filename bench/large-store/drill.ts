@@ -23,6 +23,8 @@ const TRANSFER_INDEX = 'index byAmount of entry(cents);'
 const ACCOUNT_INDEX = 'index byBalance of account(balance);'
 /** How much a backup may make a data file grow, beyond the new data. */
 const GROWTH_MAX = 0.2
+/** The pages that a checkpoint copies for a transfer: two accounts, the record and two index entries. */
+const CHECKPOINT_BYTES_PER_TRANSFER = 5 * 4_096
 /** The share of the requested rate that a step must reach. In a shorter step, a single pause would decide. */
 const RATE_SHARE_MIN = 0.95
 const STEADY_SECONDS_MIN = 60
@@ -158,9 +160,12 @@ class Drill implements AsyncDisposable {
     const backupIsCurrent = () => Promise.race([backup.output, this.#backupIsCurrent()])
     await this.#stage('backup', async () => {
       const before = this.#bytesPerTransfer()
+      // A backup begins with a checkpoint. In a small ledger, that alone can exceed `GROWTH_MAX`.
+      const checkpointBytes = progress.revisions.length * CHECKPOINT_BYTES_PER_TRANSFER
+      const growthMax = Math.max(GROWTH_MAX, checkpointBytes / (Math.min(...before) * progress.history))
       await loaded('full backup', backupIsCurrent)
       const growth = Math.max(...this.#bytesPerTransfer().map((bytes, index) => bytes / (before[index] ?? 0) - 1))
-      console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= GROWTH_MAX)} | |`)
+      console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= growthMax)} | |`)
     })
 
     const leader = await leaderOf(nodes.addresses)
