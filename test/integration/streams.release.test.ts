@@ -70,7 +70,8 @@ it('sends a large event over TLS, with the headers for other origins and for pro
   let text = ''
   for await (const chunk of response) {
     text += chunk
-    if (text.includes('"reset":true')) break
+    // The write has just committed, so it can follow the first batch.
+    if (text.includes('"changes":[{') && text.endsWith('\n\n')) break
   }
   expect(text.includes(`"${LARGE}"`)).toBe(true)
 })
