@@ -5,6 +5,7 @@ import { administer } from '../../client/admin.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { makeLeader } from '../support/hand-off.ts'
 import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { commonState, leaderOf } from '../support/status.ts'
@@ -26,12 +27,11 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   const admin = administer(members)
   await using db = await connect({ servers: members })
   await db.load([...users(10), LARGEST])
-  const lead = (to: string) => waitFor(`${to} to lead`, () => admin.handOff({ to }))
   for (const [leader, reason] of [
     [old, 'older release'],
     [first, 'runs a version without indexes'],
   ] as const) {
-    await lead(leader)
+    await makeLeader(admin, leader)
     await expect(administer(leader).modules.deploy(SHOP)).rejects.toThrow(
       new RegExp(`${old}.*${reason}.*upgrade all nodes first`),
     )
@@ -42,7 +42,7 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   await cluster.kill(old, 'SIGTERM')
   await cluster.kill(second, 'SIGTERM')
   cluster.start(second)
-  await lead(second)
+  await makeLeader(admin, second)
   await waitFor('the deployment', () => admin.modules.deploy(SHOP), 60_000)
   const expectToStop = async (reason: RegExp) => {
     const { length } = cluster.output(old)
@@ -56,7 +56,7 @@ it('indexes wait until no node runs 0.4.0, and then keep that release out', asyn
   await db.put('user/o/later', user('later'))
   cluster.start(old)
   await waitFor('equal data', () => commonState(members))
-  await lead(old)
+  await makeLeader(admin, old)
   await expect(db.put('user/o/twin', LARGEST[1])).rejects.toMatchObject({ code: 'duplicate' })
   const rows = await rowsOf([old])
   expect(checkEntries(rows)).toEqual(READY)
@@ -80,7 +80,7 @@ it('indexes that 0.5.0 has built keep working during a rolling upgrade', async (
   await db.load(users(100))
   await waitFor('the deployment', () => admin.modules.deploy(SHOP, PATIENT))
   const useWithLeader = async (to: string) => {
-    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    await makeLeader(admin, to)
     await call(db, 'save', { org: 'o', id: to, value: user(to, { tags: [to] }) })
     await expect(db.put('user/o/twin', user(to))).rejects.toMatchObject({ subject: 'shop.byEmail' })
     const { indexes = [] } = await admin.modules.verify(SHOP, PATIENT)
@@ -107,7 +107,7 @@ it('the largest entry reaches a new node in a snapshot of the data file', async 
   await cluster.kill(first, 'SIGTERM')
   cluster.start(first)
   cluster.start(added, { options: ['--join'] })
-  await waitFor('the new node to lead', () => admin.handOff({ to: added }))
+  await makeLeader(admin, added)
   const rows = await rowsOf([added])
   expect([rows.has(LARGEST[0]), checkEntries(rows)]).toEqual([true, READY])
   await checkQueries(db, rows)
@@ -123,7 +123,7 @@ it('counters wait until no node runs 0.5.0, survive kills and a restore, and kee
   const admin = administer(members)
   await db.load(tasks(500))
   for (const to of [old, first]) {
-    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    await makeLeader(admin, to)
     await expect(administer(to).modules.deploy(TALLY)).rejects.toThrow(/without counts.*upgrade all nodes first/)
   }
   await cluster.kill(old, 'SIGTERM')
@@ -136,14 +136,14 @@ it('counters wait until no node runs 0.5.0, survive kills and a restore, and kee
   })
   await waitFor('the deployment', () => admin.modules.deploy(TALLY, PATIENT), 60_000)
   for (const to of members) {
-    await waitFor(`${to} to lead`, () => admin.handOff({ to }))
+    await makeLeader(admin, to)
     const progress = new EventEmitter()
     const killing = once(progress, 'step').then(() => cluster.kill(to, 'SIGKILL'))
     const { indexes } = await admin.modules.verify(TALLY, { ...PATIENT, onIndexProgress: () => progress.emit('step') })
     expect(indexes).toMatchObject([{ faults: 0 }, { faults: 0 }])
     await killing
     cluster.start(to)
-    await waitFor(`${to} to return`, () => admin.handOff({ to }))
+    await makeLeader(admin, to)
   }
   isWriting = false
   await Promise.all(writers)

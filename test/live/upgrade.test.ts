@@ -3,9 +3,9 @@ import { administer } from '../../client/admin.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { makeLeader } from '../support/hand-off.ts'
 import { connect } from '../support/patience.ts'
 import { leaderOf } from '../support/status.ts'
-import { waitFor } from '../support/wait.ts'
 import { follow } from './follow.ts'
 
 it('live queries need one upgraded node, even if the leader runs 0.5.0', async () => {
@@ -26,7 +26,7 @@ it('live queries need one upgraded node, even if the leader runs 0.5.0', async (
   const query = follow(db.live('return get "k";'))
   let value = 0
   for (const to of [old, upgraded, old]) {
-    await waitFor(`${to} to lead`, () => administer(servers).handOff({ to }))
+    await makeLeader(administer(servers), to)
     await query.reaches(value)
     expect(await follow(db.live('put "k" 99;')).ended).toMatchObject({ code: 'invalid_argument' })
     await db.put('k', ++value)
