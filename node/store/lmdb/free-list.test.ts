@@ -1,32 +1,118 @@
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { Random } from '../../../test/support/random.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import type { FileChange } from '../checked/checksum.ts'
 import { DATA_FILE } from '../directory/directory.ts'
+import { runToCompletion } from '../tables.ts'
 import { openTables } from './opening.ts'
+import { PageFile } from './pages/pages.ts'
+import { checkStructure } from './pages/structure.ts'
+import type { LmdbTables } from './tables.ts'
 
 /** Half of these leave one free page each. The long form also exceeds lmdb's default limit of 50,000 runs. */
 const DOCUMENTS = rounds(110_000, 14_000)
 const ROWS_PER_COMMIT = 500
 const LARGE = Buffer.alloc(200_000)
 const OVERWRITES = 100
+/** At most two such values fit in a page, so a commit frees about one page per row. */
+const VALUE_BYTES = 1_500
 
-const change = (key: string, value: Buffer | null): FileChange => ({ table: 'entries', key: Buffer.from(key), value })
+let directory: string
+let tables: LmdbTables
+let commits: number
+/** For each row, the number of the commit that wrote it last. */
+let model: number[]
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-free-list-'))
+  tables = await openTables(directory, true)
+  commits = 0
+  model = []
+})
+
+afterEach(() => tables.close().finally(() => rmSync(directory, { recursive: true })))
+
+const keyOf = (row: number) => Buffer.from(`${1e6 + row}`)
+const change = (row: number, value: Buffer | null): FileChange => ({ table: 'entries', key: keyOf(row), value })
+const contentsOf = (commit: number) => Buffer.alloc(VALUE_BYTES, `${commit},`)
+
+async function write(count: number, rowAt: (index: number) => number): Promise<void> {
+  commits += 1
+  const rows = Array.from({ length: count }, (_, index) => rowAt(index))
+  const value = contentsOf(commits)
+  await tables.commit(rows.map((row) => change(row, value)))
+  for (const row of rows) model[row] = commits
+}
+
+async function reopen(): Promise<void> {
+  await tables.close()
+  tables = await openTables(directory, true)
+}
+
+function inspect<T>(read: (file: PageFile) => T): T {
+  const descriptor = openSync(join(directory, DATA_FILE), 'r')
+  try {
+    return read(new PageFile(descriptor))
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+function expectIntactFile(): void {
+  expect(tables.hasFailed).toBe(false)
+  expect(inspect((file) => runToCompletion(checkStructure(file))).fault).toBeNull()
+  expect(
+    model.findIndex((commit, row) => !contentsOf(commit).equals(tables.stored('entries', keyOf(row)) ?? Buffer.of())),
+  ).toBe(-1)
+  expect(tables.count('state')).toBe(0)
+}
 
 it('overwriting a large value reuses its pages, although deletions have fragmented the free list', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'decree-free-list-'))
-  const tables = await openTables(directory, true)
-  onTestFinished(() => tables.close().finally(() => rmSync(directory, { recursive: true })))
   const writeDocuments = async (step: number, value: Buffer | null): Promise<void> => {
     for (let first = 0; first < DOCUMENTS; first += step * ROWS_PER_COMMIT)
-      await tables.commit(Array.from({ length: ROWS_PER_COMMIT }, (_, n) => change(`${1e6 + first + step * n}`, value)))
+      await tables.commit(Array.from({ length: ROWS_PER_COMMIT }, (_, n) => change(first + step * n, value)))
   }
   await writeDocuments(1, Buffer.alloc(2_100))
   await writeDocuments(2, null)
   const sizeOf = () => statSync(join(directory, DATA_FILE)).size
   const before = sizeOf()
-  for (let count = 0; count < OVERWRITES; count += 1) await tables.commit([change('large', LARGE)])
+  for (let count = 0; count < OVERWRITES; count += 1) await tables.commit([change(DOCUMENTS, LARGE)])
   expect(sizeOf() - before).toBeLessThan((OVERWRITES * LARGE.length) / 3)
+})
+
+// If lmdb retains long lists, this seed makes it abort the process in the ninth round.
+it('the free list stays intact when small commits follow large ones and a restart', async () => {
+  const random = new Random(69)
+  const overwrite = (low: number, high: number) => write(random.between(low, high), () => random.below(model.length))
+  await write(20_000, (index) => index)
+  for (let round = 0; round < rounds(300, 10); round += 1) {
+    for (let count = 0; count < 2; count += 1) await overwrite(600, 2_000)
+    await reopen()
+    for (const high of [3, 3, 300, 300, 300, 300]) await overwrite(1, high)
+  }
+  expectIntactFile()
+})
+
+// About one seed in a thousand provokes the failure. A new version of lmdb may need another seed.
+it('a commit succeeds although lmdb fails on its own free list at first', async () => {
+  const random = new Random(10_054)
+  let retries = 0
+  const overwrite = async (): Promise<void> => {
+    const lastCommit = () => Number(inspect((file) => file.meta?.commit))
+    const before = lastCommit()
+    await write(random.between(1, 250), () => random.below(model.length))
+    retries += lastCommit() - before - 1
+  }
+  await write(2_000, (index) => index)
+  for (let round = 0; round < 6; round += 1) {
+    const snapshot = tables.snapshot()
+    for (let count = 0; count < 4; count += 1) await overwrite()
+    snapshot.release()
+    for (let count = 0; count < 3; count += 1) await reopen().then(overwrite)
+  }
+  expect(retries).toBe(1)
+  expectIntactFile()
 })

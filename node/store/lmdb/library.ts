@@ -7,9 +7,6 @@ import { StoreError } from '../errors.ts'
 /** Different versions have different native files. A test checks that this version equals the one in package.json. */
 export const LMDB_VERSION = '3.5.9'
 
-/** lmdb's constant of this name, which aborts a transaction if its callback returns it. */
-export const ABORT = 4.452694326329068e-106
-
 const SHARED = Symbol.for(`decree.lmdb.${LMDB_VERSION}`)
 
 /**

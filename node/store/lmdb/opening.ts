@@ -14,7 +14,7 @@ import type { OnCompaction, OnConversion } from './progress.ts'
 import { isCompactionDue } from './replace/compaction.ts'
 import { checkSpaceForCopy, conversionOf } from './replace/conversion.ts'
 import { Replacement } from './replace/replacement.ts'
-import { type Convert, FREE_RUNS_MAX, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
+import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -138,6 +138,14 @@ export async function openTables(directory: string, noSync = false): Promise<Lmd
   }
 }
 
+/** Options that lmdb's types omit. See "Free list" in docs/internals/formats.md. */
+const FREE_LIST_LIMITS = {
+  // Each commit verifies the loaded list in quadratic time, which takes about 300 ms at lmdb's default of 50,000.
+  maxFreeSpaceToLoad: 5_000,
+  // lmdb can corrupt a list that it retains between commits, unless the list fits in one page, which has 507 slots.
+  maxFreeSpaceToRetain: 500,
+}
+
 function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Root {
   try {
     // Create the files first, because lmdb would make them readable by other users.
@@ -158,7 +166,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
       noSync,
       // Otherwise a lookup reads hundreds of pages around each one that it needs. lmdb's types omit this option.
       ...{ noReadAhead: true },
-      ...{ maxFreeSpaceToLoad: FREE_RUNS_MAX },
+      ...FREE_LIST_LIMITS,
       ...BINARY,
     })
   } catch (thrown) {

@@ -5,7 +5,7 @@ import { diskFullHint } from '../directory/space.ts'
 import { isOutOfMemory, StoreError } from '../errors.ts'
 import { STATE_KEY } from '../format/node-state.ts'
 import { type Pausable, type Row, type TableBytes, walk } from '../tables.ts'
-import { ABORT, readFresh } from './library.ts'
+import { readFresh } from './library.ts'
 import { FormatMark, paddedKey, unmarked } from './pages/padding.ts'
 import { rowBytes } from './pages/page.ts'
 
@@ -25,11 +25,12 @@ interface TableStats {
   readonly lastPageNumber: number
 }
 
-/**
- * lmdb loads no more of its free list once it holds this many runs of pages. Each commit verifies the loaded runs in
- * quadratic time, which takes about 300 ms at lmdb's default of 50,000. See "Free list" in docs/internals/formats.md.
- */
-export const FREE_RUNS_MAX = 5_000
+/** Adds a row and removes it again, which changes nothing but the free list. */
+const FREE_LIST_CHANGE: readonly FileChange[] = [Buffer.alloc(8), null].map((value) => ({
+  table: 'state',
+  key: Buffer.from('temporary'),
+  value,
+}))
 
 type Range = Parameters<StoredRows['getRange']>[0]
 
@@ -49,10 +50,6 @@ export class LmdbTables {
   /** The read transactions of the snapshots that are still valid. */
   readonly #readers = new Set<{ readonly transaction: Transaction }>()
   readonly #mark = new FormatMark()
-  /** The file's last page before the previous commit. */
-  #lastPage = Number.POSITIVE_INFINITY
-  /** The number of consecutive commits that have extended the file. */
-  #growingCommits = 0
 
   constructor(directory: string, root: Root, tables: Readonly<Record<FileTable, StoredRows>>) {
     this.place = directory
@@ -132,17 +129,9 @@ export class LmdbTables {
    */
   async commit(changes: readonly FileChange[]): Promise<void> {
     try {
-      this.#reloadFreeListIfStale()
       const marked = this.#marked(changes)
       const growth = this.#entryGrowth(changes)
-      await this.#root.batch(() => {
-        for (const { table, key, value } of marked) {
-          const padded = paddedKey(table, key)
-          if (padded !== key) this.#tables[table].remove(key)
-          if (value === null) this.#tables[table].remove(padded)
-          else this.#tables[table].put(padded, value)
-        }
-      })
+      await this.#write(marked).catch((thrown) => this.#retryIfFreeListFailed(marked, thrown))
       if (this.entryBytes !== undefined) this.entryBytes += growth
     } catch (thrown) {
       const cause = await causeOf(thrown)
@@ -158,17 +147,25 @@ export class LmdbTables {
     }
   }
 
+  async #write(changes: readonly FileChange[]): Promise<void> {
+    await this.#root.batch(() => {
+      for (const { table, key, value } of changes) {
+        const padded = paddedKey(table, key)
+        if (padded !== key) this.#tables[table].remove(key)
+        if (value === null) this.#tables[table].remove(padded)
+        else this.#tables[table].put(padded, value)
+      }
+    })
+  }
+
   /**
-   * At `FREE_RUNS_MAX`, lmdb does not even load newly freed pages, so every large value would extend the file. An aborted
-   * transaction makes lmdb load the list again, beginning with those pages.
+   * lmdb can fail in an intact file, by reading a page of its free list while it changes that page. The same commit
+   * would fail again on the same list, so another commit comes first. Damage also fails the retry.
    */
-  #reloadFreeListIfStale(): void {
-    const before = this.#lastPage
-    this.#lastPage = this.#attempt(() => this.#stats('state').lastPageNumber) ?? before
-    this.#growingCommits = this.#lastPage > before ? this.#growingCommits + 1 : 0
-    // While a snapshot is open, the file grows anyway. If reloading does not stop the growth, it becomes ever rarer.
-    if (!Number.isInteger(Math.log2(this.#growingCommits)) || this.#readers.size > 0) return
-    if (this.bytes().reusable > (FREE_RUNS_MAX / 2) * this.pageBytes) this.#root.transactionSync(() => ABORT)
+  async #retryIfFreeListFailed(changes: readonly FileChange[], thrown: unknown): Promise<void> {
+    if (!/MDB_(BAD_VALSIZE|NOTFOUND)/.test(reasonOf(await causeOf(thrown)))) throw thrown
+    await this.#write(FREE_LIST_CHANGE)
+    await this.#write(changes)
   }
 
   /** How much the changes will add to `entryBytes`. */
