@@ -1,16 +1,17 @@
 import { closeSync, mkdtempSync, openSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { open } from 'lmdb'
+import { afterEach, beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest'
 import { Random } from '../../../test/support/random.ts'
 import { rounds } from '../../../test/support/rounds.ts'
-import type { FileChange } from '../checked/checksum.ts'
+import { FILE_TABLES, type FileChange, type FileTable } from '../checked/checksum.ts'
 import { DATA_FILE } from '../directory/directory.ts'
 import { runToCompletion } from '../tables.ts'
 import { openTables } from './opening.ts'
 import { PageFile } from './pages/pages.ts'
 import { checkStructure } from './pages/structure.ts'
-import type { LmdbTables } from './tables.ts'
+import { LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 /** Half of these leave one free page each. The long form also exceeds lmdb's default limit of 50,000 runs. */
 const DOCUMENTS = rounds(110_000, 14_000)
@@ -96,23 +97,33 @@ it('the free list stays intact when small commits follow large ones and a restar
   expectIntactFile()
 })
 
-// About one seed in a thousand provokes the failure. A new version of lmdb may need another seed.
-it('a commit succeeds although lmdb fails on its own free list at first', async () => {
-  const random = new Random(10_054)
-  let retries = 0
-  const overwrite = async (): Promise<void> => {
-    const lastCommit = () => Number(inspect((file) => file.meta?.commit))
+// The real failure follows a read beyond the end of a page, so a test that provoked it would depend on the heap.
+describe.each(['MDB_BAD_VALSIZE', 'MDB_NOTFOUND'])('if lmdb fails with %s', (code) => {
+  let batch: MockInstance<Root['batch']>
+  const failure = () =>
+    Promise.reject(Object.assign(new Error('Commit failed'), { commitError: Promise.reject(new Error(code)) }))
+  const lastCommit = () => Number(inspect((file) => file.meta?.commit))
+
+  beforeEach(async () => {
+    await write(100, (index) => index)
+    await tables.close()
+    const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
+    const root: Root = open({ path: directory, noSubdir: false, overlappingSync: false, ...binary })
+    const opened = Object.fromEntries(FILE_TABLES.map((table) => [table, root.openDB(table, binary)]))
+    tables = new LmdbTables(directory, root, opened as Record<FileTable, StoredRows>)
+    batch = vi.spyOn(root, 'batch').mockImplementationOnce(failure)
+  })
+
+  it('the commit is retried after another one that changes no row', async () => {
     const before = lastCommit()
-    await write(random.between(1, 250), () => random.below(model.length))
-    retries += lastCommit() - before - 1
-  }
-  await write(2_000, (index) => index)
-  for (let round = 0; round < 6; round += 1) {
-    const snapshot = tables.snapshot()
-    for (let count = 0; count < 4; count += 1) await overwrite()
-    snapshot.release()
-    for (let count = 0; count < 3; count += 1) await reopen().then(overwrite)
-  }
-  expect(retries).toBe(1)
-  expectIntactFile()
+    await write(50, (index) => (3 * index) % 100)
+    expect(lastCommit()).toBe(before + 2)
+    expectIntactFile()
+  })
+
+  it('a second failure is reported as damage', async () => {
+    batch.mockResolvedValueOnce(true).mockImplementationOnce(failure)
+    await expect(write(1, () => 0)).rejects.toMatchObject({ code: 'corrupt' })
+    expect(tables.hasFailed).toBe(true)
+  })
 })

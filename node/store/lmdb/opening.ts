@@ -142,7 +142,7 @@ export async function openTables(directory: string, noSync = false): Promise<Lmd
 const FREE_LIST_LIMITS = {
   // Each commit verifies the loaded list in quadratic time, which takes about 300 ms at lmdb's default of 50,000.
   maxFreeSpaceToLoad: 5_000,
-  // lmdb can corrupt a list that it retains between commits, unless the list fits in one page, which has 507 slots.
+  // lmdb can corrupt a list of several pages that it retains between commits. One page has 507 slots.
   maxFreeSpaceToRetain: 500,
 }
 

@@ -160,7 +160,7 @@ export class LmdbTables {
 
   /**
    * lmdb can fail in an intact file, by reading a page of its free list while it changes that page. The same commit
-   * would fail again on the same list, so another commit comes first. Damage also fails the retry.
+   * would fail again on the same list, so another commit comes first. A commit that needs a damaged page fails again.
    */
   async #retryIfFreeListFailed(changes: readonly FileChange[], thrown: unknown): Promise<void> {
     if (!/MDB_(BAD_VALSIZE|NOTFOUND)/.test(reasonOf(await causeOf(thrown)))) throw thrown
