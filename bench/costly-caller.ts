@@ -15,7 +15,7 @@ export program fill() { for id in range(2000) { put order(id) {id, cents: 3, not
 export program report(): int { return sum([o.cents for o in (page order() limit 2000).items]); }
 export program read(): int { return get order(7)?.cents ?? 0; }
 export program write() { put order(7) {id: 7, cents: 3, note: "web order"}; }`
-const PATIENT = { timeoutMs: 60_000, noteWarnings: false }
+const PATIENT = { timeoutMs: 60_000 }
 const WARM_UP_MS = 3_000
 const MEASURED_MS = 8_000
 
@@ -46,7 +46,7 @@ async function measure(servers: readonly string[], { program, perSecond, jobCall
   const admin = administer({ servers, token: secret })
   await admin.modules.deploy(MODULE, PATIENT)
   const open = async (name: string) =>
-    connect({ servers, ...PATIENT, token: (await admin.tokens.add({ name, call: ['shop.*'] }, PATIENT)).secret })
+    connect({ servers, ...PATIENT, noteWarnings: false, token: (await admin.tokens.add({ name, call: ['shop.*'] }, PATIENT)).secret })
   await using app = await open('app')
   await using job = await open('job')
   await app.call('shop.fill', {}, PATIENT)

@@ -7,7 +7,7 @@ import {
   type TlsNames,
   type TlsOptions,
 } from '../proto/transport/tls/credentials.ts'
-import { checkObject, invalid } from './arguments.ts'
+import { checkObject, checkOptions, invalid } from './arguments.ts'
 
 /** How a client authenticates to the servers. */
 export interface AccessOptions {
@@ -58,7 +58,8 @@ export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = N
 
 /** Validates the TLS options at run time, for callers that do not use TypeScript. */
 function checkSources(tls: unknown, names: TlsNames): void {
-  const { ca, cert, key } = checkObject(tls, 'tls')
+  const { ca, cert, key, ...other } = checkObject(tls, 'tls')
+  checkOptions<object>(other, { ca: true, cert: true, key: true })
   if (ca === undefined) {
     throw invalid(`${names.ca} is missing: specify the CA certificates used to verify servers`)
   }

@@ -1,52 +1,33 @@
+import { abbreviate } from '../lang/diagnostics/abbreviate.ts'
+import { suggestion } from '../lang/diagnostics/suggestion.ts'
 import { parseAddresses as parse } from '../proto/transport/address.ts'
 import { reasonOf } from '../proto/util/reason.ts'
 import { DecreeError } from './errors.ts'
 
 // Run-time argument validation for callers that do not use TypeScript. Each check throws `invalid_argument`.
 
-/** Option names familiar from other libraries, each paired with Decree's equivalent. */
-const MISNAMED_OPTIONS = [
-  ['timeout', 'timeoutMs'],
-  ['ttl', 'ttlMs'],
-] as const
-const warned = new Set<string>()
+/** The names of all options in `T`. The compiler rejects a table that lacks one. */
+export type OptionNames<T> = { readonly [Name in keyof Required<T>]: true }
+
+/** The options of every call that sends requests. */
+export const CALL_OPTIONS = { timeoutMs: true, signal: true } as const
 
 /**
- * Warns once that the option `name` has no effect, and suggests `meant` instead. This is only a warning, because an
- * error would break applications that otherwise work.
+ * Checks an application's options: their names, `timeoutMs` and `signal`. An unknown option is an error, because
+ * ignoring `ttl` or `dryrun` would store what the caller did not want stored. An undefined option counts as omitted.
  */
-function warn(name: string, meant: string): void {
-  if (warned.has(name)) return
-  warned.add(name)
-  process.emitWarning(`there is no option ${name}; did you mean ${meant}, in milliseconds?`, 'DecreeWarning')
-}
-
-/** Checks `options.timeoutMs` and `options.signal`. Does nothing if `options` is undefined. */
-export function validateCallOptions(options: unknown, what: string): void {
+export function checkOptions<T extends object>(options: T | undefined, names: OptionNames<NoInfer<T>>): void {
   if (options === undefined) return
-  const given = checkObject(options, what)
-  for (const [name, meant] of MISNAMED_OPTIONS)
-    if (given[name] !== undefined && given[meant] === undefined) warn(name, meant)
+  const given = checkObject(options, 'the options')
+  for (const name in given) {
+    if (Object.hasOwn(names, name) || given[name] === undefined) continue
+    const known = Object.keys(names)
+    const hint = suggestion(name, known) || (known.length === 0 ? '' : `; the options are ${known.join(', ')}`)
+    throw invalid(`there is no option ${abbreviate(name)}${hint}`)
+  }
   const { timeoutMs, signal } = given
   if (timeoutMs !== undefined) checkTimeout(timeoutMs)
   if (signal !== undefined && !isSignal(signal)) throw invalid(`signal is ${kindOf(signal)}; it must be an AbortSignal`)
-}
-
-/** Throws if a write is given the option `dryRun`. Ignoring it would commit what the caller only wanted to try. */
-export function rejectDryRun(options: unknown): void {
-  if (Object(options).dryRun) throw invalid('only run, call and migrate have the option dryRun')
-  rejectMisspelledDryRun(options)
-}
-
-/** Matches `dryRun` and its near misses, such as `dry_run`, `isDryRun`, `dry` and `dyrRun`. */
-export const DRY_RUN_NAME = /^[-_]*(is[-_]?)?(dry|d[ryi]{1,3}[-_ ]?[run]{2,4}s?)$/i
-
-/** Throws if a near miss of `dryRun` is set. Other unknown options are ignored, because applications may pass them. */
-export function rejectMisspelledDryRun(options: unknown): void {
-  if (!isRecord(options)) return
-  for (const name in options)
-    if (name !== 'dryRun' && DRY_RUN_NAME.test(name) && options[name])
-      throw invalid(`there is no option ${name}; did you mean dryRun, an option of run, call and migrate?`)
 }
 
 /** Throws unless the timeout is a positive number. `Infinity` is allowed, and disables the timeout. */

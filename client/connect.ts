@@ -1,5 +1,13 @@
 import { type AccessOptions, credentialsOf, type TokenSource, tokenFrom } from './access.ts'
-import { checkFlag, checkServers, checkTimeout, parseAddresses, validateCallOptions } from './arguments.ts'
+import {
+  CALL_OPTIONS,
+  checkFlag,
+  checkOptions,
+  checkServers,
+  checkTimeout,
+  type OptionNames,
+  parseAddresses,
+} from './arguments.ts'
 import { addCallerStack, withCallerStack } from './caller-stack.ts'
 import { Database } from './database.ts'
 import { type ConnectArgument, withServers } from './environment.ts'
@@ -32,6 +40,15 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption, CallT
   readonly onServer?: (event: ServerEvent) => void
 }
 
+export const CONNECT_OPTIONS: OptionNames<Omit<ConnectOptions, 'servers'>> = {
+  ...CALL_OPTIONS,
+  callTimeoutMs: true,
+  tls: true,
+  token: true,
+  onServer: true,
+  noteWarnings: true,
+}
+
 /**
  * Connects to a cluster, and resolves once a server has responded. Takes server addresses, an options object, or both.
  * If `servers` is omitted, the addresses, certificates and token come from the environment, as they do for the `client`
@@ -50,6 +67,7 @@ export function connect(
 ): Promise<Database>
 export async function connect(...args: readonly ConnectArgument<ConnectOptions>[]): Promise<Database> {
   const options = withServers<ConnectOptions>(args, ARGUMENT_NAME)
+  checkOptions(options, { servers: true, ...CONNECT_OPTIONS })
   const { token } = options
   const session = await (typeof token === 'function' ? connectRenewably(options, token) : connectSession(options))
   return new Database(session, undefined, options)
@@ -57,7 +75,6 @@ export async function connect(...args: readonly ConnectArgument<ConnectOptions>[
 
 /** Connects with the token that `source` returns, and reconnects whenever the token changes. */
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
-  validateCallOptions(options, ARGUMENT_NAME)
   const listener = createServerListener(options)
   const clusters = new KnownClusters()
   const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, listener, clusters)
@@ -100,7 +117,6 @@ export async function connectSession(
   clusters?: KnownClusters,
 ): Promise<Session> {
   const given = withServers<ConnectOptions>([options], ARGUMENT_NAME)
-  validateCallOptions(given, ARGUMENT_NAME)
   checkFlag(given.noteWarnings, 'noteWarnings')
   if (given.callTimeoutMs !== undefined) checkTimeout(given.callTimeoutMs, 'callTimeoutMs')
   const { servers, timeoutMs = LIMITS.timeoutMs, signal } = given

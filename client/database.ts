@@ -1,18 +1,11 @@
-import {
-  checkFlag,
-  DRY_RUN_NAME,
-  invalid,
-  rejectDryRun,
-  rejectMisspelledDryRun,
-  validateCallOptions,
-} from './arguments.ts'
+import { CALL_OPTIONS, checkFlag, checkOptions, invalid, type OptionNames } from './arguments.ts'
 import { withCallerStack } from './caller-stack.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
 import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
-import { type ReadOptions, rejectAt } from './history/options.ts'
+import type { ReadOptions } from './history/options.ts'
 import type {
   DeclaredChange,
   Explicit,
@@ -29,6 +22,15 @@ import { elect, type Leader, type LeaderOptions, leaders } from './lock/election
 import { type Lock, lock, tryLock } from './lock/lock.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
+import {
+  CHANGE_OPTIONS,
+  COUNT_OPTIONS,
+  LOAD_OPTIONS,
+  PUT_OPTIONS,
+  READ_OPTIONS,
+  RUN_OPTIONS,
+  SCAN_OPTIONS,
+} from './option-names.ts'
 import { type DryRunOption, type DryRunResult, decodeDryRun, requestText } from './program/dry-run.ts'
 import { checkKeys, Entries } from './program/entries.ts'
 import { callText, definedArguments, type ModuleProgram, withProgramName } from './program/named.ts'
@@ -73,8 +75,6 @@ import { iterateLive, type LiveResult } from './watch/live.ts'
 import type { LiveOptions } from './watch/live-query.ts'
 import type { WatchBatch, WatchOptions } from './watch/options.ts'
 import { Watches } from './watch/watches.ts'
-
-const OPTIONS = 'the options'
 
 /**
  * A connection to a cluster, created by `connect`. A process can share one `Database` among all its concurrent calls.
@@ -154,11 +154,11 @@ export class Database implements AsyncDisposable {
     if (typeof text !== 'string') {
       return Promise.reject(invalid('a program must be text or a template'))
     }
-    if (!isText && third && Object.entries(third).some(([name, value]) => value && DRY_RUN_NAME.test(name)))
+    if (!isText && third !== undefined)
       return Promise.reject(invalid('with a template, the options are the second argument'))
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
     const options = isText ? third : (second as RunOptions | undefined)
-    return this.#call('run', () => this.#runOrTry(text, parameters, options), text)
+    return this.#checkedCall('run', options, RUN_OPTIONS, () => this.#runOrTry(text, parameters, options), text)
   }
 
   /**
@@ -192,8 +192,7 @@ export class Database implements AsyncDisposable {
   ): Promise<CallResult | Result | DryRunResult> {
     const text = callText(program)
     const parameters = definedArguments(args)
-    rejectAt(options, 'call')
-    return await this.#call('call', () => this.#runOrTry(text, parameters, options), text)
+    return await this.#checkedCall('call', options, RUN_OPTIONS, () => this.#runOrTry(text, parameters, options), text)
   }
 
   /**
@@ -204,7 +203,7 @@ export class Database implements AsyncDisposable {
   get(key: string, options?: ReadOptions): Promise<Value>
   get<T extends Value>(key: string, options?: ReadOptions): Promise<T | null>
   get(key: string, options?: ReadOptions): Promise<Value> {
-    return this.#call('get', () =>
+    return this.#checkedCall('get', options, READ_OPTIONS, () =>
       options?.at === undefined ? this.#entries.get(key, options) : this.#getAt(key, options),
     )
   }
@@ -218,14 +217,14 @@ export class Database implements AsyncDisposable {
   getMany<T extends Value>(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, T>>
   async getMany(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
     const list = checkKeys(keys)
-    rejectAt(options, 'getMany')
-    return this.#call('getMany', () => getMany(this.#entries, (work) => this.#transact(work, options), list, options))
+    return this.#checkedCall('getMany', options, CALL_OPTIONS, () =>
+      getMany(this.#entries, (work) => this.#transact(work, options), list, options),
+    )
   }
 
   /** Returns whether a key exists. Throws `DecreeError`. */
-  async has(key: string, options?: CallOptions): Promise<boolean> {
-    rejectAt(options, 'has')
-    return this.#call('has', () => this.#entries.has(key, options))
+  has(key: string, options?: CallOptions): Promise<boolean> {
+    return this.#checkedCall('has', options, CALL_OPTIONS, () => this.#entries.has(key, options))
   }
 
   /**
@@ -242,7 +241,7 @@ export class Database implements AsyncDisposable {
   put<T>(key: UntypedKey, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: UntypedKey, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }> {
-    return this.#write('put', options, () => this.#entries.put(key, value, options))
+    return this.#checkedCall('put', options, PUT_OPTIONS, () => this.#entries.put(key, value, options))
   }
 
   /**
@@ -250,7 +249,7 @@ export class Database implements AsyncDisposable {
    * `existed` field if the access token does not grant read access to the key. Throws `DecreeError`.
    */
   delete(key: string, options?: CallOptions): Promise<{ readonly revision: bigint; readonly existed?: boolean }> {
-    return this.#write('delete', options, () => this.#entries.delete(key, options))
+    return this.#checkedCall('delete', options, CALL_OPTIONS, () => this.#entries.delete(key, options))
   }
 
   /**
@@ -258,7 +257,7 @@ export class Database implements AsyncDisposable {
    * but watches report the key as changed. Returns false if the key does not exist. Throws `DecreeError`.
    */
   touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
-    return this.#write('touch', options, () => this.#entries.touch(key, ttlMs, options))
+    return this.#checkedCall('touch', options, CALL_OPTIONS, () => this.#entries.touch(key, ttlMs, options))
   }
 
   /**
@@ -280,7 +279,7 @@ export class Database implements AsyncDisposable {
     prefix: string,
     options: ScanOptions | KeysOptions = {},
   ): AsyncGenerator<ScanEntry | ScanKey, void, undefined> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, SCAN_OPTIONS)
     checkRange(prefix, options)
     const { timeoutMs, signal, keysOnly } = options
     const ask = createRequester(this.#session)
@@ -297,7 +296,7 @@ export class Database implements AsyncDisposable {
    * library scans the keys page by page instead. Concurrent writes can then affect the count.
    */
   async count(prefix: string, options: CountOptions = {}): Promise<number> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, COUNT_OPTIONS)
     checkRange(prefix, options)
     return this.#call('count', () => countKeys(this.#session, prefix, options))
   }
@@ -307,7 +306,7 @@ export class Database implements AsyncDisposable {
    * state, or as the `after` option of a watch to receive all later changes. Throws `DecreeError` on failure.
    */
   async revision(options?: CallOptions): Promise<bigint> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, CALL_OPTIONS)
     return this.#call(
       'revision',
       async () => stateOf(await this.#session.execute(programOf('', {}), false, options)).at,
@@ -402,12 +401,10 @@ export class Database implements AsyncDisposable {
   change(key: OtherKey, next: Change, options?: ChangeOptions): Promise<Value>
   change<T extends Value>(key: OtherKey, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
   async change(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, CHANGE_OPTIONS)
     checkFunction(next)
     checkTtlOption(options)
-    return this.#write('change', options, () =>
-      this.#changes.change(key, next, withTimeout(options, this.#callTimeoutMs)),
-    )
+    return this.#call('change', () => this.#changes.change(key, next, withTimeout(options, this.#callTimeoutMs)))
   }
 
   /**
@@ -425,10 +422,9 @@ export class Database implements AsyncDisposable {
    * - `limit_exceeded` if there are too many reads and writes for one program.
    */
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, CALL_OPTIONS)
     checkFunction(work)
-    rejectAt(options, 'transact')
-    return this.#write('transact', options, () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
+    return this.#call('transact', () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
   }
 
   /**
@@ -451,10 +447,8 @@ export class Database implements AsyncDisposable {
   load<T = never>(entries: LoadEntries<Storable<Explicit<T>>>, options?: LoadOptions): Promise<LoadProgress>
   load(entries: LoadEntries<Input, OtherKey>, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
-    validateCallOptions(options, OPTIONS)
-    return this.#write('load', options, () =>
-      load(createRequester(this.#session, this.#noteWarnings), entries, options),
-    )
+    checkOptions(options, LOAD_OPTIONS)
+    return this.#call('load', () => load(createRequester(this.#session, this.#noteWarnings), entries, options))
   }
 
   /**
@@ -536,7 +530,7 @@ export class Database implements AsyncDisposable {
     options?: CallOptions,
   ): Promise<Ended<Returned, Aborted>>
   outcome(requestId: string, options?: CallOptions): Promise<Ended> {
-    return this.#call('outcome', () => this.#outcome(requestId, options))
+    return this.#checkedCall('outcome', options, CALL_OPTIONS, () => this.#outcome(requestId, options))
   }
 
   /**
@@ -548,7 +542,7 @@ export class Database implements AsyncDisposable {
    * `closed`. Each page of a scan counts as a separate call. Locks stay held in the meantime.
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
-    validateCallOptions(options, OPTIONS)
+    checkOptions(options, { timeoutMs: true })
     await this.#session.life.close({ watches: this.#watches, session: this.#session }, options.timeoutMs)
     await this.#onClosed()
   }
@@ -570,23 +564,28 @@ export class Database implements AsyncDisposable {
     return withCallerStack(this.#session.life.acquire(() => traced(this.#session, operation, act)))
   }
 
-  #write<T>(operation: string, options: object | undefined, act: () => Promise<T>): Promise<T> {
+  /** Like `#call`, for a method that is not async, and must still reject instead of throwing. */
+  #checkedCall<T, Options extends object>(
+    operation: string,
+    options: Options | undefined,
+    names: OptionNames<NoInfer<Options>>,
+    act: () => Promise<T>,
+    text?: string,
+  ): Promise<T> {
     try {
-      rejectDryRun(options)
+      checkOptions(options, names)
     } catch (error) {
       return Promise.reject(error)
     }
-    return this.#call(operation, act)
+    return this.#call(operation, act, text)
   }
 
   async #getAt(key: string, options: ReadOptions): Promise<Value> {
-    validateCallOptions(options, OPTIONS)
     const entry = await readEntryAt(this.#session, key, options)
     return entry === undefined ? null : decodeValue(entry.value)
   }
 
   async #outcome(requestId: string, options?: CallOptions): Promise<Ended> {
-    validateCallOptions(options, OPTIONS)
     return decodeConclusion(await this.#session.outcome(parseRequestId(requestId), options))
   }
 
@@ -608,8 +607,6 @@ export class Database implements AsyncDisposable {
   }
 
   async #dryRun(text: string, parameters: Parameters | undefined, options: RunOptions): Promise<DryRunResult> {
-    validateCallOptions(options, OPTIONS)
-    rejectAt(options, 'run')
     try {
       const program = encodeProgram(requestText(text, true), parameters, options.reads === false)
       return decodeDryRun(await this.#session.execute(program, false, options))
@@ -619,9 +616,6 @@ export class Database implements AsyncDisposable {
   }
 
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
-    validateCallOptions(options, OPTIONS)
-    rejectAt(options, 'run')
-    rejectMisspelledDryRun(options)
     const { reads = true, noteWarnings = this.#noteWarnings } = options ?? {}
     checkFlag(reads, 'reads')
     checkFlag(noteWarnings, 'noteWarnings')

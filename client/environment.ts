@@ -1,7 +1,7 @@
-import { nearestName, suggestion } from '../lang/diagnostics/suggestion.ts'
+import { nearestName } from '../lang/diagnostics/suggestion.ts'
 import type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 import { type AccessOptions, credentialsOf } from './access.ts'
-import { checkObject, invalid, rejectDryRun } from './arguments.ts'
+import { checkObject, invalid } from './arguments.ts'
 
 /** The environment variables that the `client` command reads. `connect` reads only the connection settings. */
 export const VARIABLES = {
@@ -42,20 +42,6 @@ export function misspelledVariable(): string | undefined {
   return undefined
 }
 
-/**
- * The valid options other than `servers`. If `servers` is missing, we reject any option that is not listed here.
- * Without this check, a typo such as `server` could make the client connect to the wrong cluster.
- */
-const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
-  'timeoutMs',
-  'callTimeoutMs',
-  'signal',
-  'tls',
-  'token',
-  'onServer',
-  'noteWarnings',
-])
-
 /** The argument of a connect function: either the server addresses or an options object. */
 export type ConnectArgument<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
 
@@ -73,14 +59,9 @@ export function withServers<T extends AccessOptions & { readonly servers: string
   const [options] = args.length === 0 ? [{}] : args
   if (typeof options === 'string' || Array.isArray(options)) {
     // The second argument need not be an object: `addresses.map(connect)` passes an index.
-    rejectDryRun(args[1])
     return { ...Object(args[1]), servers: options }
   }
-  rejectDryRun(checkObject(options, what))
-  if ('servers' in (options as object)) return options as T
-  const unknown = Object.keys(options as object).find((name) => !OPTIONS_WITHOUT_SERVERS.has(name))
-  if (unknown !== undefined)
-    throw invalid(`there is no option ${unknown}${suggestion(unknown, [...OPTIONS_WITHOUT_SERVERS, 'servers'])}`)
+  if ('servers' in checkObject(options, what)) return options as T
   const misspelled = misspelledVariable()
   if (misspelled !== undefined) throw invalid(misspelled)
   const access = accessInEnvironment(options as AccessOptions)

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { keyProblem } from '../lang/keys.ts'
 import { TTL_MS_MAX } from '../lang/runtime/ttl.ts'
 import { brand } from '../proto/util/brand.ts'
+import { checkOptions } from './arguments.ts'
 import type { Database } from './database.ts'
 import { inBatches, withinLimits } from './program/batches.ts'
 import type { Value } from './value.ts'
@@ -75,9 +76,10 @@ export class KeyvDecree {
   readonly #prefix: string
   #isKeyv6 = false
 
-  constructor(db: Store, { prefix = 'keyv/' }: KeyvDecreeOptions = {}) {
+  constructor(db: Store, options: KeyvDecreeOptions = {}) {
+    checkOptions(options, { prefix: true })
     this.#db = db
-    this.#prefix = prefix
+    this.#prefix = options.prefix ?? 'keyv/'
   }
 
   /**

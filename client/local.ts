@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createMemoryNetwork, type DataLocation, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
 import { disableFastApiCalls } from '../proto/util/platform.ts'
-import { describeArgument, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
+import { checkOptions, describeArgument, invalid } from './arguments.ts'
 import { addressesIn, addressOf, SINGLE_NODE_ADDRESS, storedMembers } from './in-process/addresses.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import type { Cluster } from './in-process/cluster.ts'
@@ -66,6 +66,7 @@ export interface LocalOptions
 }
 
 const ROTATE_MS = 5_000
+const NODE_OPTIONS = { directory: true, storage: true, history: true, timeoutMs: true, log: true } as const
 
 /**
  * Starts a cluster inside this process, for tests. The nodes are real, but communicate in memory instead of through
@@ -79,8 +80,7 @@ const ROTATE_MS = 5_000
  * - `internal` if the data is corrupt or a disk write fails.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  validateCallOptions(options, 'the options')
-  rejectDryRun(options)
+  checkOptions(options, { ...NODE_OPTIONS, nodes: true, network: true, rotateMs: true })
   const { nodes = 3, directory, storage, rotateMs = ROTATE_MS, timeoutMs = START_MS, log = SILENT } = options
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw invalid(`nodes is ${describeArgument(nodes)}; it must be a whole number from 1 to ${NODES_MAX}`)
@@ -127,8 +127,7 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataL
  * Throws the same `DecreeError` codes as `startCluster`.
  */
 export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
-  validateCallOptions(options, 'the options')
-  rejectDryRun(options)
+  checkOptions(options, { ...NODE_OPTIONS, noteWarnings: true, callTimeoutMs: true })
   rejectDirectoryWithStorage(options)
   checkComponents({ storage: options.storage })
   const { directory, storage, noteWarnings, callTimeoutMs } = options

@@ -1,7 +1,7 @@
 import '../proto/transport/load-grpc.ts'
 
 import { modulesInProcess } from './admin/modules/transports.ts'
-import { checkObject, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
+import { checkOptions, invalid } from './arguments.ts'
 import { connectSession } from './connect.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import { dialEngine, openEngine } from './in-process/postgres-engine.ts'
@@ -41,9 +41,7 @@ const ADDRESS = 'postgres:5432'
  * - `version_mismatch` if the data was written by a newer version of Decree, or if the server is too old.
  */
 export async function connectPostgres(url: string, options: PostgresOptions = {}): Promise<EmbeddedDatabase> {
-  const GIVEN = 'the options'
-  validateCallOptions(checkObject(options, GIVEN), GIVEN)
-  rejectDryRun(options)
+  checkOptions(options, { schema: true, timeoutMs: true, warn: true, noteWarnings: true, callTimeoutMs: true })
   if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server must be a string')
   const { schema, noteWarnings, callTimeoutMs, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
   const engine = await openEngine({ url, schema, connectMs: timeoutMs, warn })

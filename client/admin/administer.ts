@@ -1,6 +1,14 @@
 import type { Writable } from 'node:stream'
 import { type AccessOptions, credentialsOf, tokenFrom } from '../access.ts'
-import { checkServers, describeArgument, invalid, parseAddresses, rejectDryRun } from '../arguments.ts'
+import {
+  CALL_OPTIONS,
+  checkOptions,
+  checkServers,
+  describeArgument,
+  invalid,
+  type OptionNames,
+  parseAddresses,
+} from '../arguments.ts'
 import { type ConnectArgument, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -35,6 +43,7 @@ import {
   type Token,
   type TokenRights,
   updateToken,
+  type Validity,
 } from './tokens.ts'
 
 /** Which cluster to administer, and how to reach it. */
@@ -176,69 +185,79 @@ export interface AdminTokens {
 export function administer(): Admin
 export function administer(options: AdminOptions | AdminOptions['servers'] | Omit<AdminOptions, 'servers'>): Admin
 export function administer(...args: readonly ConnectArgument<AdminOptions>[]): Admin {
-  const { servers, tls, token } = withServers<AdminOptions>(args, 'the argument of administer')
+  const options = withServers<AdminOptions>(args, 'the argument of administer')
+  checkOptions(options, { servers: true, tls: true, token: true })
+  const { servers, tls, token } = options
   const addresses = parseAddresses(checkServers(servers))
   const credentials = credentialsOf({ tls, token: typeof token === 'function' ? undefined : token })
-  const call = <T>(given: CallOptions | undefined, act: (access: ClusterAccess) => Promise<T>) =>
+  const run = <T>(given: CallOptions | undefined, act: (access: ClusterAccess) => Promise<T>) =>
     cancellable(given, async (signal) => {
       const present = typeof token === 'function' ? credentialsOf({ tls, token: await tokenFrom(token) }) : credentials
       return act({ servers: addresses, credentials: present, signal })
     })
-  const write: typeof call = async (given, act) => {
-    rejectDryRun(given)
-    return call(given, act)
+  /** `more` names the method's options besides `timeoutMs` and `signal`. */
+  const call = async <T, Options extends CallOptions>(
+    given: Options | undefined,
+    more: OptionNames<Omit<NoInfer<Options>, keyof CallOptions>>,
+    act: (access: ClusterAccess) => Promise<T>,
+  ) => {
+    checkOptions<object>(given, { ...more, ...CALL_OPTIONS })
+    return run(given, act)
   }
-  const withSession: WithSession = (given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))
+  const withSession: WithSession = (given, act) => run(given, (reach) => withCluster(reach, given.timeoutMs, act))
   const change = (requestedChange: () => RequestedChange, given: ChangeMembersOptions = {}) =>
-    write(given, (reach) => changeMembers(reach, requestedChange(), given))
+    call(given, { onProgress: true, confirm: true }, (reach) => changeMembers(reach, requestedChange(), given))
+  const setValidity = (name: string, validity: Validity, given?: CallOptions) =>
+    call(given, {}, (reach) => setTokenValidity(reach, name, validity, given?.timeoutMs))
   const modules = administerModules(
-    (request, given) => call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
+    (request, given) => run(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
     withSession,
   )
   return {
-    status: (given) => call(given, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
-    doctor: (given) => call(given, (reach) => examine(reach, given)),
+    status: (given) =>
+      call(given, { hash: true }, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
+    doctor: (given) => call(given, { backups: true }, (reach) => examine(reach, given)),
     handOff: (given) =>
-      write(given, async (reach) => {
+      call(given, { to: true }, async (reach) => {
         const { to, timeoutMs } = given ?? {}
         const result = await handOff(reach, to === undefined ? undefined : nodeAddress(to), timeoutMs)
         if ('error' in result) throw result.error
         return result
       }),
-    readyToStop: (address, given) => call(given, (reach) => readyToStop(reach, nodeAddress(address), given)),
+    readyToStop: (address, given) => call(given, {}, (reach) => readyToStop(reach, nodeAddress(address), given)),
     members: {
-      list: (given) => call(given, async (reach) => membersOf(await fetchStatusAwaitingLeader(reach, given))),
+      list: (given) => call(given, {}, async (reach) => membersOf(await fetchStatusAwaitingLeader(reach, given))),
       add: (address, given) => change(() => ({ type: 'add', address: nodeAddress(address) }), given),
       replace: (member, by, given) =>
         change(() => ({ type: 'replace', old: nodeAddress(member), address: nodeAddress(by) }), given),
       remove: (address, given) => change(() => ({ type: 'remove', address: nodeAddress(address) }), given),
     },
     tokens: {
-      list: (given) => call(given, (reach) => listTokens(reach, given?.timeoutMs)),
-      add: (token, given) => write(given, (reach) => addToken(reach, token, given?.timeoutMs)),
-      update: (name, rights, given) => write(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
-      suspend: (name, given) =>
-        write(given, (reach) => setTokenValidity(reach, name, { suspended: true }, given?.timeoutMs)),
-      resume: (name, given) =>
-        write(given, (reach) => setTokenValidity(reach, name, { suspended: false }, given?.timeoutMs)),
-      extend: (name, expires, given) =>
-        write(given, (reach) => setTokenValidity(reach, name, { expires }, given?.timeoutMs)),
-      revoke: (name, given) => write(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
+      list: (given) => call(given, {}, (reach) => listTokens(reach, given?.timeoutMs)),
+      add: (token, given) => call(given, {}, (reach) => addToken(reach, token, given?.timeoutMs)),
+      update: (name, rights, given) => call(given, {}, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
+      suspend: (name, given) => setValidity(name, { suspended: true }, given),
+      resume: (name, given) => setValidity(name, { suspended: false }, given),
+      extend: (name, expires, given) => setValidity(name, { expires }, given),
+      revoke: (name, given) => call(given, {}, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
     modules,
     migrate: createMigrator(withSession, modules),
-    backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
+    backup: (to, given) =>
+      call(given, { onProgress: true, survivors: true, skipDamaged: true }, (reach) => backUp(reach, to, given)),
     restore: (file, given) =>
       trackRestore('restored', given?.onProgress, (onProgress) =>
-        write(given, (reach) => restoreInto(reach, file, { ...given, onProgress })),
+        call(given, RESTORE_OPTIONS, (reach) => restoreInto(reach, file, { ...given, onProgress })),
       ),
     restorePrefix: (file, prefix, given) =>
-      call(given, (reach) => {
+      call(given, { ...RESTORE_OPTIONS, check: true, exact: true }, (reach) => {
         checkRange(prefix, {})
         return restorePrefixFrom(file, prefix, given ?? {}, (act) => withBulkRunner(reach, given?.timeoutMs, act))
       }),
   }
 }
+
+const RESTORE_OPTIONS = { at: true, confirm: true, onPassedOver: true, onProgress: true } as const
 
 /** Normalizes a node address to `host:port`. Throws `invalid_argument` unless `text` is a single valid address. */
 export function nodeAddress(text: string): string {

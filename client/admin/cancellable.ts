@@ -1,4 +1,3 @@
-import { validateCallOptions } from '../arguments.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -8,7 +7,6 @@ export async function cancellable<T>(
   options: CallOptions | undefined = {},
   act: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
-  validateCallOptions(options, 'the options')
   const { signal } = options
   const cancelled = (outcome: 'none' | 'unknown') =>
     new DecreeError('cancelled', 'the call was cancelled', { outcome, cause: signal?.reason })

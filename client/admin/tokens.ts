@@ -1,7 +1,7 @@
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
 import { hasToken } from '../../proto/transport/channel.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
-import { checkObject, invalid, rejectDryRun } from '../arguments.ts'
+import { checkObject, checkOptions, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader, newRequestId } from './leader-client.ts'
@@ -66,8 +66,12 @@ export function tokensIn({ tokens }: TokensResponse): readonly Token[] {
   }))
 }
 
+const RIGHTS = { read: true, write: true, call: true, admin: true } as const
+
 /** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
-export function additionOf({ name, expires = null, ...rights }: NewToken) {
+export function additionOf(given: NewToken) {
+  checkOptions(given, { name: true, ...RIGHTS, expires: true })
+  const { name, expires = null, ...rights } = given
   const secret = newSecret()
   const token = { name, ...encodeRights(rights), expiresMs: encodeExpiry(expires), createdMs: 0 }
   return { secret, request: { token, hash: hashOfSecret(secret), requestId: newRequestId() } }
@@ -100,14 +104,13 @@ export async function setTokenValidity(
 
 /** Builds the request that replaces the rights of one of the listed tokens. */
 export function updateOf({ tokens }: TokensResponse, name: string, rights: TokenRights) {
-  checkObject(rights, 'the rights')
+  checkOptions<object>(checkObject(rights, 'the rights'), RIGHTS)
   const expected = tokens.find((token) => token.name === name)
   if (expected === undefined) throw invalid(`there is no token ${JSON.stringify(name)}.`)
   return { token: { ...expected, ...encodeRights(rights) }, expected, requestId: newRequestId() }
 }
 
-function encodeRights({ read = [], write = [], call = [], admin = false, ...other }: TokenRights) {
-  rejectDryRun(other)
+function encodeRights({ read = [], write = [], call = [], admin = false }: TokenRights) {
   // A string would be spread into its characters, each of which is a much wider prefix.
   if ([read, write, call].some((list) => list.length > 1 && typeof list === 'string'))
     throw invalid('read, write and call must be lists')

@@ -67,7 +67,7 @@ export class Codec<T> {
     let after = range.after ? this.fullKey(range.after) : range.after
     do {
       let skipped = 0
-      for await (const entry of scan(this.#prefix, { ...range, after, limit })) {
+      for await (const entry of scan(this.#prefix, { ...range, after, limit, onInvalid: undefined })) {
         after = entry.key
         const decoded = await this.decodeEntry(entry, range)
         if (decoded === undefined) skipped += 1

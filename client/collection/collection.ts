@@ -110,8 +110,9 @@ export class Collection<T> {
   /** Watches for changes, starting at the time of the call. */
   watch(options: WatchOptions & InvalidOption = {}): AsyncIterable<WatchBatch<T>> {
     checkOnInvalid(options)
-    const batches = this.#db.watch(this.prefix, options)
-    return { [Symbol.asyncIterator]: () => this.#typed(batches, options) }
+    const { onInvalid, ...watching } = options
+    const batches = this.#db.watch(this.prefix, watching)
+    return { [Symbol.asyncIterator]: () => this.#typed(batches, { onInvalid }) }
   }
 
   async *#typed(

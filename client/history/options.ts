@@ -26,16 +26,3 @@ export function parseAt(at: unknown): number | undefined {
   if (isNumber && at >= 0 && Number.isSafeInteger(Number(at))) return Number(at)
   throw invalid(`at is ${describeArgument(at)}; it must be a revision, which is a non-negative integer, or "now"`)
 }
-
-/**
- * Throws `invalid_argument` if the options contain `at`. If the option were ignored, the caller would mistake the
- * current state for an earlier state.
- */
-export function rejectAt(options: unknown, operation: string): void {
-  // Ignore an inherited `at`. When a client method is passed to `array.map`, `options` can be the array itself, and
-  // every array inherits an `at` method.
-  if (!Object.hasOwn(options ?? {}, 'at') || (options as ReadOptions).at === undefined) return
-  throw invalid(
-    `${operation} cannot read at a revision; only get, scan and count support the "at" option, and only outside transact`,
-  )
-}

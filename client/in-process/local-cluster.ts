@@ -13,8 +13,8 @@ import type { WithSession } from '../admin/background.ts'
 import { createMigrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { modulesInProcess } from '../admin/modules/transports.ts'
-import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
-import { type ConnectOptions, connectSession } from '../connect.ts'
+import { checkOptions, describeArgument, invalid } from '../arguments.ts'
+import { CONNECT_OPTIONS, type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
@@ -96,6 +96,7 @@ export class LocalCluster implements Cluster {
   }
 
   async connect(options: Omit<ConnectOptions, 'servers'> = {}): Promise<Database> {
+    checkOptions(options, CONNECT_OPTIONS)
     if (this.#closing !== null) throw closedError()
     const servers = [...this.#nodes.keys()]
     const token = typeof options.token === 'function' ? await tokenFrom(options.token) : options.token
@@ -107,8 +108,7 @@ export class LocalCluster implements Cluster {
   }
 
   async leader(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
-    validateCallOptions(options, 'the options')
-    rejectDryRun(options)
+    checkOptions(options, { timeoutMs: true })
     return this.#waitForLeader(deadlineOf(options, LIMITS.timeoutMs))
   }
 
@@ -154,8 +154,7 @@ export class LocalCluster implements Cluster {
   }
 
   async add(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
-    validateCallOptions(options, 'the options')
-    rejectDryRun(options)
+    checkOptions(options, { timeoutMs: true })
     return this.#enqueueChange(async () => {
       if (this.#nodes.size >= NODES_MAX) {
         throw invalid(`the cluster already has ${NODES_MAX} nodes, which is the maximum`)
@@ -179,8 +178,7 @@ export class LocalCluster implements Cluster {
   }
 
   async remove(node: ClusterNode, options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    validateCallOptions(options, 'the options')
-    rejectDryRun(options)
+    checkOptions(options, { timeoutMs: true })
     return this.#enqueueChange(async () => {
       if (!(node instanceof LocalNode) || this.#nodes.get(node.address) !== node) {
         const name = node instanceof LocalNode ? node.address : 'the argument of remove'

@@ -4,14 +4,14 @@ import { cancellable } from '../admin/cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, checkAdminResponse, newRequestId, retryTemporaryFailures } from '../admin/leader-client.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { additionOf, tokensIn, unmatchedIn, updateOf, type Validity, validityChangeOf } from '../admin/tokens.ts'
-import { invalid, rejectDryRun } from '../arguments.ts'
+import { CALL_OPTIONS, checkOptions, invalid } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
 /** Manages the access tokens of an in-process cluster. No token is needed for that. */
 export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode>, modules: AdminModules): AdminTokens {
   const send = (request: TokenRequest, options: CallOptions = {}) =>
     cancellable(options, (signal) => {
-      rejectDryRun(options)
+      checkOptions(options, CALL_OPTIONS)
       const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
       const attempt = async () => {
         const { address, running } = await leader(timeoutMs)

@@ -1,4 +1,4 @@
-import { rejectDryRun, validateCallOptions } from '../arguments.ts'
+import { checkOptions } from '../arguments.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
@@ -36,8 +36,7 @@ export async function* leaders(
   options: LeaderOptions = {},
 ): AsyncGenerator<Leader | null, void, undefined> {
   checkName(name)
-  validateCallOptions(options, 'the options')
-  rejectDryRun(options)
+  checkOptions(options, { signal: true, prefix: true })
   const leader = prefixOf(options) + keyOf(name)
   const { signal } = options
   const waiting = { timeoutMs: Number.POSITIVE_INFINITY, signal }

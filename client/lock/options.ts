@@ -1,4 +1,4 @@
-import { invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
+import { CALL_OPTIONS, checkOptions, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
@@ -39,8 +39,7 @@ export type ResolvedLockOptions = ReturnType<typeof resolveLockOptions>
 /** Returns the options with defaults applied. Throws `invalid_argument` if the name or an option is invalid. */
 export function resolveLockOptions(name: unknown, options: LockOptions = {}) {
   checkName(name)
-  validateCallOptions(options, 'the options')
-  rejectDryRun(options)
+  checkOptions(options, { ...CALL_OPTIONS, ttlMs: true, prefix: true })
   const { ttlMs = DEFAULT_TTL_MS, timeoutMs, signal } = options
   checkTtl(ttlMs, TTL_MS_MIN)
   return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }

@@ -1,4 +1,4 @@
-import { invalid, validateCallOptions } from '../arguments.ts'
+import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { requireTtlSupport } from '../released/probes.ts'
@@ -91,7 +91,6 @@ export class Entries {
     options: CallOptions = {},
     { reads } = WITHOUT_READS,
   ): Promise<ProgramResult> {
-    validateCallOptions(options, 'the options')
     return await this.#ask(encodeProgram(text, parameters, !reads), options)
   }
 }

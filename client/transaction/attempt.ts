@@ -1,6 +1,6 @@
 import { compareKeys } from '../../lang/value-operations.ts'
 import { unshared } from '../../proto/wire/encode.ts'
-import { invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
+import { checkOptions, invalid } from '../arguments.ts'
 import { addCallerStack, withCallerStack } from '../caller-stack.ts'
 import { Codec } from '../collection/codec.ts'
 import type { Collection } from '../collection/collection.ts'
@@ -8,8 +8,8 @@ import { TransactionCollection } from '../collection/in-transaction.ts'
 import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
 import { scanPages } from '../history/entries.ts'
-import { rejectAt } from '../history/options.ts'
 import type { Explicit, GeneratedKey, OtherKey, TypedPrefix, Writable } from '../key.ts'
+import { RANGE_OPTIONS } from '../option-names.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
   checkRange,
@@ -76,8 +76,7 @@ export class Attempt implements Transaction {
 
   put(key: string, value: Input, options?: TtlOption): void {
     this.#check(key)
-    validateCallOptions(options, 'the options')
-    rejectDryRun(options)
+    checkOptions(options, { ttlMs: true })
     checkTtlOption(options)
     const replaced = this.#writes.latest.get(key) ?? this.#readCache.get(key)
     this.#writes.add(key, encodeInPlaceOf(replaced?.value, value, '$value'), options?.ttlMs)
@@ -114,8 +113,8 @@ export class Attempt implements Transaction {
   scan(prefix: string, range: KeysRange): AsyncGenerator<ScanKey, void, undefined>
   async *scan(prefix: string, range: ScanRange | KeysRange = {}): AsyncGenerator<ScanEntry | ScanKey, void, undefined> {
     this.#check(prefix)
+    checkOptions(range, RANGE_OPTIONS)
     checkRange(prefix, range)
-    rejectAt(range, 'a transaction')
     const { limit = Number.POSITIVE_INFINITY, reverse, keysOnly } = range
     const compare = (one: string, other: string) => (reverse ? compareKeys(other, one) : compareKeys(one, other))
     const own = [...this.#writes.latest.values()]
@@ -157,7 +156,8 @@ export class Attempt implements Transaction {
 
   async #get(key: string, options?: unknown): Promise<Value> {
     this.#check(key)
-    rejectAt(options, 'a transaction')
+    // `keys.map(tx.get, tx)` passes an index.
+    if (typeof options === 'object') checkOptions(options ?? undefined, {})
     const written = this.#writes.latest.get(key)
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)

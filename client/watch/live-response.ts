@@ -1,4 +1,4 @@
-import { invalid, validateCallOptions } from '../arguments.ts'
+import { checkOptions, invalid } from '../arguments.ts'
 import { toJsonValue } from '../program/result.ts'
 import { onAbort } from '../session/cancellation.ts'
 import type { LiveOptions } from './live-query.ts'
@@ -33,7 +33,7 @@ const HEADERS = {
  * @example liveResponse((options) => bankLive(db).total({}, options), { signal })
  */
 export function liveResponse(subscribe: Subscribe, options: LiveResponseOptions = {}): Response {
-  validateCallOptions(options, 'the options')
+  checkOptions(options, { signal: true, onError: true })
   const { signal, onError = (error) => process.emitWarning(`a live query failed: ${error}`, 'DecreeWarning') } = options
   if (typeof subscribe !== 'function') throw invalid('liveResponse takes a function that starts a live query')
   if (typeof onError !== 'function') throw invalid('onError must be a function')

@@ -1,6 +1,5 @@
 import { calledName } from '../../lang/module/names.ts'
-import { invalid, validateCallOptions } from '../arguments.ts'
-import { rejectAt } from '../history/options.ts'
+import { checkOptions, invalid } from '../arguments.ts'
 import { withProgramName } from '../program/named.ts'
 import { encodeProgram, explainUnused, type Parameters } from '../program/program.ts'
 import { withJson } from '../program/result.ts'
@@ -23,8 +22,7 @@ export function iterateLive(
   options: LiveOptions = {},
 ): AsyncIterable<LiveResult> {
   try {
-    validateCallOptions(options, 'the options')
-    rejectAt(options, 'live')
+    checkOptions(options, { signal: true, onStatus: true })
     if (options.onStatus !== undefined && typeof options.onStatus !== 'function')
       throw invalid('onStatus must be a function')
     const { text, parameters } = describe()

@@ -1,5 +1,5 @@
 import { limits } from '../../lang/limits.ts'
-import { checkFlag, invalid, validateCallOptions } from '../arguments.ts'
+import { checkFlag, checkOptions, invalid } from '../arguments.ts'
 import { checkText, type Value } from '../value.ts'
 import { parsePosition } from './position.ts'
 
@@ -70,7 +70,7 @@ export interface WatchBatch<T = Value> {
 
 /** Throws `invalid_argument` for an invalid prefix or option. */
 export function checkWatch(prefix: unknown, options: WatchOptions): void {
-  validateCallOptions(options, 'the options')
+  checkOptions(options, { after: true, previous: true, parts: true, progress: true, signal: true })
   if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
   const bytes = Buffer.byteLength(checkText(prefix, 'the prefix'))
   if (bytes > limits.keyBytesMax) {

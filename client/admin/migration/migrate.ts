@@ -1,7 +1,7 @@
 import { limits } from '../../../lang/limits.ts'
 import { withOptionalFile, withPosition } from '../../../lang/source.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
+import { CALL_OPTIONS, checkFlag, checkOptions, invalid, type OptionNames } from '../../arguments.ts'
 import { DecreeError, isCompileError, type LogLine, type PartialChange } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
@@ -37,6 +37,15 @@ export interface MigrateOptions extends CallOptions {
   readonly onUnreadable?: ((examples: readonly UnreadableWrite[]) => void | Promise<void>) | undefined
   /** Called before the first batch and after each batch. */
   readonly onProgress?: ((progress: Migration) => void) | undefined
+}
+
+const MIGRATE_OPTIONS: OptionNames<MigrateOptions> = {
+  ...CALL_OPTIONS,
+  dryRun: true,
+  progressKey: true,
+  module: true,
+  onUnreadable: true,
+  onProgress: true,
 }
 
 /** What a migration has done. The numbers of keys include earlier and concurrent runs. */
@@ -110,10 +119,9 @@ export function createMigrator(
   hooks: Hooks = {},
 ): Migrator['migrate'] {
   return async (prefix, source, options = {}) => {
-    checkObject(options, 'the options')
+    checkOptions(options, MIGRATE_OPTIONS)
     const { dryRun = false, timeoutMs, signal } = options
     const { onUnreadable = (examples) => warn(describeUnreadableWrites(examples)) } = options
-    rejectMisspelledDryRun(options)
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun, options.module)

@@ -3,14 +3,21 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
 import { NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
-import { checkFlag, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
+import { checkFlag, checkOptions, invalid, type OptionNames } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { AdminRejection, newRequestId } from '../leader-client.ts'
 import { compileChecked, normalizeSource } from './compile.ts'
 import { compareWithOthers, examineVersion, type ModuleContext } from './findings.ts'
-import { describeUnused, type IndexOptions, listIndexesIfSupported, type StoredIndex, withIndexes } from './indexes.ts'
+import {
+  describeUnused,
+  INDEX_OPTIONS,
+  type IndexOptions,
+  listIndexesIfSupported,
+  type StoredIndex,
+  withIndexes,
+} from './indexes.ts'
 import { describeMissingFiles } from './missing-files.ts'
 import { type Omission, withRecordCounts } from './omissions.ts'
 import { storedFormOf } from './stored-form.ts'
@@ -41,6 +48,18 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly noteWarnings?: boolean | undefined
 }
 
+const DEPLOY_OPTIONS: OptionNames<DeployOptions> = {
+  ...INDEX_OPTIONS,
+  onProgress: true,
+  ifHash: true,
+  allowBreaking: true,
+  allowUnreadable: true,
+  force: true,
+  strict: true,
+  onRisks: true,
+  noteWarnings: true,
+}
+
 /** The result of `AdminModules.deploy`. */
 export interface Deployment {
   readonly name: string
@@ -65,8 +84,7 @@ export interface Deployment {
 export async function deployModule(context: ModuleContext, text: string, options: DeployOptions): Promise<Deployment> {
   const { send, withSession } = context
   const source = normalizeSource(text)
-  rejectDryRun(options)
-  validateCallOptions(options, 'the options')
+  checkOptions(options, DEPLOY_OPTIONS)
   checkFlag(options.strict, 'strict')
   if (options.strict && options.force) throw invalid('strict cannot be combined with force, which skips the checks')
   const module = await compileChecked(source, 'deployed')

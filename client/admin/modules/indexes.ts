@@ -5,7 +5,7 @@ import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { IndexReport, IndexRequest, ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
-import { invalid } from '../../arguments.ts'
+import { CALL_OPTIONS, invalid, type OptionNames } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
@@ -35,6 +35,8 @@ export interface IndexOptions extends CallOptions {
   /** Called after each step with the number of records or entries that this call has handled for the index. */
   readonly onIndexProgress?: ((progress: IndexProgress) => void) | undefined
 }
+
+export const INDEX_OPTIONS: OptionNames<IndexOptions> = { ...CALL_OPTIONS, onIndexProgress: true }
 
 export interface IndexProgress {
   readonly name: string

@@ -2,7 +2,7 @@ import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { invalid, rejectDryRun } from '../../arguments.ts'
+import { CALL_OPTIONS, checkOptions, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { checkRange } from '../../program/scan.ts'
 import type { CallOptions } from '../../session/call.ts'
@@ -13,7 +13,14 @@ import { compile, normalizeSource } from './compile.ts'
 import { type Deployment, type DeployOptions, deployModule } from './deploy.ts'
 import { describedPrograms } from './description.ts'
 import type { ModuleContext } from './findings.ts'
-import { type IndexOptions, listIndexesIfSupported, type Send, type StoredIndex, withIndexes } from './indexes.ts'
+import {
+  INDEX_OPTIONS,
+  type IndexOptions,
+  listIndexesIfSupported,
+  type Send,
+  type StoredIndex,
+  withIndexes,
+} from './indexes.ts'
 import { OmissionCounter, withRecordCounts } from './omissions.ts'
 import { checkHash, readModule } from './stored-module.ts'
 import { TrialBuild } from './trial-build.ts'
@@ -100,24 +107,30 @@ export function administerModules(send: Send, withSession: WithSession): AdminMo
   const context: ModuleContext = { send, withSession, others: new Map() }
   return {
     deploy: (source, options = {}) => deployModule(context, source, options),
-    verify: (source, options = {}) => cancellable(options, () => verifyModule(context, source, options)),
+    async verify(source, options = {}) {
+      checkOptions(options, { ...INDEX_OPTIONS, previous: true, prefix: true, rebuild: true, onProgress: true })
+      return cancellable(options, () => verifyModule(context, source, options))
+    },
     async listIndexes(options = {}) {
+      checkOptions(options, CALL_OPTIONS)
       const stored = await withIndexes(send, withSession, options, (indexes) => indexes.list())
       return stored.map(({ definition, ...index }) => index)
     },
     async removeIndex(given, options = {}) {
-      rejectDryRun(options)
+      checkOptions(options, INDEX_OPTIONS)
       return withIndexes(send, withSession, options, (indexes) => indexes.removeNamed(given))
     },
     async list(options = {}) {
+      checkOptions(options, CALL_OPTIONS)
       return (await send({ type: 'list' }, options)).modules.map(summarize)
     },
     async get(name, options = {}) {
+      checkOptions(options, CALL_OPTIONS)
       const { current } = await readModule(send, name, options)
       return current === undefined ? null : decode(current)
     },
     async remove(name, options = {}) {
-      rejectDryRun(options)
+      checkOptions(options, { ...CALL_OPTIONS, ifHash: true })
       const { current, revision } = await readModule(send, name, options).catch((error: unknown) => {
         // The cluster rejects the read if the module is damaged, and removing the module is the remedy for that.
         if (error instanceof DecreeError && error.code === 'invalid_argument' && options.ifHash === undefined)
@@ -141,7 +154,6 @@ async function verifyModule(
 ): Promise<Verification> {
   const { prefix = '' } = options
   checkRange(prefix, {})
-  if (options.rebuild !== undefined) rejectDryRun(options)
   const module = await compile(normalizeSource(source))
   const previous = options.previous === undefined ? undefined : await compile(normalizeSource(options.previous))
   const rebuild =

@@ -1,5 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
-import { invalid, rejectDryRun } from '../../arguments.ts'
+import { invalid } from '../../arguments.ts'
 import type { PartialChange } from '../../errors.ts'
 import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
@@ -93,7 +93,6 @@ export async function restorePrefixFrom(
   use: (act: (programs: BulkRunner) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
   reportOnExit?: ReportOnExit,
 ): Promise<PrefixRestored> {
-  rejectDryRun(options)
   if (prefix === '' && options.exact) {
     const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)

@@ -58,9 +58,11 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       "replaces all of a token's rights, and keeps its secret",
       (given, [name = '']) =>
         report(given, async () => {
-          if ((given.read ?? given.write ?? given.call ?? given.admin) === undefined)
+          const { read, write, call, admin } = given
+          if ((read ?? write ?? call ?? admin) === undefined)
             throw new UsageError('token update needs the new rights: --read, --write, --call or --admin.')
-          warnAbout((await updateToken(clusterOf(given), name, given, explicitTimeoutOf(given))).unmatchedGrants)
+          const rights = { read: read ?? [], write: write ?? [], call: call ?? [], admin: admin ?? false }
+          warnAbout((await updateToken(clusterOf(given), name, rights, explicitTimeoutOf(given))).unmatchedGrants)
           return { text: `the rights of ${name} are replaced`, fields: { name } }
         }),
     ),

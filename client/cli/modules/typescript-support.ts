@@ -1,7 +1,6 @@
 import type { DeclaredIndex } from '../../../lang/ast.ts'
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import { hashDefinition } from '../../../lang/indexes/hash.ts'
-import { DRY_RUN_NAME } from '../../arguments.ts'
 
 // The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the
 // library. It reaches globals through `globalThis`, because a module can have a name such as `Error`.
@@ -73,9 +72,9 @@ export function ${module}Duplicate(error: unknown): ${prefix}UniqueIndex | undef
 }`
 }
 
-/** Rejects `dryRun` among the options of a module's client, whose calls would otherwise commit. */
-export const DRY_RUN_CHECK = `  if (globalThis.Object.entries($other).some(([name, value]) => value && ${DRY_RUN_NAME}.test(name))) {
-    throw new globalThis.TypeError('a generated client has no option dryRun; pass it to db.call')
+/** Rejects unknown options of a module's client. With `dryRun` ignored, its calls would commit. */
+export const OPTIONS_CHECK = `  for (const [name, value] of globalThis.Object.entries($other)) {
+    if (value !== undefined) throw new globalThis.TypeError(\`a generated client has no option \${name}\`)
   }`
 
 /** The check for `--int number`. The library returns a bigint only for an int outside the safe range. */

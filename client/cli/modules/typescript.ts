@@ -7,7 +7,7 @@ import { VERSION } from '../../../node/shared/version.ts'
 import { renaming } from './names.ts'
 import { bigintsCode, STORED_CODE, shapeOf } from './typescript-bigints.ts'
 import { liveCode } from './typescript-live.ts'
-import { DRY_RUN_CHECK, duplicateCode, errorsCode, KEYS_CODE, programCode, safeIntsCode } from './typescript-support.ts'
+import { duplicateCode, errorsCode, KEYS_CODE, OPTIONS_CHECK, programCode, safeIntsCode } from './typescript-support.ts'
 
 /**
  * Names that an exported function cannot have. The list includes `then`, because `import()` would treat a module with
@@ -115,7 +115,7 @@ export function typeScriptOf(
 ${object(methods.map(({ forValue }) => forValue))}
 }`,
     `${docComment(doc)}export function ${functionName}(db: Pick<decree.Database, 'call'>, { stored, ...$other }: decree.ModuleOptions = {}) {
-${DRY_RUN_CHECK}
+${OPTIONS_CHECK}
 ${object(methods.map(({ forResult }) => forResult))}
 }`,
     ...(liveMethods.length > 0 ? [liveCode(name, object(liveMethods), int)] : []),
