@@ -19,7 +19,7 @@ export const CALL_OPTIONS = { timeoutMs: true, signal: true } as const
 export function checkOptions<T extends object>(options: T | undefined, names: OptionNames<NoInfer<T>>): void {
   if (options === undefined) return
   const given = checkObject(options, 'the options')
-  for (const name in given) {
+  for (const name of Object.keys(given)) {
     if (Object.hasOwn(names, name) || given[name] === undefined) continue
     const known = Object.keys(names)
     const hint = suggestion(name, known) || (known.length === 0 ? '' : `; the options are ${known.join(', ')}`)

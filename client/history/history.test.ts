@@ -178,8 +178,7 @@ describe('reads at a revision', () => {
       db.transact((tx) => getWithOptions(tx.collection('a', z.number()))),
       db.transact((tx) => all(tx.collection('a', z.number()).scan(options))),
     ]
-    for (const { message } of await Promise.all(calls.map(failure)))
-      expect(message).toContain('cannot read at a revision')
+    for (const { message } of await Promise.all(calls.map(failure))) expect(message).toContain('there is no option at')
   })
 })
 

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import type { Database } from '../database.ts'
 import { openLocal, startCluster } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
@@ -60,17 +60,6 @@ test('an invalid ttlMs is rejected', async () => {
     const error = await failure(db.put('k', 1, { ttlMs: ttlMs as number }))
     expect(error).toMatchObject({ code: 'invalid_argument', message: expect.stringContaining('ttlMs is ') })
   }
-})
-
-test('passing ttl instead of ttlMs emits a single warning', async () => {
-  const db = await join(await serve())
-  const warnings: Error[] = []
-  const listen = (warning: Error) => warnings.push(warning)
-  process.on('warning', listen)
-  for (let n = 0; n < 2; n += 1) await db.put('k', 1, { ttl: 5 } as object)
-  await vi.waitFor(() => expect(warnings).not.toEqual([]), 50_000)
-  process.off('warning', listen)
-  expect(warnings.map(String)).toEqual(['DecreeWarning: there is no option ttl; did you mean ttlMs, in milliseconds?'])
 })
 
 test('using a TTL fails with version_mismatch if the servers do not support it', async () => {

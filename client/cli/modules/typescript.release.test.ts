@@ -356,5 +356,5 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
 })
 
 test.each(['dryRun', 'dry_run'])('a generated client rejects the option %s', (name) => {
-  expect(() => load(BANK).bankClient!({ call: vi.fn() }, { [name]: true })).toThrow('no option dryRun')
+  expect(() => load(BANK).bankClient!({ call: vi.fn() }, { [name]: true })).toThrow(`no option ${name}`)
 })

@@ -257,8 +257,8 @@ export function ledgerClient($db: Pick<decree.Database, 'call'>, $options?: decr
 
 /** A double-entry ledger. Amounts are in minor units, and each currency's balances add up to zero. */
 export function ledger(db: Pick<decree.Database, 'call'>, { stored, ...$other }: decree.ModuleOptions = {}) {
-  if (globalThis.Object.entries($other).some(([name, value]) => value && /^[-_]*(is[-_]?)?(dry|d[ryi]{1,3}[-_ ]?[run]{2,4}s?)$/i.test(name))) {
-    throw new globalThis.TypeError('a generated client has no option dryRun; pass it to db.call')
+  for (const [name, value] of globalThis.Object.entries($other)) {
+    if (value !== undefined) throw new globalThis.TypeError(`a generated client has no option ${name}`)
   }
   return {
     /** Each currency needs the accounts `fees:CURRENCY` and `fx:CURRENCY` for its fees and conversions. */

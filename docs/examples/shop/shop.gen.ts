@@ -373,8 +373,8 @@ export function shopClient($db: Pick<decree.Database, 'call'>, $options?: decree
 
 /** The transactions of the shop. */
 export function shop(db: Pick<decree.Database, 'call'>, { stored, ...$other }: decree.ModuleOptions = {}) {
-  if (globalThis.Object.entries($other).some(([name, value]) => value && /^[-_]*(is[-_]?)?(dry|d[ryi]{1,3}[-_ ]?[run]{2,4}s?)$/i.test(name))) {
-    throw new globalThis.TypeError('a generated client has no option dryRun; pass it to db.call')
+  for (const [name, value] of globalThis.Object.entries($other)) {
+    if (value !== undefined) throw new globalThis.TypeError(`a generated client has no option ${name}`)
   }
   return {
     /** Creates an account. Aborts if the address is taken. */
