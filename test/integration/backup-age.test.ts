@@ -1,9 +1,14 @@
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { beforeAll, expect, it } from 'vitest'
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { backupName } from '../../client/admin/backup/series.ts'
+import { administer } from '../../client/admin.ts'
+import { Retention } from '../../client/cli/scheduled-backup/retention.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { startWriter } from '../support/backup-writer.ts'
+import { ProcessCluster } from '../support/cluster.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+import { PATIENT } from '../support/patience.ts'
 import { waitFor } from '../support/wait.ts'
 import { copyTo, get, namesIn, recordings } from './recordings.ts'
 
@@ -41,6 +46,19 @@ it('files are deleted if they would exceed the limit before the next backup', as
   expect(await get('k', directory)).toBe('1')
 })
 
+it("a clock that is a year ahead of the cluster's deletes no backup within the limit", async () => {
+  const directory = newDirectory()
+  const daily = [20, 10, 5].map((days) => join(directory, backupName(Date.now() - days * DAY_MS)))
+  await using cluster = await ProcessCluster.start(1)
+  const [address = ''] = cluster.addresses
+  for (const path of daily) await administer(address).backup(path, PATIENT)
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 365 * DAY_MS, shouldAdvanceTime: true })
+  onTestFinished(() => void vi.useRealTimers())
+  await using writer = startWriter(address, directory, LIMITED)
+  expect(await writer.next()).toMatchObject({ deleted: 0 })
+  expect(daily.map(existsSync)).toEqual([true, true, true])
+})
+
 it('the last backup is kept with a warning until a new one replaces it', async () => {
   const directory = newDirectory()
   const last = await backUp(directory, 100)
@@ -60,6 +78,20 @@ it('unreadable and uncopied files are kept with a warning', async () => {
   await waitFor('a warning', () => writer.warnings.length > 0)
   rmSync(join(bucket, 'down'))
   expect(writer.warnings[0]).toContain('keeping 2 files older than --max-age')
+})
+
+it('a full disk deletes only backups beyond --min-keep, and only if that frees enough', async () => {
+  const directory = newDirectory()
+  const paths: string[] = []
+  for (const days of [4, 3, 2, 1]) paths.push(await backUp(directory, days))
+  const { size } = statSync(paths[0]!)
+  const makeRoom = async (bytes: number, keepMin: number, isPending = (_: string) => false) =>
+    (await new Retention(directory, 48).makeRoom(bytes, keepMin, isPending)).deleted
+  expect(await makeRoom(1, 48)).toEqual([])
+  expect(await makeRoom(2.5 * size, 2)).toEqual([])
+  expect(await makeRoom(1.5 * size, 2, (path) => path === paths[0])).toEqual([])
+  expect(await makeRoom(1.5 * size, 1)).toEqual(paths.slice(0, 2))
+  expect(paths.map(existsSync)).toEqual([false, false, true, true])
 })
 
 it.for([

@@ -297,7 +297,7 @@ describe('on a disk that is nearly full, the writer', () => {
     return disk
   }
 
-  it('deletes the oldest backups, then stops recording, and continues when there is space', async () => {
+  it('deletes the oldest backups while that helps, then stops recording, and continues when there is space', async () => {
     const directory = newDirectory()
     await node.db.put('large', randomBytes(MiB / 2))
     const names = [4, 3, 2, 1].map((minutes) => backupName(Date.now() - minutes * 60_000))
@@ -306,7 +306,7 @@ describe('on a disk that is nearly full, the writer', () => {
     const backupBytes = statSync(join(directory, names[0]!)).size
     // Half of the disk must stay free. The writer also wants two margins of 2 MiB, and room for 1.25 backups.
     disk.otherBytes = disk.freeBytes() - 36 * MiB + backupBytes / 4
-    await using writer = record(directory)
+    await using writer = record(directory, { keepMin: 1 })
     await waitFor('a warning', () => writer.warnings[0])
     expect([namesIn(directory, /gz$/), writer.warnings]).toEqual([
       names.slice(2),
@@ -316,7 +316,8 @@ describe('on a disk that is nearly full, the writer', () => {
     disk.otherBytes = 40 * MiB
     expect(String(await writer.next())).toContain('changes are not being recorded, because 32 MiB must stay free')
     await node.db.put('k', 'unrecorded')
-    await waitFor('the last old backup to be deleted', () => namesIn(directory, /gz$/).length === 1)
+    await waitFor('the shortage', () => writer.warnings[1]?.includes('would not free the missing'))
+    expect(namesIn(directory, /gz$/)).toEqual(names.slice(2))
     await waitFor('the metric', () => metric(directory, 'space_low') === 1)
     expect(await get('k', directory)).not.toBe('unrecorded')
     disk.otherBytes = 0
@@ -333,7 +334,7 @@ describe('on a disk that is nearly full, the writer', () => {
     await node.db.put('k', 7)
     await first.stop()
     disk.otherBytes = disk.freeBytes() - 36 * MiB
-    await using writer = record(directory)
+    await using writer = record(directory, { keepMin: 1 })
     expect(await writer.next()).toHaveProperty('file')
     await waitFor('the space', () => disk.freeBytes() > 38 * MiB)
     expect(await get('k', directory)).toBe('7')

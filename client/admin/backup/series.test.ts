@@ -24,12 +24,14 @@ test('retention keeps the latest hourly backups, and the last backup of each day
   expect(backupName(startMs)).toBe('decree-20250101T003000Z.gz')
 })
 
-test('an age limit deletes daily and weekly backups even if the cluster is idle, but not the recent backups', () => {
+test('an age limit deletes daily and weekly backups that are old by both clocks, but not the recent backups', () => {
   const nowMs = Date.parse('2025-06-01T12:00:00Z')
   const daysAgo = (...days: number[]) => days.map((each) => nowMs - each * DAY_MS)
   const times = daysAgo(0, 7, 8, 70)
   expect(outdatedBackups(times, 1, nowMs)).toEqual([])
-  expect(outdatedBackups(times, 1, nowMs, nowMs - 69 * DAY_MS, 7 * DAY_MS)).toEqual(daysAgo(8, 70))
+  expect(outdatedBackups(times, 1, nowMs, nowMs, 7 * DAY_MS)).toEqual(daysAgo(8, 70))
+  expect(outdatedBackups(times, 1, nowMs + 365 * DAY_MS, nowMs, 7 * DAY_MS)).toEqual(daysAgo(8, 70))
+  expect(outdatedBackups(times, 1, nowMs, nowMs + 365 * DAY_MS, 7 * DAY_MS)).toEqual(daysAgo(8, 70))
   expect(outdatedBackups(times, 3, nowMs, nowMs, 7 * DAY_MS)).toEqual(daysAgo(70))
 })
 

@@ -64,8 +64,7 @@ export async function removePartial(directory: string): Promise<void> {
  * A clock that jumps ahead would make every backup look old. So we compute ages from this machine's time (`nowMs`) or
  * the cluster's time (`clusterMs`), whichever is earlier.
  *
- * `tierMsMax` limits the age of the daily and weekly backups. It is measured from `nowMs` alone, because the time of an
- * idle cluster stands still.
+ * `tierMsMax` limits the age of the daily and weekly backups.
  */
 export function outdatedBackups(
   all: readonly number[],
@@ -81,9 +80,8 @@ export function outdatedBackups(
   for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()
     for (const ms of times) {
-      if (nowMs - ms > tierMsMax) break
       const period = Math.floor((ms + offsetMs) / periodMs)
-      if (Math.min(nowMs, clusterMs) - ms <= keptMs && !periods.has(period)) kept.add(ms)
+      if (Math.min(nowMs, clusterMs) - ms <= Math.min(keptMs, tierMsMax) && !periods.has(period)) kept.add(ms)
       periods.add(period)
     }
   }

@@ -57,12 +57,24 @@ export async function describeOverdueFiles(directory: string, maxAgeMs: number):
   if (oldest === undefined) return undefined
   return (
     `keeping ${countText(overdue.length, 'file')} older than --max-age, starting with ${basename(oldest.path)}; a backup ` +
-    'is kept if --keep covers it, if it is not copied yet, if it is unreadable, or if data may have been lost'
+    "is kept if --keep covers it, if it is not copied yet or unreadable, if data may have been lost, or if it is younger by the cluster's clock"
   )
 }
 
-/** Deletes the backups in `old` with their changes, and returns the size of the deleted files. */
-async function remove({ chains, files }: Directory, old: ReadonlySet<number>): Promise<number> {
+/** Whether the archive command still has to copy a file. */
+export type IsPending = (path: string) => boolean
+
+function pendingBackups({ chains }: Directory, isPending: IsPending): readonly number[] {
+  const hasPendingFile = (chain: Chain) =>
+    // A later backup's open file is linked to all backups of an idle cluster, and may stay open for days.
+    [chain, ...chain.changes].some(
+      ({ isOpen, namedMs, path }) => (!isOpen || namedMs === chain.namedMs) && isPending(path),
+    )
+  return chains.filter(hasPendingFile).map(({ namedMs }) => namedMs)
+}
+
+/** Lists the backups in `old`, and the changes that only they need. */
+function filesOfBackups({ chains, files }: Directory, old: ReadonlySet<number>): Directory['files'] {
   // A failed backup leaves a change file with its name, which is needed for as long as the backup before it.
   const named = new Set(files.filter(({ number }) => number === 0).map(({ namedMs }) => namedMs))
   const orphansOf = (isOld: boolean) =>
@@ -70,13 +82,15 @@ async function remove({ chains, files }: Directory, old: ReadonlySet<number>): P
       .filter(({ namedMs }) => old.has(namedMs) === isOld)
       .flatMap(({ changes }) => changes.filter(({ namedMs }) => !named.has(namedMs)))
   const needed = new Set(orphansOf(false))
-  const unneeded = [
+  return [
     ...files.filter(({ namedMs }) => old.has(namedMs)),
-    ...orphansOf(true).filter((file) => !needed.has(file)),
+    ...new Set(orphansOf(true).filter((file) => !needed.has(file))),
   ]
-  const bytes = await bytesOf(unneeded)
-  for (const { path, isOpen } of unneeded.reverse()) await rm(isOpen ? path + OPEN : path, { force: true })
-  return bytes
+}
+
+async function remove(directory: Directory, old: ReadonlySet<number>): Promise<void> {
+  for (const { path, isOpen } of filesOfBackups(directory, old).toReversed())
+    await rm(isOpen ? path + OPEN : path, { force: true })
 }
 
 /**
@@ -114,27 +128,22 @@ export class Retention {
 
   /**
    * Deletes the outdated backups with their changes, and returns their number. `madeMs` names a backup just taken. A
-   * backup is kept while `isPending` returns true for one of its files.
+   * backup is kept while `isPending` returns true for one of its files. `clusterMs` is the cluster's current time. The
+   * default is the time of the newest backup's state, which stands still while the cluster is idle.
    */
-  async prune(madeMs?: number, isPending = (_path: string) => false): Promise<number> {
+  async prune(madeMs?: number, isPending: IsPending = () => false, clusterMs?: number): Promise<number> {
     const directory = await readDirectory(this.#directory)
-    const { chains } = directory
     const times = countedBackups(directory)
-    const newest = chains.at(-1)
     const recent = new Set([
       ...times.slice(0, this.#keep),
       ...(madeMs === undefined ? await neededBackups(directory) : []),
+      ...pendingBackups(directory, isPending),
     ])
-    for (const chain of chains) {
-      // A later backup's open file is linked to all backups of an idle cluster, and may stay open for days.
-      const files = [chain, ...chain.changes].filter(({ isOpen, namedMs }) => !isOpen || namedMs === chain.namedMs)
-      if (files.some(({ path }) => isPending(path))) recent.add(chain.namedMs)
-    }
     const byAge = outdatedBackups(
       times.toSorted((a, b) => b - a),
       this.#keep,
       madeMs ?? Date.now(),
-      newest?.origin.timeMs,
+      clusterMs ?? directory.chains.at(-1)?.origin.timeMs,
       this.#tierMsMax,
     )
     const old = new Set(
@@ -148,23 +157,26 @@ export class Retention {
   }
 
   /**
-   * Deletes the oldest backups until `bytes` are freed, but none that the latest state needs or that precedes a
-   * suspected data loss. Returns the paths of the deleted backups, and the directory afterwards.
+   * Deletes the oldest backups that together free `bytes`, or none if that is impossible. Keeps the `keepMin` most recent
+   * ones, those that are pending or that the latest state needs, and those around a suspected data loss. Returns the
+   * paths of the deleted backups, and the directory before the deletion.
    */
-  async makeRoom(bytes: number): Promise<{ readonly deleted: readonly string[]; readonly directory: Directory }> {
-    let directory = await readDirectory(this.#directory)
-    const needed = new Set(await neededBackups(directory))
-    const deleted: string[] = []
+  async makeRoom(bytes: number, keepMin: number, isPending: IsPending) {
+    const directory = await readDirectory(this.#directory)
+    const kept = new Set([...(await neededBackups(directory)), ...pendingBackups(directory, isPending)])
+    const candidates = countedBackups(directory)
+      .slice(keepMin)
+      .filter((ms) => !kept.has(ms))
+    const old = new Set<number>()
     // Count the sizes instead of measuring again, because some file systems take a while to report the freed space.
-    let freedBytes = 0
-    for (const ms of countedBackups(directory).toReversed()) {
-      if (freedBytes >= bytes) break
-      if (needed.has(ms) || (await this.#safeToDelete(directory, [ms])).length === 0) continue
-      freedBytes += await remove(directory, new Set([ms]))
-      directory = { ...directory, chains: directory.chains.filter(({ namedMs }) => namedMs !== ms) }
-      deleted.push(join(this.#directory, backupName(ms)))
+    for (const ms of candidates.toReversed()) {
+      if ((await this.#safeToDelete(directory, [...old, ms])).length <= old.size) continue
+      old.add(ms)
+      if ((await bytesOf(filesOfBackups(directory, old))) < bytes) continue
+      await remove(directory, old)
+      return { deleted: [...old].map((each) => join(this.#directory, backupName(each))), directory }
     }
-    return { deleted, directory }
+    return { deleted: [], directory }
   }
 
   /**

@@ -5,8 +5,7 @@ import { listFiles } from '../../admin/backup/directory.ts'
 import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
-import type { Archive } from './archive.ts'
-import { bytesOf, type Retention } from './retention.ts'
+import { bytesOf, type IsPending, type Retention } from './retention.ts'
 
 /** Four times the space below which a node on the same file system makes its cluster reject writes. */
 const FREE_BYTES_DEFAULT = 1024 * 1024 * 1024
@@ -20,8 +19,8 @@ const ROUND_DELAY_MS = 10_000
 const LOW_MS = 2 * 3_600_000
 
 /**
- * Keeps a backup directory from filling its file system. As the free space shrinks, old backups are deleted first, then
- * the recording must stop, and finally full backups must stop too.
+ * Keeps a backup directory from filling its file system. As the free space shrinks, the backups beyond `keepMin` are
+ * deleted first, then the recording must stop, and finally full backups must stop too.
  */
 export class SpaceBudget {
   /** Why no backup may be written, if so. */
@@ -30,6 +29,7 @@ export class SpaceBudget {
   isReplacementDue = false
   readonly #directory: string
   readonly #minFreeBytes: number | undefined
+  readonly #keepMin: number
   #backupBytes = 0
   #marginBytes = 0
   #spareBytes = Number.POSITIVE_INFINITY
@@ -38,10 +38,12 @@ export class SpaceBudget {
   #missingBytes = 0
   #roundDueMs = 0
   #lowUntilMs = 0
+  #hasReportedShortage = false
 
   /** `minFreeBytes` defaults to 1 GiB, or half of a small file system. */
-  constructor(directory: string, minFreeBytes?: number) {
+  constructor(directory: string, keepMin: number, minFreeBytes?: number) {
     this.#directory = directory
+    this.#keepMin = keepMin
     this.#minFreeBytes = minFreeBytes
   }
 
@@ -74,6 +76,7 @@ export class SpaceBudget {
     this.#missingBytes = Math.max(0, GROWTH * this.#backupBytes + 2 * this.#marginBytes - spareBytes)
     this.backupError = spareBytes < 0 ? invalid(`the backup cannot be written, because ${this.#reason}`) : undefined
     this.isReplacementDue &&= this.#missingBytes > 0
+    this.#hasReportedShortage &&= this.#missingBytes > 0
   }
 
   /** Throws a `DecreeError` unless `bytes` of changes may be recorded now. */
@@ -94,17 +97,21 @@ export class SpaceBudget {
     return this.#missingBytes > 0 && performance.now() >= this.#roundDueMs
   }
 
-  /** Deletes old backups. Returns a warning that names them, if there were any. */
-  async makeRoom(retention: Retention, archive: Archive | undefined): Promise<string | undefined> {
+  /** Deletes old backups if that makes enough room. Returns a warning that names them, or that reports a new shortage. */
+  async makeRoom(retention: Retention, isPending: IsPending): Promise<string | undefined> {
     this.#roundDueMs = performance.now() + ROUND_DELAY_MS
-    const { deleted, directory } = await retention.makeRoom(this.#missingBytes)
-    const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
-    this.isReplacementDue = deleted.length === 0 && changesBytes > this.#backupBytes + this.#marginBytes / 2
+    const missingBytes = this.#missingBytes
+    const { deleted, directory } = await retention.makeRoom(missingBytes, this.#keepMin, isPending)
+    const problem = `the disk of ${this.#directory} is nearly full`
     const last = deleted.at(-1)
-    if (last === undefined) return undefined
-    this.#lowUntilMs = performance.now() + LOW_MS
-    const uncopied = deleted.some((path) => archive?.has(path) === false) ? ', without a copy in the archive' : ''
-    const which = `${countText(deleted.length, 'old backup')}, up to ${basename(last)}`
-    return `the disk of ${this.#directory} is nearly full; deleted ${which}${uncopied}`
+    if (last !== undefined) {
+      this.#lowUntilMs = performance.now() + LOW_MS
+      return `${problem}; deleted ${countText(deleted.length, 'old backup')}, up to ${basename(last)}`
+    }
+    const changesBytes = await bytesOf(directory.chains.at(-1)?.changes ?? [])
+    this.isReplacementDue = this.#keepMin === 1 && changesBytes > this.#backupBytes + this.#marginBytes / 2
+    if (this.isReplacementDue || this.#hasReportedShortage) return undefined
+    this.#hasReportedShortage = true
+    return `${problem}, and deleting the backups beyond --min-keep would not free the missing ${sizeText(missingBytes)}`
   }
 }

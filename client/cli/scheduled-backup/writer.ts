@@ -9,10 +9,14 @@ import { countKeysAndClose } from '../../admin/backup/recovery.ts'
 import type { EntriesProgress } from '../../admin/backup/restore.ts'
 import { backupName, removePartial } from '../../admin/backup/series.ts'
 import { syncDirectoryAsync } from '../../admin/backup/whole-file.ts'
+import { withCluster } from '../../admin/diagnosis.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { systemReason } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
+import { encodeProgram } from '../../program/program.ts'
+import type { Session } from '../../session/session.ts'
+import { decodeValue } from '../../value.ts'
 import { Archive } from './archive.ts'
 import { ChangeRecorder } from './change-recorder.ts'
 import { Lease } from './lease.ts'
@@ -43,6 +47,8 @@ export interface WriterOptions {
   readonly everyMs: number
   /** The number of recent backups to keep, in addition to the daily and weekly ones (see `outdatedBackups`). */
   readonly keep: number
+  /** The number of recent backups that a full disk leaves. Default: `keep`. */
+  readonly keepMin?: number | undefined
   /** The age that no file should exceed, in ms. It must be at least `keep * everyMs`. By default there is no limit. */
   readonly maxAgeMs?: number | undefined
   /** Whether to record the changes between the backups. Default false. */
@@ -80,6 +86,7 @@ export class BackupWriter {
   readonly #space: SpaceBudget
   readonly #recording: Recording
   readonly #halt = new AbortController()
+  readonly #isPending = (path: string) => this.#archive?.has(path) === false
   #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
@@ -92,7 +99,7 @@ export class BackupWriter {
     this.#lease = new Lease(directory)
     // Files are deleted only after each backup, so those that would exceed the limit before the next one must go too.
     this.#retention = new Retention(directory, options.keep, maxAgeMs && maxAgeMs - everyMs)
-    this.#space = new SpaceBudget(directory, options.minFreeBytes)
+    this.#space = new SpaceBudget(directory, options.keepMin ?? options.keep, options.minFreeBytes)
     this.#archive = archiveCommand && new Archive(directory, archiveCommand)
     this.#recording = new Recording(directory, this.#archive, async () => {
       const recorder = await ChangeRecorder.open(await access(), (bytes) => this.#space.checkRecording(bytes))
@@ -174,9 +181,9 @@ export class BackupWriter {
         return { type: 'compared', warning: await this.#retention.add(namedMs, { cluster: summary.cluster, keys }) }
       }
       case 'prune': {
-        const isPending = (path: string) => this.#archive?.has(path) === false
-        const deleted = await this.#retention.prune(task.madeMs, isPending)
         const { maxAgeMs } = this.#options
+        const clusterMs = maxAgeMs === undefined ? undefined : await this.#readClusterTime()
+        const deleted = await this.#retention.prune(task.madeMs, this.#isPending, clusterMs)
         if (maxAgeMs !== undefined) this.#warn(await describeOverdueFiles(this.#directory, maxAgeMs))
         return { type: 'pruned', deleted }
       }
@@ -200,7 +207,7 @@ export class BackupWriter {
       case 'measure':
         return this.#measureSpace()
       case 'makeRoom':
-        return this.#warn(await this.#space.makeRoom(this.#retention, this.#archive))
+        return this.#warn(await this.#space.makeRoom(this.#retention, this.#isPending))
       case 'copy':
         return { type: 'copied', hasMore: (await this.#archive?.copyNext(task.finishedMs, signal)) === true }
       case 'writeMetrics': {
@@ -211,6 +218,19 @@ export class BackupWriter {
       default:
         task satisfies never
     }
+  }
+
+  /** Returns undefined if the cluster does not respond. The backup reports that, and retention then keeps more. */
+  async #readClusterTime(): Promise<number | undefined> {
+    const { signal } = this.#halt
+    const read = async (session: Session) => {
+      const { value } = await session.execute(encodeProgram('return now();'), false, { signal })
+      return Number(decodeValue(value.value))
+    }
+    return withCluster({ ...(await this.#access()), signal }, undefined, read).catch((error: unknown) => {
+      if (!(error instanceof DecreeError)) throw error
+      return undefined
+    })
   }
 
   #warn(warning: string | undefined): void {
