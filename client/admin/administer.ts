@@ -16,6 +16,7 @@ import type { WithSession } from './background.ts'
 import { type Backup, backUp, type Restored, restoreInto } from './backup/backup.ts'
 import type { RecoveryPoint } from './backup/recovery.ts'
 import type { OnEntries } from './backup/restore.ts'
+import type { TokenChoice } from './backup/revoked-tokens.ts'
 import { cancellable } from './cancellable.ts'
 import { withCluster } from './diagnosis.ts'
 import { type Examination, examine } from './doctor/examine.ts'
@@ -74,7 +75,7 @@ export interface HandOffOptions extends CallOptions {
 }
 
 /** Options of `Admin.restore`. */
-export interface RestoreOptions extends CallOptions, RecoveryPoint {
+export interface RestoreOptions extends CallOptions, RecoveryPoint, TokenChoice {
   readonly onProgress?: OnEntries | undefined
 }
 
@@ -85,7 +86,7 @@ export interface RestorePrefixOptions extends CallOptions, PrefixMode, RecoveryP
 }
 
 /** Options of `Admin.backup`. */
-export interface BackupOptions extends Omit<RestoreOptions, keyof RecoveryPoint> {
+export interface BackupOptions extends Omit<RestoreOptions, keyof RecoveryPoint | keyof TokenChoice> {
   /**
    * Allows backing up a cluster that has no majority. The backup comes from the most up-to-date node and may be missing
    * the latest writes. Default false.
@@ -247,7 +248,9 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       call(given, { onProgress: true, survivors: true, skipDamaged: true }, (reach) => backUp(reach, to, given)),
     restore: (file, given) =>
       trackRestore('restored', given?.onProgress, (onProgress) =>
-        call(given, RESTORE_OPTIONS, (reach) => restoreInto(reach, file, { ...given, onProgress })),
+        call(given, { ...RESTORE_OPTIONS, keepAdmin: true }, (reach) =>
+          restoreInto(reach, file, { ...given, onProgress }),
+        ),
       ),
     restorePrefix: (file, prefix, given) =>
       call(given, { ...RESTORE_OPTIONS, check: true, exact: true }, (reach) => {

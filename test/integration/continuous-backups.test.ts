@@ -186,26 +186,64 @@ it('the writer rejects a second one, and starts over if its files are deleted', 
   await expect(record(directory).done).rejects.toThrow('in use')
 })
 
-it('a full restore warns about tokens that were revoked or suspended later', async () => {
+it('a full restore suspends the tokens that were revoked, suspended or restricted later', async () => {
   const directory = newDirectory()
-  const other = await startWithFrontends()
-  onTestFinished(other.stop)
-  const { secret: token } = await other.admin.tokens.add({ name: 'ops', admin: true })
-  const { tokens } = administer({ servers: other.address, token })
-  await tokens.add({ name: 'leaked', read: [''] })
-  await tokens.add({ name: 'job', read: [''] })
-  await using writer = startWriter(other.address, directory, { continuous: true, token })
+  const source = await startWithFrontends()
+  onTestFinished(source.stop)
+  const { secret: token } = await source.admin.tokens.add({ name: 'ops', admin: true })
+  const { tokens } = administer({ servers: source.address, token })
+  for (const name of ['leaked', 'job', 'narrowed', 'widened']) await tokens.add({ name, read: ['a/'], call: ['m.p'] })
+  await using writer = startWriter(source.address, directory, { continuous: true, token })
   await writer.next()
   await tokens.revoke('leaked')
   await tokens.suspend('job')
+  await tokens.update('narrowed', { read: ['a/b/'], call: ['m.p'] })
+  await tokens.update('widened', { read: [''], call: ['m.*'] })
   await writer.stop()
   const { path, origin } = (await endOf(directory)).chain
-  const restore = async (...args: string[]) =>
-    (await runClient(['restore', ...args, '--directory', newDirectory()])).stdout
-  expect(await restore(directory, '--at', String(origin.revision))).toContain('revoked later: "leaked";')
-  expect(await restore(path)).toMatch(/revoked later: "leaked";.* suspended later: "job";/)
-  expect(await restore(directory)).toMatch(/^1 entry restored.*\n$/)
+  const renamed = join(directory, 'copy.gz')
+  cpSync(path, renamed)
+  for (const args of [[directory, '--at', String(origin.revision)], [path], [renamed]]) {
+    const { stdout } = await runClient(['restore', ...args, '--directory', newDirectory()])
+    expect(stdout).toContain('restored as suspended: "leaked", "job", and "narrowed"\n')
+  }
+  expect((await runClient(['restore', directory, '--directory', newDirectory()])).stdout).toMatch(/^\d+ entr.*\n$/)
+
+  const target = await startWithFrontends()
+  onTestFinished(target.stop)
+  await target.admin.restore(path)
+  const restored = administer({ servers: target.address, token }).tokens
+  const suspended = async () => (await restored.list()).filter((each) => each.suspended).map(({ name }) => name)
+  expect(await suspended()).toEqual(['leaked', 'job', 'narrowed'])
+  await restored.resume('job')
+  expect(await suspended()).toEqual(['leaked', 'narrowed'])
 })
+
+it.each(['old', 'new'])(
+  'if all administrators were revoked later, a restore keeps the chosen one: %s',
+  async (name) => {
+    const directory = newDirectory()
+    const source = await startWithFrontends()
+    const target = await startWithFrontends()
+    for (const each of [source, target]) onTestFinished(each.stop)
+    const { secret: old } = await source.admin.tokens.add({ name: 'old', admin: true })
+    const path = join(directory, backupName(Date.now() - 60_000))
+    await administer({ servers: source.address, token: old }).backup(path)
+    const { secret } = await administer({ servers: source.address, token: old }).tokens.add({
+      name: 'new',
+      admin: true,
+    })
+    const later = administer({ servers: source.address, token: secret })
+    await later.tokens.revoke('old')
+    await later.backup(join(directory, backupName(Date.now())))
+
+    await expect(target.admin.restore(path)).rejects.toThrow('keepAdmin: "new" and "old"')
+    expect(await target.admin.tokens.list()).toEqual([])
+    await target.admin.restore(path, { keepAdmin: name })
+    const listed = await administer({ servers: target.address, token: name === 'old' ? old : secret }).tokens.list()
+    expect(listed.filter(({ suspended }) => !suspended)).toMatchObject([{ name }])
+  },
+)
 
 const edit = (change: (bytes: Buffer) => Uint8Array) => (path: string) =>
   writeFileSync(path, change(readFileSync(path)))

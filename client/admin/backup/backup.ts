@@ -19,7 +19,7 @@ import {
   restoreBackup,
   type SendRestoreChunk,
 } from './restore.ts'
-import { warnOfRevokedTokens } from './revoked-tokens.ts'
+import { suspendRevokedTokens, type TokenChoice } from './revoked-tokens.ts'
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -48,7 +48,7 @@ export interface Backup {
 /** A completed restore. `revision` and `time` identify the state if it came from a directory of backups. */
 export interface Restored extends Partial<Pick<Backup, 'revision' | 'time'>> {
   readonly entries: number
-  /** Set if the backup contains access tokens that its directory shows to have been revoked later. */
+  /** Names the access tokens that were restored as suspended, because their directory shows a later revocation. */
   readonly warning?: string
 }
 
@@ -122,7 +122,7 @@ export async function restoreInto(
     timeoutMs,
     onProgress,
     ...point
-  }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> & RecoveryPoint = {},
+  }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> & RecoveryPoint & TokenChoice = {},
 ): Promise<Restored> {
   const servers = await fetchClusterStatus(access)
   return withLeader(access, (leader) =>
@@ -143,7 +143,7 @@ export async function restoreInto(
  */
 export async function restoreFile(
   path: string,
-  point: Selection,
+  point: Selection & TokenChoice,
   send: SendRestoreChunk,
   onProgress: OnEntries = () => {},
   aheadMs = 0,
@@ -151,15 +151,14 @@ export async function restoreFile(
 ): Promise<Restored> {
   const backup = await openBackupAt(path, point)
   try {
-    const isLatest = backup.recovered !== undefined && point.at === undefined
-    const warning = isLatest ? undefined : await warnOfRevokedTokens(path, backup)
+    const { read, warning } = await suspendRevokedTokens(path, backup, point)
     if (isPostgres && backup.head.tracked && backup.mayHaveOwners) await checkFitsPostgres(backup.read())
     let hasBegun = false
     const report: OnEntries = (progress) => {
       hasBegun = true
       onProgress(progress)
     }
-    await restoreBackup(backup, send, report, aheadMs).catch((error: unknown) => {
+    await restoreBackup({ ...backup, read }, send, report, aheadMs).catch((error: unknown) => {
       throw hasBegun ? explainInvalidEntry(error) : error
     })
     return { entries: backup.trailer.entries, ...backup.recovered, ...(warning && { warning }) }

@@ -65,8 +65,7 @@ export interface PrefixMode {
   /**
    * Called before an `exact` restore replaces or deletes entries, if the backup looks wrong. Return true to proceed. A
    * backup looks wrong if it comes from another cluster or contains no entries under the prefix.
-   *
-   * By default, the restore accepts a backup from another cluster, but rejects one with no entries under the prefix.
+   * By default, the call then fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -127,7 +126,7 @@ async function confirmSuspiciousBackup(
   const isEmpty = (await entries.next()).done === true
   await entries.return()
   const isForeign = programs.cluster !== undefined && programs.cluster !== backup.head.cluster
-  if (!isEmpty && !(isForeign && confirm !== undefined)) return
+  if (!isEmpty && !isForeign) return
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
   if (different + added === 0) return
   const warnings = [

@@ -44,6 +44,7 @@ interface BackupCommandOptions extends SharedOptions {
   readonly skipDamaged?: boolean
   readonly every?: string
   readonly keep?: string
+  readonly minKeep?: string
   readonly maxAge?: string
   readonly continuous?: boolean
   readonly archiveCommand?: string
@@ -62,6 +63,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     async (given, [file = '']) => {
       if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
+      if (given.minKeep !== undefined) throw new UsageError('--min-keep needs --every.')
       if (given.maxAge !== undefined) throw new UsageError('--max-age needs --every.')
       if (given.continuous) throw new UsageError('--continuous needs --every.')
       if (given.archiveCommand !== undefined) throw new UsageError('--archive-command needs --every.')
@@ -78,6 +80,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       '--keep <number>',
       `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
+    .option('--min-keep <number>', 'with --every: on a full disk, delete backups down to this number (default: --keep)')
     .option('--max-age <time>', 'with --every: delete daily and weekly backups before they reach this age, such as 30d')
     .option('--continuous', 'with --every: also record all changes between the backups')
     .option('--archive-command <command>', 'with --every: copy each finished file, as in "rclone copy {path} remote:"')
@@ -117,6 +120,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--check', 'with PREFIX: only count the entries that are missing, changed or new')
     .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
     .option('--yes', 'do not ask, even if the state is approximate, is from a different cluster or lacks the prefix')
+    .option('--keep-admin <name>', 'the token that stays valid if all administrators in the backup were revoked later')
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'write the data directory of a new cluster’s first node, or of openLocal')
   addBackupListings(define, streams)
@@ -223,6 +227,7 @@ async function runScheduledBackups(
   const writer = new BackupWriter(() => accessOf(given), directory, {
     everyMs,
     keep,
+    keepMin: given.minKeep === undefined ? undefined : parseCount(given.minKeep, '--min-keep', keep),
     maxAgeMs,
     continuous: given.continuous,
     archiveCommand: given.archiveCommand === undefined ? undefined : parseArchiveCommand(given.archiveCommand),
@@ -299,7 +304,7 @@ async function restore(
     const onProgress = meterEntries(progress, 'restored')
     const aheadMs = await target.timeAheadMs?.()
     const isPostgres = await target.isPostgres?.()
-    const point = pointOf(given, 'restore it', streams, progress)
+    const point = { ...pointOf(given, 'restore it', streams, progress), keepAdmin: given.keepAdmin }
     const run = (report: typeof onProgress) => restoreFile(file, point, target.write, report, aheadMs, isPostgres)
     // A direct restore leaves no partial result to report.
     const fields = await (target.isDirect

@@ -26,6 +26,7 @@ import { withStoredData } from './stored-data.ts'
 const PROBLEMS_SHOWN_MAX = 10
 
 export interface RestoreCommandOptions extends SharedOptions, RecoveryPoint {
+  readonly keepAdmin?: string
   readonly before?: number
   readonly directory?: string
   readonly check?: boolean
