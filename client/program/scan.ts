@@ -84,8 +84,6 @@ export interface Paging {
   readonly size?: () => number
   /** Whether even older servers must return expiry times and owners, which costs them extra work. */
   readonly needsMetadata?: boolean
-  /** Called if a partly upgraded cluster cannot return that metadata. */
-  readonly warn?: (sentence: string) => void
 }
 
 /** Decodes an entry for the caller. */

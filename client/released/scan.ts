@@ -33,7 +33,7 @@ export async function* scanWithPrograms(
   request: Request,
   prefix: string,
   { from, to, after, reverse, limit, keysOnly }: PageOptions,
-  { size, needsMetadata, warn }: Paging,
+  { size, needsMetadata }: Paging,
 ): AsyncGenerator<Page, void, undefined> {
   const isBounded = from !== undefined || to !== undefined || reverse === true
   const bounds = isBounded ? { from: encodeValue(from ?? null, 'from'), to: encodeValue(to ?? null, 'to') } : {}
@@ -56,7 +56,6 @@ return rows;`
       const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
       if (!isOld || metadata === '') throw error
       // After a `syntax_error`, the cluster is too old to have any expiry times to lose.
-      if (error.code === 'version_mismatch') warn?.(`The export does not include expiry times: ${error.message}.`)
       metadata = ''
       return run(page)
     }

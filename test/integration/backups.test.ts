@@ -211,11 +211,12 @@ describe('with many entries', () => {
     expect(await db.get('of/4800')).toBeNull()
   })
 
-  it('an export warns that it does not record owners', async () => {
+  it('an export of owned keys fails, unless the loss of their owners is accepted', async () => {
     await db.run('put "e/1" 1; put "e/2" 1 ttl "e/1";')
     expect(await client('export', 'e/')).toMatchObject({
-      status: 0,
-      stderr: expect.stringMatching(/^warning: the export contains 1 owned key,/),
+      status: 1,
+      stderr: expect.stringContaining('the export lacks the owners of 1 key,'),
     })
+    expect(await client('export', 'e/', '--without-owners')).toMatchObject({ status: 0, stderr: '' })
   })
 })

@@ -38,11 +38,11 @@ describe('with a token that may not read the owner of a key', () => {
     expect(await compare('a/owned', 7, adminToken)).toMatchObject({ succeeded: true })
   })
 
-  test('export still warns that it drops owners', async () => {
+  test('export still reports that it drops owners', async () => {
     vi.stubEnv('DECREE_TOKEN', token)
     onTestFinished(() => void vi.unstubAllEnvs())
     const { status, stdout, stderr } = await runClient(['--server-ip', node.address, 'export', 'a/'])
-    expect([status, stderr]).toEqual([0, expect.stringContaining('1 owned key, but does not record owners')])
+    expect([status, stderr]).toEqual([1, expect.stringContaining('lacks the owners of 1 key')])
     expect(stdout + stderr).not.toContain(LEASE)
   })
 

@@ -147,10 +147,12 @@ test.for(['Europe/Berlin', 'America/St_Johns'])('times imported in %s are export
   expect(rows(`${name}_back`)).toBe(rows(name))
 })
 
-test('an import warns about a time that a clock change skips, even after another warning for the column', async () => {
+test('an import rejects a time that a clock change skips, or warns about it even after another warning for the column', async () => {
   const { load, dump } = declare('{at: int}')
   const zone = ['--time-zone', 'Europe/Berlin']
-  const { stderr } = await load('id,at\n1,2026-01-01 00:00:00.000001\n2,2026-03-29 02:30:00\n', ...FORMAT, ...zone)
+  const text = 'id,at\n1,2026-01-01 00:00:00.000001\n2,2026-03-29 02:30:00\n'
+  expect((await load(text, ...FORMAT, ...zone)).stdout).toContain('1 line was rejected')
+  const { stderr } = await load(text, ...FORMAT, ...zone, '--allow', 'skipped-times')
   expect(stderr).toMatch(/rounded down.*"2026-03-29 02:30:00", which a clock change skips/s)
   expect((await dump('--timestamps', 'at', ...zone)).stdout).toContain('2,2026-03-29T03:30:00.000+02:00\n')
 })
@@ -221,11 +223,8 @@ test('an export by declaration skips other keys, and reports what it cannot writ
   const end = Date.now() + 3_600_000
   await put('x/child', 1, end)
   await put('x', { aB: '80331', more: 1 })
-  expect(await dump()).toEqual({
-    status: 0,
-    stdout: 'id,aB,a_b\nx,80331,\n',
-    stderr: expect.stringContaining('"more"'),
-  })
+  expect(await dump()).toMatchObject({ status: 1, stderr: expect.stringContaining('the field "more"') })
+  expect(await dump('--columns', 'id,aB,a_b')).toEqual({ status: 0, stdout: 'id,aB,a_b\nx,80331,\n', stderr: '' })
   await put('x', { aB: '' }, end)
   expect((await dump('--columns', 'aB,id')).stdout).toBe(`aB,id,$expires\n"",x,${new Date(end).toISOString()}\n`)
   for (const [value, message] of [
@@ -260,10 +259,13 @@ test.for([
   ['csv', 'id,value\n1,1\n1,2\n'],
   ['postgres-csv', 'id,value\n1,1\n01,2\n'],
   ['jsonl', '[1,1]\n\n["1",2]\n'],
-] as const)('%s reports rows that overwrite each other', async ([format, text]) => {
+] as const)('%s rejects a row that would overwrite an earlier one, unless that is allowed', async ([format, text]) => {
   const { load, values } = declare('int')
   const { stdout, stderr } = await load(text, '--format', format, '--json')
-  expect(JSON.parse(stdout)).toMatchObject({ overwritten: 1 })
+  expect(JSON.parse(stdout)).toMatchObject({ rejected: 1 })
   expect(stderr).toMatch(/:3: the key .* is repeated/)
+  expect(await values()).toEqual([1])
+  const allowed = await load(text, '--format', format, '--json', '--allow', 'repeats')
+  expect(JSON.parse(allowed.stdout)).toMatchObject({ rejected: 0, overwritten: 1 })
   expect(await values()).toEqual([2])
 })

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { SEED } from '../../../test/support/rounds.ts'
 import { encodeValue, float, type Input } from '../../value.ts'
 import { formatCell, formatText, isFormula, parseCell, parseText } from './cell.ts'
 
@@ -109,4 +110,19 @@ test('quotes formulas, but not negative numbers', () => {
   expect(['-5', '-1.5e-07', 'a=1', '+49 30', '-x', '@home', '\t=1', ' =1'].map(written)).toEqual([
     ...['-5', '-1.5e-07', 'a=1', '"+49 30"', '"-x"', '"@home"', '"\\t=1"', '" =1"'],
   ])
+})
+
+test('no part of a cell begins with a formula, wherever a spreadsheet splits the file', () => {
+  const text = fc.string({ unit: fc.constantFrom(...'a=+-@;,\t\n\r "\\\uff1d') })
+  const value = fc.oneof(text, fc.dictionary(text, text, { maxKeys: 2, noNullPrototype: true }))
+  fc.assert(
+    fc.property(value, text, (given, key) => {
+      const wire = encodeValue(given, '$x')
+      const cell = formatCell(wire, isFormula)
+      const keyCell = formatText(key, isFormula)
+      for (const written of [cell, keyCell]) expect(written).not.toMatch(/^ *[=+\-@\uff1d]|[;\t\r\n][ "]*[=+\-@\uff1d]/)
+      expect([encodeValue(parseCell(cell), '$x'), parseText(keyCell)]).toEqual([wire, key])
+    }),
+    { numRuns: 2_000, seed: SEED },
+  )
 })

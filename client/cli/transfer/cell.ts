@@ -6,6 +6,7 @@ import type { Input } from '../../value.ts'
 import { asString } from '../../wire/parts.ts'
 import { hasNullMark } from './null-marks.ts'
 import { readNumber } from './number.ts'
+import type { OnLoss } from './record.ts'
 
 /**
  * Matches cells whose first character could start a number, bool, null or JSON value. All other cells are plain
@@ -14,30 +15,41 @@ import { readNumber } from './number.ts'
 const MAY_BE_NON_STRING = /^[-.\d"[{tTfFn]/
 const NUMBER = /^(-?)((?:0|[1-9]\d*)?(?:\.\d+)?([eE][-+]?\d+)?)$/
 /**
- * Matches text that a spreadsheet may evaluate as a formula: text that starts with a tab or line break, or whose first
- * non-blank character is `=`, `+`, `-`, `@` or a full-width equivalent.
+ * Matches numbers in accounting or regional notation, such as `1,234.5`, `(20)`, `20-` and `12,5`. Also matches numbers
+ * with a typographic minus sign.
  */
-const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
+const LOCALIZED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
+/** Matches numbers with full-width digits or unusual thousands separators, and markers such as `NaN` or `#DIV/0!`. */
+const NUMBER_LIKE =
+  /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
+/** Blanks and quotation marks, and then `=`, `+`, `-`, `@` or a full-width equivalent. */
+const FORMULA_START = String.raw`(?:[^\S\t\r\n]|")*[=+\-@\uff1d\uff0b\uff0d\uff20]`
+/**
+ * Matches text that a spreadsheet may evaluate as a formula. Depending on its locale, a spreadsheet may split the file at
+ * another delimiter than ours. It then ignores our quoting, so any delimiter or line break can begin a cell.
+ */
+const FORMULA = new RegExp(String.raw`^[\t\r\n]|(?:^(?!")|[,;\t\r\n])${FORMULA_START}`)
+const DELIMITER_BEFORE_FORMULA = new RegExp(`[,;](?=${FORMULA_START})`, 'g')
+const JSON_STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g
 
 /**
  * Parses a table cell as a number, a bool, null, or a JSON list, map or bytes value. Anything else is a string.
  *
- * - Numeric text stays a string if it has leading zeros or if conversion would lose digits. Exports rely on this rule
- *   and write such strings unquoted.
+ * - Numeric text stays a string if it has leading zeros or if conversion would lose digits.
  * - `12E+5` and `1.2E5` are numbers, but `12E5` stays a string because it could be a product name.
  * - Surrounding quotation marks are removed only if an export could have added them. For example, exports quote strings
  *   that look like spreadsheet formulas or that would parse as another type.
  *
- * `onLoss` receives a warning for each number that Decree cannot represent exactly (see `readNumber`).
+ * `onLoss` is called for each number that Decree cannot represent exactly (see `readNumber`).
  */
-export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
+export function parseCell(text: string, onLoss: OnLoss = () => {}): Input {
   if (!MAY_BE_NON_STRING.test(text)) return text
   if (/^(?:true|True|TRUE)$/.test(text)) return true
   if (/^(?:false|False|FALSE)$/.test(text)) return false
   if (text === 'null') return null
   if (/^[[{]/.test(text)) return parseJson(text, onLoss) ?? text
   if (text.startsWith('"'))
-    return unquoted(text, (inner) => inner === '' || numberIn(inner) !== '' || parseCell(inner) !== inner)
+    return unquoted(text, (inner) => inner === '' || resemblesNumber(inner) || parseCell(inner) !== inner)
   const number = numberIn(text)
   const value = number === '' ? text : readNumber(number, onLoss, true)
   return typeof value === 'string' ? text : value
@@ -54,8 +66,9 @@ export function parseText(text: string): string {
  */
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
   const text = asString(value)
-  if (text === undefined) return formatValue(value, 'compact')
-  return text === '' || breaksRoundTrip(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
+  if (text === undefined) return escapeDelimiters(formatValue(value, 'compact'), isUnsafe)
+  const isAmbiguous = text === '' || breaksRoundTrip(text) || resemblesNumber(text) || parseCell(text) !== text
+  return isAmbiguous || isUnsafe(text) ? escapeDelimiters(quoted(text), isUnsafe) : text
 }
 
 /**
@@ -65,7 +78,19 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
-  return needsQuotes || parseText(text) !== text ? quoted(text) : text
+  return needsQuotes || parseText(text) !== text ? escapeDelimiters(quoted(text), isUnsafe) : text
+}
+
+/** Escapes the delimiters that precede a formula in the strings of unsafe JSON. JSON already escapes tabs and line breaks. */
+function escapeDelimiters(json: string, isUnsafe: (text: string) => boolean): string {
+  if (!isUnsafe(json)) return json
+  const toEscape = (delimiter: string) => `\\u00${delimiter.charCodeAt(0).toString(16)}`
+  return json.replace(JSON_STRING, (text) => text.replace(DELIMITER_BEFORE_FORMULA, toEscape))
+}
+
+/** Whether a person would read the text as a number, or as the lack of one. */
+export function resemblesNumber(text: string): boolean {
+  return numberIn(text) !== '' || LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text)
 }
 
 export function isFormula(text: string): boolean {
@@ -93,13 +118,17 @@ function unquoted(text: string, isAmbiguous: (inner: string) => boolean): string
 }
 
 /** Parses a JSON value. Returns undefined if the text is not valid JSON, or if Decree cannot store the value. */
-function parseJson(text: string, onLoss: (what: string) => void = () => {}): Input | undefined {
+function parseJson(text: string, onLoss: OnLoss = () => {}): Input | undefined {
+  const losses: Parameters<OnLoss>[] = []
+  let value: Input
   try {
-    return parseValue(text, (written) => readNumber(written, onLoss))
+    value = parseValue(text, (written) => readNumber(written, (...loss) => losses.push(loss)))
   } catch (error) {
     if (error instanceof SyntaxError || error instanceof DecreeError) return undefined
     throw error
   }
+  for (const loss of losses) onLoss(...loss)
+  return value
 }
 
 /** Normalizes a number to JSON syntax. Returns an empty string if the text is not a number. */

@@ -1,15 +1,19 @@
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
+import { invalid } from '../../arguments.ts'
+import { DecreeError } from '../../errors.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
-import { parseCell, parseText } from './cell.ts'
-import { type Entry, EXPIRES, type FieldWarner, indexOfName, VALUE, validateEntry } from './record.ts'
+import { parseCell, parseText, resemblesNumber } from './cell.ts'
+import { type Entry, EXPIRES, type FieldWarner, indexOfName, type OnLoss, VALUE, validateEntry } from './record.ts'
 import type { TableHeader } from './table-head.ts'
 
 export interface CellOptions {
   /** Columns to import as strings, without type detection. */
   readonly strings: readonly string[]
-  /** Whether a comma is accepted as the decimal separator, as in `12,5`. */
+  /** Whether a comma separates the decimals, and a point the thousands, as in `1.250,5`. */
   readonly decimalComma: boolean
+  /** Whether `12.000` is a fraction even in a file with semicolons. */
+  readonly decimalPoint?: boolean | undefined
   /** The columns that a declaration types as text. A file need not contain them. */
   readonly textColumns?: readonly { readonly name: string; readonly isOptional: boolean }[]
 }
@@ -22,18 +26,8 @@ interface Column {
 
 /** Files with semicolons usually come from regions in which `12.000` means twelve thousand. */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/
-const DECIMAL_COMMA = /^-?\d+,\d+$/
-/**
- * Matches numbers in accounting or regional notation, such as `1,234.5`, `(20)`, `20-` and `12,5`. Also matches numbers
- * with a typographic minus sign.
- */
-const LOCALIZED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
-/**
- * Matches numbers with full-width digits or unusual thousands separators, and markers such as `NaN` or `#DIV/0!`. These
- * cells are imported as strings, with a warning.
- */
-const NUMBER_LIKE =
-  /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
+/** Matches `12,5`, `12.000` and `1.250,50`. */
+const WITH_DECIMAL_COMMA = /^-?(?:\d+|[1-9]\d{0,2}(?:\.\d{3})+)(?:,\d+)?$/
 
 /**
  * Returns a function that converts a row to an entry or an error message. `place` is the header's location, for use in
@@ -41,7 +35,7 @@ const NUMBER_LIKE =
  */
 export function createRowParser(
   { names, key, delimiter }: TableHeader,
-  { strings, decimalComma, textColumns = [] }: CellOptions,
+  { strings, decimalComma, decimalPoint, textColumns = [] }: CellOptions,
   place: string,
   note: FieldWarner,
 ): (cells: readonly string[]) => Entry | string {
@@ -71,29 +65,29 @@ export function createRowParser(
   const hasValue = others.length === 1 && only?.name.toLowerCase() === VALUE
 
   const readCell = ({ name, read }: Column, text: string): Input => {
-    const warn = (what: string) => note('column', name, what)
-    const value = read(text, (what) => warn(`${what}; --strings stores the column as text`))
-    if (
-      value === text &&
-      read !== readText &&
-      read !== readOptionalText &&
-      (LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text))
-    ) {
-      const isComma = !decimalComma && DECIMAL_COMMA.test(text)
-      const remedy = isComma ? 'use --decimal-comma to read such cells as numbers' : 'a number is written like -1234.5'
-      warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
+    const onLoss: OnLoss = (what, loss) => note('column', name, `${what}; --strings stores the column as text`, loss)
+    const value = read(text, onLoss)
+    if (read === readText || read === readOptionalText) return value
+    if (value === text && resemblesNumber(text)) {
+      const isComma = !decimalComma && WITH_DECIMAL_COMMA.test(text)
+      onLoss(
+        `has ${JSON.stringify(abbreviate(text))}, which stays text${isComma ? ' without --decimal-comma' : ''}`,
+        'text',
+      )
     }
-    if (delimiter === ';' && value !== text && MAYBE_THOUSANDS.test(text))
-      warn(`has ${text}, which is ambiguous and is read as ${Number(text)}; remove the point if it separates thousands`)
+    if (delimiter === ';' && !decimalComma && !decimalPoint && MAYBE_THOUSANDS.test(text))
+      throw invalid(
+        `the column ${JSON.stringify(abbreviate(name))} has ${text}, which is ambiguous; specify --decimal-comma or --decimal-point`,
+      )
     return value
   }
 
-  return (cells) => {
+  const readRow = (cells: readonly string[]): Entry | string => {
     if (cells.length === 1 && names.length > 1) return 'there is only one cell'
     for (let index = 0; index < cells.length; index += 1) {
       if (cells[index] !== '' && (names[index] ?? '') === '') {
         if (index >= names.length) return `there are more cells than the ${names.length} of the header`
-        note('column', index + 1, 'has cells, but no name in the header, so it is left out')
+        note('column', index + 1, 'has cells, but no name in the header, so it is left out', 'omissions')
       }
     }
     const name = parseText(cells[keyAt] ?? '')
@@ -107,11 +101,20 @@ export function createRowParser(
     }
     return validateEntry(name, Object.fromEntries(pairs), expires)
   }
+  return (cells) => {
+    try {
+      return readRow(cells)
+    } catch (error) {
+      if (error instanceof DecreeError) return error.message
+      throw error
+    }
+  }
 }
 
 const readWithComma: typeof parseCell = (text, onLoss) => {
-  if (DECIMAL_COMMA.test(text)) return parseCell(text.replace(',', '.'), onLoss)
-  return /^-?\d+\.\d+$/.test(text) ? text : parseCell(text, onLoss)
+  if (!WITH_DECIMAL_COMMA.test(text)) return /^-?\d+\.\d+$/.test(text) ? text : parseCell(text, onLoss)
+  const value = parseCell(text.replaceAll('.', '').replace(',', '.'), onLoss)
+  return typeof value === 'string' ? text : value
 }
 
 /** Reads a cell as a string. The `export` command quotes strings that look like numbers, so we unquote them here. */

@@ -2,11 +2,11 @@ import { Option } from 'commander'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { AT_OPTION, YES_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
-import { warnAboutIgnoredFiles } from '../modules/check-file.ts'
 import { type Define, explicitTimeoutOf, rejectOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { EXPORT_FORMATS, type ExportCommandOptions, IMPORT_FORMATS, type ImportCommandOptions } from './options.ts'
+import { LOSSES } from './record.ts'
 
 // These commands are loaded lazily, so that other commands start faster.
 
@@ -21,18 +21,20 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     'import <files...>',
     'imports entries from files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
     async (given, files) => {
-      const { key, format, encoding, timeZone, strings = [], decimalComma = false } = given
+      const { key, format, encoding, timeZone, allow, strings = [], decimalComma = false, decimalPoint } = given
+      if (decimalComma && decimalPoint)
+        throw new UsageError('--decimal-comma and --decimal-point cannot be used together.')
+      if (allow?.some((loss) => !LOSSES.includes(loss))) throw new UsageError(`--allow takes ${LOSSES.join(', ')}.`)
       if (given.as !== undefined && given.module === undefined) throw new UsageError('--as needs --module.')
       if (timeZone !== undefined && (format !== 'postgres-csv' || given.as === undefined))
         throw new UsageError('--time-zone needs --format postgres-csv and --as.')
       if (format === 'postgres-csv' && (decimalComma || strings.length > 0))
         throw new UsageError('--format postgres-csv takes its types from --as; omit --strings and --decimal-comma.')
-      warnAboutIgnoredFiles(streams.stderr, given.module)
       const { importByModule } = await import('./declared.ts')
       const declared = given.module === undefined ? undefined : await importByModule(given.module, given)
       const options = {
         ...given,
-        reading: { key, format, encoding, strings, decimalComma, timeZone, ...declared?.reading },
+        reading: { key, format, encoding, strings, decimalComma, decimalPoint, timeZone, allow, ...declared?.reading },
         convert: declared?.convert,
         prefix: checkArgument(given.prefix ?? '', '--prefix'),
         timeoutMs: explicitTimeoutOf(given) ?? IMPORT_TIMEOUT_MS,
@@ -51,7 +53,9 @@ export function addTransferCommands(define: Define, streams: Streams): void {
       ),
     )
     .option('--strings <names>', 'columns that stay text, even if they look like numbers; separated by commas', names)
-    .option('--decimal-comma', 'read 12,5 in a table as a number')
+    .option('--decimal-comma', 'read 12,5 and 12.000 in a table as 12.5 and 12000')
+    .option('--decimal-point', 'read 12.000 as 12.0, even if semicolons separate the cells')
+    .option('--allow <losses>', `import lines that cannot be stored as written: ${LOSSES.join(', ')}`, names)
     .option('--time-zone <name>', 'postgres-csv: the zone of timestamps that have none, such as UTC')
     .option('--rejects <file>', 'save the lines that are not imported')
     .option('--resume', 'continue an import of the same files that was interrupted')
@@ -76,7 +80,6 @@ export function addTransferCommands(define: Define, streams: Streams): void {
         throw new UsageError('an export by declaration needs --module, --as and --format postgres-csv.')
       if (given.timeZone !== undefined && given.timestamps === undefined)
         throw new UsageError('--time-zone needs --timestamps.')
-      warnAboutIgnoredFiles(streams.stderr, given.module)
       const { exportEntries } = await import('./export.ts')
       const { fromBackup, fromCluster } = await import('./export-source.ts')
       const source =
@@ -98,4 +101,5 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     .option('--dates <names>', 'with --as: int columns to write for the type date, separated by commas', names)
     .option('--jsonb <names>', 'with --as: columns to write as JSON, separated by commas', names)
     .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
+    .option('--without-owners', 'accept that the owners of keys are not exported')
 }

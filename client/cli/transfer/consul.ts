@@ -33,7 +33,7 @@ export function consulEntry(record: Input, note: FieldWarner): Entry | string {
   const key = fields.get('key')
   const value = fields.get('value') ?? ''
   if (typeof key !== 'string' || typeof value !== 'string') return 'not a Consul entry'
-  if (Number(fields.get('flags') ?? 0) !== 0) note('field', 'flags', 'has no counterpart and is left out')
+  if (Number(fields.get('flags') ?? 0) !== 0) note('field', 'flags', 'has no counterpart and is left out', 'omissions')
   return validateEntry(key, contentOf(value))
 }
 

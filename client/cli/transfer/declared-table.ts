@@ -4,6 +4,7 @@ import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
 import { declaredPrefix, parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { matchRecord } from '../../../lang/module/stored-records.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
 import { compile } from '../../admin/modules/compile.ts'
 import { toLanguageValue } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
@@ -15,13 +16,13 @@ import { declarationNamed, fieldsOf } from './declared.ts'
 import type { ExportedEntry } from './export-source.ts'
 import type { ExportCommandOptions } from './options.ts'
 import { type Form, inColumn, writeValue } from './postgres-values.ts'
-import { type FieldWarner, VALUE } from './record.ts'
+import { VALUE } from './record.ts'
 import { isSimilarName, snakeCase } from './snake-case.ts'
 
 export type DeclaredTable = Awaited<ReturnType<typeof declaredTable>>
 
 /** Implements `export --as`: presents a declaration's records as a table, with a column for each part and field. */
-export async function declaredTable(file: string, options: ExportCommandOptions, warn: FieldWarner) {
+export async function declaredTable(file: string, options: ExportCommandOptions) {
   const { keys } = await compile(readSource(file))
   const declared = declarationNamed(keys, options.as, file)
   const types = new Map([...fieldsOf(declared), ...declared.parameters].map(({ name, type }) => [name, type]))
@@ -66,7 +67,10 @@ export async function declaredTable(file: string, options: ExportCommandOptions,
       if (problem !== undefined) throw invalid(`${problem}; the command verify finds all such records`)
       const fields = new Map(isRecord ? asPairs(value)?.map((pair) => [pair.key, pair.value]) : [[VALUE, value]])
       for (const name of fields.keys())
-        if (!types.has(name)) warn('field', name, `is not exported, because ${declared.name} does not declare it`)
+        if (!types.has(name) && options.columns === undefined)
+          throw invalid(
+            `${declared.name} does not declare the field ${quoted(name)}; to omit it, list the others in --columns`,
+          )
       const parts = parseKey(key)
       return columns.map(({ name, form, zone, partAt }) =>
         inColumn(name, () => {

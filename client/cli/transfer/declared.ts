@@ -9,13 +9,14 @@ import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { compile, deployedKeys } from '../../admin/modules/compile.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { keyFingerprint, toLanguageValue } from '../../admin/modules/verify.ts'
+import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { readSource } from '../modules/check-file.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell } from './cell.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
-import { type Entry, type FieldWarner, indexOfName, isObject, type ParsedRecord, VALUE } from './record.ts'
+import { type Entry, type FieldWarner, indexOfName, isObject, type ParsedRecord, VALUE, withRemedy } from './record.ts'
 
 /** Returns the entry to store, or the reason for rejecting it. `warn` concerns the file that contains the entry. */
 export type Convert = (entry: Entry, warn: FieldWarner, found: ParsedRecord) => Entry | string
@@ -168,8 +169,15 @@ function matchEntry<K extends DeclaredKey>(
   return match
 }
 
-/** Returns a conversion that changes nothing, but warns once per declaration if a deployed module cannot read an entry. */
-export async function warnOfDeployedKeys(access: ClusterAccess, notify: (line: string) => void): Promise<Convert> {
+/**
+ * Returns a conversion that changes nothing, but rejects the entries that a deployed module cannot read. With `isAllowed`,
+ * it warns once per declaration instead.
+ */
+export async function checkDeployedKeys(
+  access: ClusterAccess,
+  isAllowed: boolean,
+  notify: (line: string) => void,
+): Promise<Convert> {
   const keys: (DeclaredKey & { readonly module: string })[] = []
   try {
     const modules = modulesOf(access)
@@ -177,17 +185,19 @@ export async function warnOfDeployedKeys(access: ClusterAccess, notify: (line: s
       for (const key of await deployedKeys((await modules.get(module))?.source ?? '')) keys.push({ ...key, module })
   } catch (error) {
     const { code, message } = DecreeError.from(error)
-    // Only administrators can read modules, and version 0.1.0 has none.
-    if (code !== 'not_allowed' && code !== 'version_mismatch')
-      notify(`warning: the entries are not compared with the deployed modules: ${message}`)
+    // Only administrators can read modules.
+    if (code !== 'not_allowed' && !isAllowed)
+      throw invalid(withRemedy(`the entries cannot be compared with the deployed modules: ${message}`, 'unreadable'))
   }
   const warned = new Set<DeclaredKey>()
   return (entry, warn, found) => {
     const { declared, problem } = matchEntry(keys, entry, warn, found) ?? {}
-    if (declared === undefined || problem === undefined || warned.has(declared)) return entry
+    if (declared === undefined || problem === undefined) return entry
+    const misfit = `the deployed module ${declared.module} cannot read ${quoted(entry[0])}: ${problem}`
+    if (!isAllowed)
+      return withRemedy(`${misfit}; --module FILE --as ${declared.name} follows the declaration`, 'unreadable')
+    if (!warned.has(declared)) notify(`warning: ${misfit}`)
     warned.add(declared)
-    notify(`warning: the deployed module ${declared.module} cannot read ${quoted(entry[0])}: ${problem}`)
-    notify(`To build and check the entries by the declaration, import with --module FILE --as ${declared.name}.`)
     return entry
   }
 }

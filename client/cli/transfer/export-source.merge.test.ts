@@ -32,12 +32,11 @@ afterEach(() => {
 function read(withSource: WithSource, onRead = () => {}) {
   return withSource('k/', onRead, async (source) => {
     const entries: (readonly [string, string])[] = []
-    const warnings: string[] = []
     const hasExpiring = await source.hasExpiring(() => true)
-    for await (const page of source.entries((warning) => warnings.push(warning)))
+    for await (const page of source.entries())
       for (const { key, value } of page) entries.push([key, JSON.parse(formatValue(value, 'compact'))])
     expect(readdirSync(directory)).toEqual([])
-    return { entries, warnings, hasExpiring }
+    return { entries, hasExpiring }
   })
 }
 
@@ -81,26 +80,21 @@ describe('from a real node', () => {
       exports.push({ acknowledged: log.length, ...(await read(source(100_000, 0))) })
     isOver = true
     await writers
-    for (const { acknowledged, entries, warnings } of exports) {
+    for (const { acknowledged, entries } of exports) {
       const mark = new Map(entries).get('k/mark')!
       const applied = log.slice(0, Number(mark))
       const model = new Map<string, string>([...INITIAL, ['k/mark', mark]])
       for (const [n, step] of applied.entries()) model.set(step.written, `${n}`).delete(step.deleted)
-      expect(warnings).toEqual([])
       expect(applied.length).toBeGreaterThanOrEqual(acknowledged)
       expect(entries).toEqual([...model].sort(([a], [b]) => (a < b ? -1 : 1)))
     }
   })
 
-  it('without a temporary directory, a snapshot stays in memory if it fits, and is otherwise paged with a warning', async () => {
+  it('without a temporary directory, a snapshot stays in memory if it fits, and otherwise fails', async () => {
     const { source } = await start()
     vi.stubEnv('TMPDIR', join(directory, 'missing'))
-    expect(await read(source(100_000, 2 ** 24))).toEqual({ entries: INITIAL, warnings: [], hasExpiring: false })
-    expect(await read(source(100_000, 2 ** 20))).toEqual({
-      entries: INITIAL,
-      warnings: [expect.stringMatching(/not from a consistent snapshot: a temporary file in .* set TMPDIR/)],
-      hasExpiring: false,
-    })
+    expect(await read(source(100_000, 2 ** 24))).toEqual({ entries: INITIAL, hasExpiring: false })
+    await expect(read(source(100_000, 2 ** 20))).rejects.toThrow(/a temporary file in .* set TMPDIR/)
   })
 })
 
@@ -133,7 +127,6 @@ describe('from a scripted node', () => {
         ['k/a', 'new'],
         ['k/b', 'new'],
       ],
-      warnings: [],
       hasExpiring: false,
     })
     expect(onRead.mock.calls).toEqual([[2]])

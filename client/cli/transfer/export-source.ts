@@ -4,8 +4,7 @@ import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { ChangeSorter, TemporaryFileError } from '../../admin/change-sorter.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
-import { DecreeError } from '../../errors.ts'
-import { requestOf, scanPages } from '../../history/entries.ts'
+import { requestOf } from '../../history/entries.ts'
 import type { Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import type { Session } from '../../session/session.ts'
@@ -24,8 +23,8 @@ export interface ExportedEntry extends Pick<FoundEntry, 'key' | 'expiresMs' | 'o
 interface ExportSource {
   /** Whether any of the included entries has an expiry time. */
   hasExpiring(includes: (key: string) => boolean): Promise<boolean>
-  /** Yields the entries in batches. `notify` receives warnings, e.g. that the export is not a consistent snapshot. */
-  entries(notify: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
+  /** Yields the entries in batches. */
+  entries(): AsyncIterable<readonly ExportedEntry[]>
 }
 
 /**
@@ -56,9 +55,10 @@ export function fromCluster(
     withConnection(await connect(false), async (session) => {
       const request = requestOf(session, { timeoutMs })
       const attempt = (heldBytesMax?: number) => sortedSnapshot(session, request, prefix, onRead, heldBytesMax)
-      let found = await attempt(heldBytes.first)
-      if (found instanceof TemporaryFileError) found = await attempt(heldBytes.second)
-      if (found instanceof DecreeError) return act(pagedSource(request, prefix, found))
+      const found = await attempt(heldBytes.first).catch((error: unknown) => {
+        if (error instanceof TemporaryFileError) return attempt(heldBytes.second)
+        throw error
+      })
       try {
         return await act(snapshotSource(found))
       } finally {
@@ -67,17 +67,14 @@ export function fromCluster(
     })
 }
 
-/** If reading a snapshot fails with one of these error codes, the export falls back to reading page by page. */
-const PAGING_FALLBACK_CODES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
-
-/** Reads a snapshot into a sorter, which the caller must close. Returns an error if paging may still succeed. */
+/** Reads a snapshot into a sorter, which the caller must close. */
 async function sortedSnapshot(
   session: Session,
   request: Request,
   prefix: string,
   onRead: (entries: number) => void,
   heldBytesMax: number | undefined,
-): Promise<ChangeSorter | DecreeError> {
+): Promise<ChangeSorter> {
   let sorter = new ChangeSorter(heldBytesMax)
   let count = 0
   try {
@@ -97,8 +94,6 @@ async function sortedSnapshot(
     })
   } catch (error) {
     sorter.close()
-    if (error instanceof TemporaryFileError) return error
-    if (error instanceof DecreeError && PAGING_FALLBACK_CODES.has(error.code)) return error
     throw error
   }
 }
@@ -130,23 +125,6 @@ function snapshotSource(sorted: Iterable<KeyChange>): ExportSource {
 
 /** A page is formatted as one string. */
 const PAGE_BYTES = 128 * 1024
-
-/**
- * Reads the entries page by page. The result is not a consistent snapshot, because entries can change between pages.
- */
-function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
-  return {
-    hasExpiring: async (includes) => {
-      for await (const { entries } of scanPages(request, prefix, { keysOnly: true }, { needsMetadata: true }))
-        if (entries.some(({ key, expiresMs }) => expiresMs !== 0 && includes(key))) return true
-      return false
-    },
-    entries: async function* (notify) {
-      notify(`The entries are read page by page, not from a consistent snapshot: ${why.message}.`)
-      for await (const page of scanPages(request, prefix, {}, { needsMetadata: true, warn: notify })) yield page.entries
-    },
-  }
-}
 
 export function fromBackup(path: string, point: RecoveryPoint, streams: Streams): WithSource {
   return (prefix, _, act) =>

@@ -18,7 +18,7 @@ import type { ExportedEntry, WithSource } from './export-source.ts'
 import type { ExportCommandOptions, ExportFormat } from './options.ts'
 import { formatRow } from './postgres-csv.ts'
 import { inColumn, writeValue } from './postgres-values.ts'
-import { createFieldWarner, EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
+import { EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
 
 /** An output format: a header, the text of each entry, and a footer. */
 interface Formatter {
@@ -44,16 +44,11 @@ export async function exportEntries(
     if (!stdout.write(text)) await once(stdout, 'drain')
   }
   let entries = 0
-  let omittedExpiries = 0
   let owned = 0
-  const notify = (sentence: string) => {
-    progress.clear()
-    stderr.write(`${sentence}\n`)
-  }
   const table =
     options.module === undefined
       ? undefined
-      : await (await import('./declared-table.ts')).declaredTable(options.module, options, createFieldWarner(notify))
+      : await (await import('./declared-table.ts')).declaredTable(options.module, options)
   const includes = (key: string) => !key.startsWith(PROGRESS_PREFIX) && (table?.includes(key) ?? true)
   const onRead = (count: number) => progress.show(`Reading a snapshot: ${entriesText(count)}`)
   try {
@@ -64,26 +59,20 @@ export async function exportEntries(
       const hasExpiry = isTable(options.format) && (await source.hasExpiring(includes))
       const { begin, entry: textOf, end } = createFormatter(options, hasExpiry, stdout.isTTY === true, table)
       await print(begin)
-      for await (const page of source.entries(notify)) {
+      for await (const page of source.entries()) {
         const found = page.filter(({ key }) => includes(key))
         await print(found.map((entry, index) => textOf(entry, entries + index === 0)).join(''))
         entries += found.length
         owned += found.filter(({ owner = '' }) => owner !== '').length
-        if (isTable(options.format) && !hasExpiry)
-          omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
         // Skip the progress line if the entries are printed to a terminal, where progress is already visible.
         if (stdout.isTTY !== true) meter(entries)
       }
       await print(end)
     })
-    if (omittedExpiries > 0)
-      notify(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
-    if (owned > 0) {
-      notify(
-        `warning: the export contains ${countText(owned, 'owned key')}, but does not record owners. An import makes owned keys ` +
-          'permanent. Use backup and restore to keep their owners.',
+    if (owned > 0 && !options.withoutOwners)
+      throw invalid(
+        `the export lacks the owners of ${countText(owned, 'key')}, which an import would make permanent; use backup and restore, or add --without-owners`,
       )
-    }
     progress.clear()
     return 0
   } catch (thrown) {

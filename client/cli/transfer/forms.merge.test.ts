@@ -1,29 +1,38 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { closeAll, serve } from '../../testing/connections.ts'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { freeAddresses } from '../../../proto/testing/addresses.ts'
+import { connect } from '../../../test/support/patience.ts'
+import type { Database } from '../../database.ts'
+import { startServer } from '../../server.ts'
 import { runClient } from '../../testing/run-client.ts'
-import { Store } from '../../testing/store.ts'
 
 let directory: string
+let address: string
+let db: Database
 
-beforeAll(() => {
+beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'decree-forms-'))
+  ;[address = ''] = await freeAddresses(1)
+  const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
+  db = await connect(address)
+  return async () => {
+    await db.close()
+    await server.stop()
+    rmSync(directory, { recursive: true })
+  }
 })
-
-afterAll(() => rmSync(directory, { recursive: true }))
-afterEach(closeAll)
 
 /**
  * Imports a file into an empty store, and then exports the store. Returns the import's exit status and messages, and
  * the exported text.
  */
 async function importFile(name: string, content: string | Uint8Array, ...args: readonly string[]) {
-  const server = await serve(new Store().handle)
+  await db.run('for name, value in scan "" { delete name; }')
   const file = join(directory, name)
   writeFileSync(file, content)
-  const run = (...all: readonly string[]) => runClient(['--server-ip', server.address, ...all])
+  const run = (...all: readonly string[]) => runClient(['--server-ip', address, ...all])
   const { status, stderr } = await run('import', file, ...args)
   const exported = (await run('export')).stdout
   return { status, messages: stderr.replaceAll(`${directory}/`, ''), exported }
@@ -94,10 +103,9 @@ describe('imports the same entries from a table', () => {
   })
 
   test('concatenated with itself, header included', async () => {
-    const messages = expect.stringMatching(/^(members.csv:\d+: the key "\w+" is repeated; the last entry wins\n){3}$/)
-    expect(await importFile('members.csv', TABLE + TABLE, '--key', 'id')).toEqual({
+    expect(await importFile('members.csv', TABLE + TABLE, '--key', 'id', '--allow', 'repeats')).toEqual({
       status: 0,
-      messages,
+      messages: '',
       exported: ENTRIES,
     })
   })
@@ -161,9 +169,17 @@ describe('reports an invalid row by line number, and imports the other rows', ()
     ])
   })
 
-  test('skips an unnamed column with a single warning', async () => {
+  test('skips an unnamed column only if that is allowed', async () => {
     const content = ROWS.map((row, index) => `${index === 0 ? '' : index},${row}`).join('\n')
-    const { status, messages, exported } = await importFile('members.csv', content, '--key', 'id')
+    expect(await importFile('members.csv', content, '--key', 'id')).toMatchObject({ status: 1, exported: '' })
+    const { status, messages, exported } = await importFile(
+      'members.csv',
+      content,
+      '--key',
+      'id',
+      '--allow',
+      'omissions',
+    )
     const note = 'members.csv: column 1 has cells, but no name in the header, so it is left out\n'
     expect({ status, messages, exported }).toEqual({ status: 0, messages: note, exported: ENTRIES })
   })
@@ -172,22 +188,39 @@ describe('reports an invalid row by line number, and imports the other rows', ()
 describe('number-like cells', () => {
   const table = 'key;zip;price;when\na;01067;12,5;2024-01-31\nb;80331;7;31.01.2024\n'
 
-  test('stay text by default, with a hint about decimal commas', async () => {
-    const { status, messages, exported } = await importFile('prices.csv', table)
-    expect(status).toBe(0)
-    expect(messages).toBe(
-      'prices.csv: the column "price" has "12,5", which stays text; use --decimal-comma to read such cells as numbers\n',
-    )
-    expect(exported).toBe(`{"key":"a","value":{"price":"12,5","when":"2024-01-31","zip":"01067"}}
-{"key":"b","value":{"price":7,"when":"31.01.2024","zip":80331}}
-`)
+  test('are rejected by default, with a hint about decimal commas', async () => {
+    expect(await importFile('prices.csv', table)).toEqual({
+      status: 1,
+      messages: expect.stringMatching(/^prices.csv:2: the column "price" has "12,5", .* without --decimal-comma/),
+      exported: '{"key":"b","value":{"price":7,"when":"31.01.2024","zip":80331}}\n',
+    })
+  })
+
+  test.each([
+    [[], 1, ''],
+    [['--allow', 'text'], 1, ''],
+    [['--decimal-comma'], 0, '{"key":"a","value":12000}\n'],
+    [['--decimal-point'], 0, '{"key":"a","value":12.0}\n'],
+    [['--strings', 'value'], 0, '{"key":"a","value":"12.000"}\n'],
+  ])('12.000 between semicolons, with %j', async (options, status, exported) => {
+    expect(await importFile('prices.csv', 'key;value\na;12.000\n', ...options)).toMatchObject({ status, exported })
+  })
+
+  test('a decimal point is rejected with --decimal-comma', async () => {
+    expect(await importFile('prices.csv', 'key;value\na;1.250,5\nb;12.5\n', '--decimal-comma')).toMatchObject({
+      status: 1,
+      exported: '{"key":"a","value":1250.5}\n',
+    })
   })
 
   const spelled = ['1,234.5', '(20.25)', '20-', '−7', '1.234,5', '４１．５', "1'234.50", 'NaN', '-inf', '#DIV/0!']
-  test.each(spelled)('%s stays text, with a warning', async (cell) => {
-    const { status, messages } = await importFile('prices.csv', `key;price;n\na;${cell};1\nb;${cell};2\n`)
-    const note = `prices.csv: the column "price" has "${cell}", which stays text; a number is written like -1234.5\n`
-    expect({ status, messages }).toEqual({ status: 0, messages: note })
+  test.each(spelled)('%s stays text only if that is allowed, and its export can be imported', async (cell) => {
+    const text = `key;price;n\na;${cell};1\nb;${cell};2\n`
+    expect(await importFile('prices.csv', text)).toMatchObject({ status: 1, exported: '' })
+    const { status, messages, exported } = await importFile('prices.csv', text, '--allow', 'text')
+    expect([status, messages.match(/stays text/g)?.length]).toEqual([0, 1])
+    const { stdout } = await runClient(['--server-ip', address, 'export', '--format', 'csv', '--columns', 'price,n'])
+    expect(await importFile('export.csv', stdout)).toEqual({ status: 0, messages: '', exported })
   })
 
   test('are interpreted according to --strings and --decimal-comma', async () => {
@@ -289,10 +322,11 @@ describe('imports exact numbers identically in all formats, and warns once per f
 
   test('a table', async () => {
     const rows = numbers.map((number, index) => `${index},${number},1\n`).join('')
-    const what = 'has 0.12345678901234567890, which has more digits than a float and is stored as text'
+    const what = 'has 0.12345678901234567890, which has more digits than a float and becomes text'
     const messages = `n.csv: the column "n" ${what}; --strings stores the column as text\n`
     const exported = exportedWith('"0.12345678901234567890"')
-    expect(await importFile('n.csv', `key,n,t\n${rows}`)).toEqual({ status: 0, messages, exported })
+    expect(await importFile('n.csv', `key,n,t\n${rows}`)).toMatchObject({ status: 1 })
+    expect(await importFile('n.csv', `key,n,t\n${rows}`, '--allow', 'text')).toEqual({ status: 0, messages, exported })
   })
 
   test.each([
@@ -300,10 +334,13 @@ describe('imports exact numbers identically in all formats, and warns once per f
     ['n.json', '[', ',\n', ']'],
   ])('%s', async (name, begin, between, end) => {
     const records = numbers.map((number, index) => `{"key":"${index}","n":${number},"t":1}`).join(between)
-    const what = 'has 0.12345678901234567890, which is stored as 0.12345678901234568, the nearest float'
-    const messages = `${name}: the field "n" ${what}\n`
+    const what = 'has 0.12345678901234567890, which becomes 0.12345678901234568, the nearest float'
+    const large = 'has 12345678901234567890, which does not fit into 64 bits and becomes text'
+    const messages = `${name}: the field "n" ${what}\n${name}: the field "n" ${large}\n`
     const exported = exportedWith('0.12345678901234568')
-    expect(await importFile(name, begin + records + end)).toEqual({ status: 0, messages, exported })
+    const text = begin + records + end
+    expect(await importFile(name, text, '--allow', 'text')).toMatchObject({ status: 1 })
+    expect(await importFile(name, text, '--allow', 'text,rounding')).toEqual({ status: 0, messages, exported })
   })
 })
 
@@ -405,7 +442,7 @@ describe("imports the output of other stores' clients", () => {
     ['consul kv export', consul],
     ['the HTTP API of Consul', response],
   ])('%s', async (_, printed) => {
-    expect(await importFile('kv.json', printed)).toEqual({
+    expect(await importFile('kv.json', printed, '--allow', 'omissions')).toEqual({
       status: 0,
       messages: 'kv.json: the field "flags" has no counterpart and is left out\n',
       exported: '{"key":"config/","value":""}\n{"key":"config/a","value":"{\\"a\\":1}"}\n',

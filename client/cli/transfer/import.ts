@@ -16,9 +16,9 @@ import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { UsageError } from '../usage.ts'
-import { type Convert, warnOfDeployedKeys } from './declared.ts'
+import { type Convert, checkDeployedKeys } from './declared.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
-import { PROGRESS_PREFIX } from './record.ts'
+import { PROGRESS_PREFIX, withRemedy } from './record.ts'
 import { SEEN_KEYS_MAX, SeenKeys } from './seen-keys.ts'
 import { createSource, type Origin, type Source } from './source.ts'
 
@@ -66,7 +66,8 @@ export async function importFiles(
     connection = await connect(true)
     const progressKey = known && `${PROGRESS_PREFIX}${known.hash.slice(0, 16)}`
     if (progressKey !== undefined) await beginProgress(new Database(connection.session), progressKey, options, notify)
-    const convert = options.convert ?? (await warnOfDeployedKeys(accessOf(connection), notify))
+    const allowsUnreadable = options.reading.allow?.includes('unreadable') ?? false
+    const convert = options.convert ?? (await checkDeployedKeys(accessOf(connection), allowsUnreadable, notify))
     const send = createRequester(connection.session)
     const revisionBefore = await readRevision((program) => send(program, { timeoutMs: options.timeoutMs }))
     const meter = progress.meter('entry', 'imported')
@@ -143,7 +144,7 @@ async function transfer(
   connection: ClusterConnection,
   source: Source,
   progressKey: string | undefined,
-  { prefix, convert, timeoutMs, rejects: file }: ImportOptions,
+  { prefix, convert, timeoutMs, reading, rejects: file }: ImportOptions,
   { notify, onStored }: { readonly notify: (line: string) => void; readonly onStored: (entries: number) => void },
 ): Promise<ImportResult> {
   const rejects = createRejectLog(notify, file)
@@ -155,10 +156,13 @@ async function transfer(
   let overwritten = 0
   async function* entries() {
     for await (const entry of source.entries(prefix, rejects.add, notify, convert)) {
-      const [key, , { name, found }, expiresMs] = entry
-      const isLive = expiresMs === null || expiresMs > Date.now()
-      if (isLive && seen.repeats(key) && ++overwritten <= SHOWN_MAX)
-        notify(`${name}:${found.line}: the key ${quoted(key)} is repeated; the last entry wins`)
+      const [key, , origin, expiresMs] = entry
+      const isRepeated = (expiresMs === null || expiresMs > Date.now()) && seen.repeats(key)
+      if (isRepeated && !reading.allow?.includes('repeats')) {
+        rejects.add(origin, withRemedy(`the key ${quoted(key)} is repeated`, 'repeats'))
+        continue
+      }
+      if (isRepeated) overwritten += 1
       yield entry
     }
   }
@@ -216,7 +220,7 @@ function resultFields({ stored, resumed, rejected, overwritten, error }: ImportR
   return { status: 'error', code, message: error.message, outcome, ...numbers }
 }
 
-/** The maximum number of rejected lines, and of repeated keys, that are reported individually. */
+/** The maximum number of rejected lines that are reported individually. */
 const SHOWN_MAX = 20
 /** The maximum number of distinct reasons listed in the summary of rejected lines. */
 const REASONS_MAX = 10

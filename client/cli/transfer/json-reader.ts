@@ -111,7 +111,7 @@ function parseRecord(
   const raw = () => text
   if (fault !== undefined) return { line, raw, entry: fault }
   const number = (digits: string, field: string) =>
-    readNumber(digits, (what) => note('field', field === '' ? VALUE : field, what))
+    readNumber(digits, (what, loss) => note('field', field === '' ? VALUE : field, what, loss))
   try {
     return { line, raw, entry: read(parseValue(text, number)) }
   } catch (error) {

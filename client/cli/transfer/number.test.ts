@@ -24,11 +24,11 @@ test('a float round-trips through common number formats without a warning', () =
 })
 
 test.each([
-  ['0.12345678901234567890', 'has 0.12345678901234567890, which is stored as 0.12345678901234568, the nearest float'],
-  ['9007199254740993.0', 'has 9007199254740993.0, which is stored as 9007199254740992, the nearest float'],
-  ['1e-400', 'has 1e-400, which is stored as 0, the nearest float'],
-  ['1e999', 'has 1e999, which is beyond the range of floats and is stored as text'],
-  ['9223372036854775808', 'has 9223372036854775808, which does not fit into 64 bits and is stored as text'],
+  ['0.12345678901234567890', 'has 0.12345678901234567890, which becomes 0.12345678901234568, the nearest float'],
+  ['9007199254740993.0', 'has 9007199254740993.0, which becomes 9007199254740992, the nearest float'],
+  ['1e-400', 'has 1e-400, which becomes 0, the nearest float'],
+  ['1e999', 'has 1e999, which is beyond the range of floats and becomes text'],
+  ['9223372036854775808', 'has 9223372036854775808, which does not fit into 64 bits and becomes text'],
   ['9223372036854775807', null],
   ['-9223372036854775808', null],
   ['0.10', null],

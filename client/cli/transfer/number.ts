@@ -1,5 +1,6 @@
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { Float, type Input } from '../../value.ts'
+import type { OnLoss } from './record.ts'
 
 /** Maximum length of a 64-bit int, in characters. */
 const INT_LENGTH_MAX = 20
@@ -12,27 +13,27 @@ const PRECISION_MAX = 100
  * Parses a number from an import file. The result is a float if the text has a decimal point or an exponent, and an int
  * otherwise.
  *
- * If the number cannot be stored exactly, `onLoss` receives a warning for the user. An out-of-range number is returned
+ * If the number cannot be stored exactly, `onLoss` is called. An out-of-range number is returned
  * as a string. A float with too many digits is rounded, or returned as a string if `keepsDigits` is set.
  */
-export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
+export function readNumber(written: string, onLoss: OnLoss, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
     const int = written.length > INT_LENGTH_MAX ? undefined : BigInt(written)
     if (int !== undefined && BigInt.asIntN(64, int) === int) return int
-    onLoss(`has ${abbreviate(written)}, which does not fit into 64 bits and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which does not fit into 64 bits and becomes text`, 'text')
     return written
   }
   const number = Number(written)
   if (!Number.isFinite(number)) {
-    onLoss(`has ${abbreviate(written)}, which is beyond the range of floats and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which is beyond the range of floats and becomes text`, 'text')
     return written
   }
   const isKept = isExact(written, number)
   if (!isKept && keepsDigits) {
-    onLoss(`has ${abbreviate(written)}, which has more digits than a float and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which has more digits than a float and becomes text`, 'text')
     return written
   }
-  if (!isKept) onLoss(`has ${abbreviate(written)}, which is stored as ${number}, the nearest float`)
+  if (!isKept) onLoss(`has ${abbreviate(written)}, which becomes ${number}, the nearest float`, 'rounding')
   return new Float(number)
 }
 

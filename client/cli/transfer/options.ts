@@ -1,6 +1,7 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import type { SharedOptions } from '../shared-options.ts'
 import type { CellOptions } from './columns.ts'
+import type { Loss } from './record.ts'
 
 export const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'postgres-csv', 'etcd', 'consul'] as const
 export type ImportFormat = (typeof IMPORT_FORMATS)[number]
@@ -10,6 +11,8 @@ export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
 export interface ReadOptions extends CellOptions {
   readonly format?: ImportFormat | undefined
+  /** The losses that do not cause the rejection of a line. */
+  readonly allow?: readonly Loss[] | undefined
   /** The name of the column or field that contains the key. */
   readonly key?: string | undefined
   /** The text encoding to assume for files without a byte-order mark. */
@@ -50,4 +53,6 @@ export interface ExportCommandOptions extends SharedOptions {
    * does not run it as a formula.
    */
   readonly plain?: boolean
+  /** Accepts that the export does not record owners. */
+  readonly withoutOwners?: boolean
 }

@@ -11,7 +11,7 @@ import { fieldsOf } from './declared.ts'
 import type { ReadOptions } from './options.ts'
 import { type Cell, parseRow, splitRows } from './postgres-csv.ts'
 import { inColumn, readValue } from './postgres-values.ts'
-import { EXPIRES, type FieldWarner, KEY, type ParsedRecord, VALUE, validateEntry } from './record.ts'
+import { EXPIRES, type FieldWarner, KEY, type OnLoss, type ParsedRecord, VALUE, validateEntry } from './record.ts'
 import { isSimilarName, snakeCase } from './snake-case.ts'
 
 const TEXT: Type = { kind: 'string' }
@@ -36,7 +36,7 @@ export function readPostgresTable(
     const read = ({ at, type }: Column): Input => {
       const name = names[at] ?? ''
       const cell = cells[at] ?? null
-      const onLoss = (what: string, topic?: string) => note('column', name, what, topic)
+      const onLoss: OnLoss = (what, loss) => note('column', name, what, loss)
       return cell === null ? null : inColumn(name, () => readValue(cell, type, { zone, onLoss }))
     }
     const args = parts.map((part) => {

@@ -14,12 +14,12 @@ import { Float, type Input } from '../../value.ts'
 import { asBytes, asInt, asList, asString, isNull } from '../../wire/parts.ts'
 import { readNumber } from './number.ts'
 import type { Cell } from './postgres-csv.ts'
+import type { OnLoss } from './record.ts'
 
 export interface CellContext {
   /** The zone of timestamps without an offset. */
   readonly zone: Zone | undefined
-  /** See `FieldWarner`. */
-  readonly onLoss: (what: string, topic?: string) => void
+  readonly onLoss: OnLoss
 }
 
 /** Matches `numeric` and `money`, including `5.00`, which could mean 5 or 500. */
@@ -46,8 +46,9 @@ export function readValue(text: string, declared: Type, context: CellContext): I
       if (/^\d{4,}-\d\d-|^-?infinity$/.test(text)) return readTimestamp(text, context)
       break
     case 'float':
+      // The declaration asks for a float's precision, so rounding is not a loss.
       if (/^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/i.test(text) && Number.isFinite(Number(text)))
-        return readNumber(/[.e]/i.test(text) ? text : `${text}.0`, context.onLoss)
+        return readNumber(/[.e]/i.test(text) ? text : `${text}.0`, (what) => context.onLoss(what))
       break
     case 'list':
       if (/^\[-?\d+:/.test(text)) throw invalid(has(text, 'does not begin at index 1; select column[:] in COPY'))
@@ -67,7 +68,7 @@ function readTimestamp(text: string, { zone, onLoss }: CellContext): bigint {
   if (zone === undefined) throw invalid(has(text, 'has no time zone; specify one, as in --time-zone UTC'))
   const ms = fromLocal(time.localMs, zone)
   if (ms + zone(ms) !== time.localMs)
-    onLoss(has(text, 'a clock change skips in this time zone; such times are moved forward'), 'skipped time')
+    onLoss(has(text, 'a clock change skips in this time zone; such times are moved forward'), 'skipped-times')
   return BigInt(ms)
 }
 

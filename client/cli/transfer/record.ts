@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
+import { invalid } from '../../arguments.ts'
 import type { Input } from '../../value.ts'
 
 /** The default name of the column or field that contains the key. `--key` overrides it. */
@@ -105,20 +106,36 @@ export function contentOf(base64: string): string | Uint8Array {
 /** Prefix of the keys that store import progress. Exports omit these keys. */
 export const PROGRESS_PREFIX = 'import-progress/'
 
-/** Warns that a column or field may not be stored as intended. The message has the form `the field "price" <what>`. */
-export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string, topic?: string) => void
+/** The ways in which an import can differ from its files. Each causes the rejection of a line, unless `--allow` names it. */
+export const LOSSES = ['text', 'rounding', 'skipped-times', 'omissions', 'repeats', 'unreadable'] as const
+export type Loss = (typeof LOSSES)[number]
+
+/** Reports a cell that is not stored as it is written. `what` continues a sentence about the cell's column. */
+export type OnLoss = (what: string, loss?: Loss) => void
 
 /**
- * Returns a function that warns at most once per column or field of a file. Columns and fields without a name are
- * identified by number. A warning with a `topic` is counted separately, so that an earlier warning does not hide it.
+ * Reports that a column or field may not be stored as intended. The message has the form `the field "price" <what>`.
+ * Throws `invalid_argument` for a `loss` that the user has not accepted.
  */
-export function createFieldWarner(notify: (text: string) => void): FieldWarner {
+export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string, loss?: Loss) => void
+
+/**
+ * Returns a function that warns at most once for each column or field of a file, and each kind of loss. Columns and fields
+ * without a name are identified by number.
+ */
+export function createFieldWarner(notify: (text: string) => void, allowed: readonly Loss[] = []): FieldWarner {
   const warned = new Set<string>()
-  return (kind, name, what, topic) => {
-    const id = JSON.stringify([name, topic])
+  return (kind, name, what, loss) => {
+    const place = () =>
+      typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(abbreviate(name))}`
+    if (loss !== undefined && !allowed.includes(loss)) throw invalid(withRemedy(`${place()} ${what}`, loss))
+    const id = JSON.stringify([name, loss])
     if (warned.has(id)) return
     warned.add(id)
-    const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(abbreviate(name))}`
-    notify(`${place} ${what}`)
+    notify(`${place()} ${what}`)
   }
+}
+
+export function withRemedy(problem: string, loss: Loss): string {
+  return `${problem}; --allow ${loss} accepts such lines`
 }

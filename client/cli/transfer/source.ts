@@ -79,7 +79,7 @@ export function createSource(files: readonly string[], stdin: Readable, options:
       yield* texts
     })()
     const all = layout.type === 'table' ? withoutNullMarks(whole, name) : whole
-    const note = createFieldWarner((text) => onNote(`${name}: ${text}`))
+    const note = createFieldWarner((text) => onNote(`${name}: ${text}`), options.allow)
     const reading = (): AsyncIterable<readonly ParsedRecord[]> => {
       switch (layout.type) {
         case 'table': {
