@@ -5,7 +5,7 @@ import { LATEST } from '../../proto/wire/features.ts'
 import { addressIn } from './address.ts'
 import { type Connection, type ServerState, wrapClient } from './connection.ts'
 import { detectEngine, type Engine } from './dialect.ts'
-import { loadClient, rejectionToConnect } from './driver.ts'
+import { createClient, loadClient, rejectionToConnect } from './driver.ts'
 import {
   ConnectionLost,
   describeDatabaseError,
@@ -151,22 +151,14 @@ export class Connector {
     }
   }
 
-  /**
-   * Creates an unconnected `pg` client. Throws if the URL refers to an unreadable file, such as a missing certificate.
-   */
   #newClient(connectMs: number, silenceMs = QUERY_TIMEOUT_MS): Client {
-    const client = new this.#Client({
-      connectionString: this.#options.url,
+    return createClient(this.#Client, this.#options.url, {
       pipeline: true,
       application_name: APPLICATION_NAME,
       connectionTimeoutMillis: Math.min(connectMs, CONNECT_MS_MAX),
       query_timeout: silenceMs,
       keepAlive: true,
     })
-    // Ignore `error` events, because the same errors also reject the pending queries. The listener is needed only to
-    // keep the event from crashing the process.
-    client.on('error', () => undefined)
-    return client
   }
 
   async #initializeConnection(client: Client, server: ServerState, mayWrite: boolean): Promise<OrderedConnection> {
@@ -177,6 +169,7 @@ export class Connector {
     if (engine !== 'postgres') await this.#rejectIfShared(client)
     const striped = engine === 'postgres' ? null : stripedStatementsFor(engine, this.#schema)
     const statements = striped ?? statementsFor(engine, this.#schema, revisions)
+    if (statements.dialect.namespace === 'DATABASE') this.#rejectIfDatabaseIsIgnored()
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
     const ordering = striped
       ? new StripedOrdering(connection, striped.stripes, this.horizons)
@@ -188,7 +181,6 @@ export class Connector {
     if (this.#store === null) {
       await this.#warnIfHashed(connection)
       await this.#shortenRowHistory(connection)
-      if (statements.dialect.namespace === 'DATABASE') this.#warnIfDatabaseIsIgnored()
     }
     this.#store ??= store
     connection.check({ store })
@@ -236,12 +228,12 @@ export class Connector {
   }
 
   /** Where a store is a database, only the schema selects it. Using the URL's database would hide existing stores. */
-  #warnIfDatabaseIsIgnored(): void {
+  #rejectIfDatabaseIsIgnored(): void {
     const url = new URL(this.#options.url)
     const hasSchema = this.#options.schema !== undefined || url.searchParams.has('schema')
     if (hasSchema || ['', 'defaultdb', this.#schema].includes(url.pathname.slice(1))) return
-    const what = `keeps the store in the database ${this.#schema}, whichever database the URL names`
-    this.#options.warn?.(`${this.address} ${what}. Add ?schema=NAME to select a store.`)
+    const what = 'selects a store by the parameter schema, whichever database the URL names'
+    throw this.#rejection('invalid_argument', ` ${what}. Add ?schema=${this.#schema}, or the name of another store.`)
   }
 
   /** Checks the server's version and settings. Returns whether the server accepts writes. */
@@ -263,9 +255,9 @@ export class Connector {
     if (pid !== reportedPid) await this.#rejectIfShared(client)
     // Force synchronous commits, because a transaction must be durable before it is acknowledged.
     if (commit === 'off') await client.query('SET synchronous_commit = on')
-    if (fsync === 'off' && this.#store === null) {
-      const why = 'fsync is off. A crash can lose all data'
-      this.#options.warn?.(`${this.address} does not make commits durable: ${why}.`)
+    if (fsync === 'off' && mayWrite && new URL(this.#options.url).searchParams.get('fsync') !== 'off') {
+      const remedy = 'Turn it on, or accept that by adding fsync=off to the URL'
+      throw this.#rejection('invalid_argument', ` runs without fsync, so a crash can destroy all data. ${remedy}.`)
     }
     return reading !== 'on'
   }

@@ -1,4 +1,5 @@
-import type { Client } from 'pg'
+import type { Client, ClientConfig } from 'pg'
+import { isLoopback } from '../../proto/transport/address.ts'
 import {
   describeDatabaseError,
   failureKindOf,
@@ -18,6 +19,21 @@ export async function loadClient(): Promise<typeof Client> {
   }
 }
 
+/**
+ * Creates an unconnected client. Another machine is reached over verified TLS, unless the URL or `PGSSLMODE` says
+ * otherwise. Throws if the URL refers to an unreadable file, such as a missing certificate.
+ */
+export function createClient(type: typeof Client, url: string, config: ClientConfig): Client {
+  let client = new type({ ...config, connectionString: url })
+  const isLocal = client.host.startsWith('/') || isLoopback(client.host)
+  // The URL's settings take precedence over `ssl`. `pg` would read a misspelled `PGSSLMODE` as `disable`.
+  if (!isLocal && !client.ssl && process.env.PGSSLMODE !== 'disable')
+    client = new type({ ...config, connectionString: url, ssl: true })
+  // The same errors also reject the queries. Without a listener, the event would crash the process.
+  client.on('error', () => undefined)
+  return client
+}
+
 /** Explains why connecting has failed. The code is `unreachable` if a later attempt may succeed. */
 export function rejectionToConnect(address: string, error: unknown): PostgresRejection {
   const state = sqlStateOf(error)
@@ -30,7 +46,7 @@ export function rejectionToConnect(address: string, error: unknown): PostgresRej
   if (state === '3D000') return rejection('invalid_argument', `: ${why}. Create it first.`)
   if (state === INSUFFICIENT_PRIVILEGE) return rejection('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
   if (isTlsError(error)) {
-    const remedy = 'Correct the certificates, or sslmode and sslrootcert in the URL'
+    const remedy = 'Correct the certificates, or sslrootcert in the URL. To connect without TLS, add sslmode=disable'
     return rejection('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
   }
   if (state !== null && failureKindOf(error) === 'failed') {

@@ -26,6 +26,11 @@ export function hostOf(address: string): string {
   return address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '')
 }
 
+/** Whether traffic to or from this host stays on the machine. */
+export function isLoopback(host: string): boolean {
+  return /^(?:(?:::ffff:)?127(?:\.\d+){3}|::1|localhost)$/i.test(host)
+}
+
 export function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(':') + 1))
 }

@@ -140,11 +140,10 @@ test('the old versions of rows that every batch rewrites are kept for an hour at
   }
 })
 
-test("a warning explains that this release ignores the URL's database", async () => {
-  const warnings: string[] = []
-  for (const url of [cluster.url(0), cluster.url(0).replace(/defaultdb.*/, 'postgres')])
-    await openStore({ url, warn: (warning) => warnings.push(warning) })
-  expect(warnings).toEqual([expect.stringMatching(/\/postgres keeps the store in the database decree,/)])
+test("a URL's database, which this release would ignore, is rejected", async () => {
+  const url = cluster.url(0).replace(/defaultdb.*/, 'postgres')
+  await expect(openStore({ url })).rejects.toThrow('Add ?schema=decree')
+  await openStore({ url: `${url}?schema=decree` })
 })
 
 test('histories, watches and a lock stay correct while servers restart, nodes fail or join, and ranges move', async () => {

@@ -215,7 +215,7 @@ it.each(['recognized', 'pooled'])('a %s server of 0.5.0 cannot write past a coun
   const [address = ''] = await freeAddresses(1)
   const url = server.url(`counted_${how}`)
   server.query(`CREATE DATABASE counted_${how}`)
-  const store = how === 'pooled' ? `${url}?application_name=pooler` : url
+  const store = how === 'pooled' ? `${url}&application_name=pooler` : url
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
   await using db = await connectPostgres(url)
   await db.modules.deploy(SHOP)

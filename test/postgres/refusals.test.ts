@@ -121,6 +121,26 @@ describe('connectPostgres', () => {
     })
   })
 
+  test('uses verified TLS for another machine, unless the URL or PGSSLMODE says otherwise', async () => {
+    onTestFinished(() => void vi.unstubAllEnvs())
+    // Decree takes this spelling of 127.0.0.1 for a host name.
+    const url = server.url().replace('127.0.0.1', '127.1')
+    for (const mode of [undefined, 'verify_full']) {
+      vi.stubEnv('PGSSLMODE', mode)
+      await expect(connectPostgres(url)).rejects.toThrow(/does not support SSL.*add sslmode=disable/)
+    }
+    await (await connectPostgres(`${url}?sslmode=disable`)).close()
+    vi.stubEnv('PGSSLMODE', 'disable')
+    await (await connectPostgres(url)).close()
+  })
+
+  test('rejects a server without fsync, unless the URL accepts that', async () => {
+    await using unsafe = await PostgresServer.start('fsync = off')
+    await expect(connectPostgres(unsafe.url().replace('?fsync=off', ''))).rejects.toThrow('runs without fsync')
+    expect(unsafe.query("SELECT to_regnamespace('decree')").trim()).toBe('')
+    await (await connectPostgres(unsafe.url())).close()
+  })
+
   test('rejects an untrusted certificate immediately, and suggests a fix', async () => {
     const patient = { timeoutMs: 300_000 }
     const url = `${server.url()}?sslmode=verify-full`
@@ -133,7 +153,9 @@ describe('connectPostgres', () => {
       const authority = await TestAuthority.create(directory, 'ca')
       const { cert, key, ca } = await authority.certify('server', { type: 'node', hosts: ['127.0.0.1'] })
       server.enableTls(cert, key)
-      expect(await connectError(url, patient)).toMatchObject(tls(/certificate.* Correct the certificates, or sslmode/))
+      expect(await connectError(url, patient)).toMatchObject(
+        tls(/certificate.* Correct the certificates, or sslrootcert/),
+      )
       expect(await connectError(`${url}&sslrootcert=${ca}-none`, patient)).toMatchObject(tls(/ENOENT/))
       await using db = await connectPostgres(`${url}&sslrootcert=${ca}`)
       await db.put('k', 1)

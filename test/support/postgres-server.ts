@@ -16,6 +16,8 @@ export class PostgresServer implements AsyncDisposable {
   readonly port: number
   /** The directory of PostgreSQL's programs. */
   readonly bin: string
+  /** Accepts the settings that Decree would reject. */
+  readonly #query: string
   readonly #directory: string
   readonly #ids: { readonly uid: number; readonly gid: number } | Record<string, never>
   #process: ChildProcess | null = null
@@ -29,6 +31,7 @@ export class PostgresServer implements AsyncDisposable {
 
   private constructor(port: number, settings: string, primary: PostgresServer | undefined, bin: string) {
     this.bin = bin
+    this.#query = settings.includes('fsync = off') ? '?fsync=off' : ''
     this.port = port
     this.#directory = mkdtempSync(join(tmpdir(), 'decree-postgres-'))
     // PostgreSQL refuses to run as root.
@@ -64,13 +67,17 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   url(database = 'postgres', user = USER): string {
+    return this.#libpqUrl(database, user) + this.#query
+  }
+
+  #libpqUrl(database = 'postgres', user = USER): string {
     return `postgres://${user}@127.0.0.1:${this.port}/${database}`
   }
 
   /** Runs statements with `psql`, and returns its output. */
   query(sql: string, database = 'postgres'): string {
     const options = ['--no-psqlrc', '--tuples-only', '--no-align', '--set', 'ON_ERROR_STOP=1']
-    return execFileSync(join(this.bin, 'psql'), [this.url(database), ...options], {
+    return execFileSync(join(this.bin, 'psql'), [this.#libpqUrl(database), ...options], {
       encoding: 'utf8',
       stdio: 'pipe',
       input: sql,
@@ -79,7 +86,7 @@ export class PostgresServer implements AsyncDisposable {
 
   /** Returns an SQL dump that `query` can load into another server. */
   dump(...options: string[]): string {
-    return execFileSync(join(this.bin, 'pg_dump'), [...options, this.url()], { encoding: 'utf8', stdio: 'pipe' })
+    return execFileSync(join(this.bin, 'pg_dump'), [...options, this.#libpqUrl()], { encoding: 'utf8', stdio: 'pipe' })
   }
 
   /** Enables TLS with the given certificate and key files. */

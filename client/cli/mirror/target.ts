@@ -1,6 +1,6 @@
 import type { Client } from 'pg'
 import { addressIn } from '../../../node/postgres/address.ts'
-import { loadClient, rejectionToConnect } from '../../../node/postgres/driver.ts'
+import { createClient, loadClient, rejectionToConnect } from '../../../node/postgres/driver.ts'
 import {
   describeDatabaseError,
   failureKindOf,
@@ -171,15 +171,12 @@ export class Target {
 async function connect(url: string): Promise<Client> {
   try {
     addressIn(url)
-    const client = new (await loadClient())({
-      connectionString: url,
+    const client = createClient(await loadClient(), url, {
       application_name: 'decree mirror',
       connectionTimeoutMillis: CONNECT_MS_MAX,
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
     })
-    // The same errors reject the current or the next query.
-    client.on('error', () => undefined)
     await client.connect()
     return client
   } catch (cause) {
