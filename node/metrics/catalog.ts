@@ -180,9 +180,10 @@ function byToken(
   help: string,
   field: 'calls' | 'cost' | 'failed' | 'rejected' | 'connections',
 ): ReadMetric {
-  const read = ({ callers }: Reading) => {
+  const read = ({ callers, sharedTotals }: Reading) => {
     const sums = new Map<string, number>()
     for (const caller of callers) sums.set(caller.label, (sums.get(caller.label) ?? 0) + caller[field])
+    if (field !== 'connections') for (const [label, totals] of sharedTotals) sums.set(label, totals[field])
     return sums
   }
   return { type, help, label: 'token', read }

@@ -18,6 +18,7 @@ const READING: Reading = {
   failureTotals: new Map([['m.f', 3]]),
   heavyPrograms: [{ label: 'm.f', text: 'm.f', ratio: 0.6, use: '', agoMs: 0 }],
   programTotals: [],
+  sharedTotals: [],
   callers: [],
   certificates: [],
   streams: 2,

@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import type { NodeStatus } from '../api/index.ts'
 import { type Metrics, serveMetrics } from './index.ts'
@@ -35,4 +36,14 @@ it('a node is ready from the time it accepts requests until it begins to shut do
   metrics.stops()
   expect(await readiness()).toEqual([503, 'The node is stopping.\n'])
   expect((await fetch(`http://${address}/healthz`)).status).toBe(200)
+})
+
+it('a token is accepted only from a loopback address', async () => {
+  const statusWith = async (headers = {}) => (await fetch(`http://${address}/metrics`, { headers })).status
+  expect(await statusWith({ authorization: 'Bearer secret' })).toBe(200)
+  const pretendRemote = (message: unknown) =>
+    Object.defineProperty((message as { socket: object }).socket, 'remoteAddress', { value: '192.0.2.1' })
+  subscribe('http.server.request.start', pretendRemote)
+  onTestFinished(() => void unsubscribe('http.server.request.start', pretendRemote))
+  expect([await statusWith({ authorization: 'Bearer secret' }), await statusWith()]).toEqual([403, 200])
 })

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { isLoopback } from '../../proto/transport/address.ts'
 import { callerOf } from '../access/index.ts'
 import { createExporter } from './exporter.ts'
 import { Observer } from './observer.ts'
@@ -37,7 +38,12 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     return why === null && phase === 'starting' ? 'The node is not serving HTTP yet.' : why
   }
   const pages = {
-    '/metrics': async ({ headers }: IncomingMessage): Promise<Page> => {
+    '/metrics': async ({ headers, socket }: IncomingMessage): Promise<Page> => {
+      if (headers.authorization !== undefined && !isLoopback(socket.remoteAddress ?? ''))
+        return {
+          status: 403,
+          text: 'This port has no encryption, so it accepts a token only from loopback addresses.\n',
+        }
       const caller = callerOf({ get: () => [headers.authorization ?? ''] })
       const reading = running === null ? null : await readNode(running, dataDirectory, maxBytes, caller)
       return { status: 200, type: contentType, text: await text(reading) }

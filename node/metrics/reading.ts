@@ -6,7 +6,7 @@ import type { CallerLoads } from '../exec/index.ts'
 
 /** What the exporter reads from a node on each scrape. */
 export interface ReadableNode extends Pick<ApiHandler, 'watches' | 'gatekeeper'> {
-  readonly callers?: Pick<CallerLoads, 'programs'>
+  readonly callers?: Pick<CallerLoads, 'programs' | 'shared'>
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
   /** See `ProgramFailures.totals`. */
@@ -58,6 +58,8 @@ export async function readNode(
     failureTotals: node.failureTotals ?? null,
     programTotals: [...(node.callers?.programs ?? [])],
     callers: callers.filter(({ kind }) => kind !== 'certificate'),
+    /** The counters of the labels that several callers share. */
+    sharedTotals: Object.entries(node.callers?.shared ?? {}).map(([name, counts]) => [`(${name})`, counts] as const),
     certificates: callers.filter(({ kind }) => kind === 'certificate'),
     streams: countStreams(),
     live: node.watches?.liveStats ?? { queries: 0, runs: 0, lagMs: 0, bytes: 0 },

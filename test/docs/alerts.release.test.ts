@@ -43,6 +43,7 @@ const HEALTHY: Reading = {
   heavyPrograms: [],
   failureTotals: null,
   programTotals: [],
+  sharedTotals: [],
   callers: [],
   certificates: [],
   streams: 1,

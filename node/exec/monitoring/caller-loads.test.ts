@@ -84,6 +84,23 @@ test('the number of callers is bounded, and unknown tokens displace no other cal
   expect(loads.status.callers[0]).toMatchObject({ name: 'app', calls: 1 })
 })
 
+test('the totals of the callers without a token do not fall when their addresses are evicted', () => {
+  const { loads } = setUp()
+  for (let n = 0; n < 2_000; n += 1) loads.responded(callBy({ hash: '', secret: '', address: `a${n}` }), COMMITTED)
+  expect(loads.status.callers.length).toBeLessThan(2_000)
+  expect(loads.shared.none.calls).toBe(2_000)
+})
+
+test('programs beyond the limit of names are counted together', () => {
+  const { loads } = setUp()
+  for (let n = 0; n < 2_003; n += 1) {
+    const call = callBy(callerWith('app'), `shop.p${n}`)
+    loads.charge(call, 10)
+    loads.responded(call, COMMITTED)
+  }
+  expect([loads.programs.size, loads.programs.get('other')]).toEqual([2_001, { calls: 3, cost: 30 }])
+})
+
 test('lasting overload is reported with its heaviest caller, and logged every ten seconds', () => {
   const { loads, lines, pass } = setUp()
   loads.charge(callBy(APP), 1e6, programNamed('shop.earlier'))

@@ -12,6 +12,7 @@ import {
 import type { LoadObserver } from '../host.ts'
 import type { Request, Response } from '../requests.ts'
 import { OverloadPeriod } from './overload-period.ts'
+import { OTHER_LABEL } from './program-failures.ts'
 import { reportedText } from './program-loads.ts'
 
 /**
@@ -47,8 +48,11 @@ interface Host {
   readonly wallClockMs: () => number
 }
 
-interface Tally
-  extends Pick<CallerLoad, 'id' | 'kind' | 'name' | 'calls' | 'cost' | 'failed' | 'rejected' | 'rejectedRecently'> {
+type Counts = Pick<CallerLoad, 'calls' | 'cost' | 'failed' | 'rejected'>
+
+interface Tally extends Counts, Pick<CallerLoad, 'id' | 'kind' | 'name' | 'rejectedRecently'> {
+  /** The totals to which this tally also adds. */
+  shared?: Counts
   /** Empty unless the kind is `token`. */
   readonly hash: string
   certificate?: ClientCertificate
@@ -64,8 +68,10 @@ interface Tally
 
 /** Counts each caller's calls, costs and failures on one server, for `top`, `doctor`, the metrics and the log. */
 export class CallerLoads implements LoadObserver, ClientObserver {
-  /** The totals of each deployed program. */
+  /** The totals of each deployed program, and under `OTHER_LABEL` of those beyond the limit. */
   readonly programs = new Map<string, { calls: number; cost: number }>()
+  /** The totals of all callers without a token, and with an unknown one. They do not fall when a tally is evicted. */
+  readonly shared = { none: noCounts(), unknown: noCounts() }
   listClients: ClientObserver['listClients'] = () => []
   readonly #host: Host
   /** By hash. They are separate, so that a crowd of addresses cannot displace them. */
@@ -86,7 +92,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   charge({ caller, kind }: Request, cost: number, program?: Program): void {
     const tally = this.#tallyOf(caller)
     const ran = program ?? null
-    tally.cost += cost
+    count(tally, 'cost', cost)
     tally.recentCost += cost
     tally.programLead += tally.program !== undefined && tally.program?.shapeKey === ran?.shapeKey ? cost : -cost
     if (tally.programLead < 0) {
@@ -94,9 +100,10 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       tally.programLead = -tally.programLead
     }
     if (kind.type !== 'call') return
-    const totals = this.programs.get(kind.name)
+    const label = this.programs.size < PROGRAMS_MAX || this.programs.has(kind.name) ? kind.name : OTHER_LABEL
+    const totals = this.programs.get(label)
     if (totals !== undefined) totals.cost += cost
-    else if (this.programs.size < PROGRAMS_MAX) this.programs.set(kind.name, { calls: 0, cost })
+    else this.programs.set(label, { calls: 0, cost })
   }
 
   overloaded(count: number): void {
@@ -106,12 +113,12 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   responded({ caller, kind }: Request, response: Response): void {
     if (response.type === 'redirect') return
     const tally = this.#tallyOf(caller)
-    tally.calls += 1
-    const totals = kind.type === 'call' ? this.programs.get(kind.name) : undefined
+    count(tally, 'calls', 1)
+    const totals = kind.type === 'call' ? (this.programs.get(kind.name) ?? this.programs.get(OTHER_LABEL)) : undefined
     if (totals !== undefined) totals.calls += 1
     if (response.type !== 'failed') return
     if (response.code === 'not_allowed' && response.subject === TOKEN_SUBJECT) this.#reject(tally)
-    else tally.failed += 1
+    else count(tally, 'failed', 1)
   }
 
   rejected(caller: Caller): void {
@@ -152,7 +159,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   #reject(tally: Tally): void {
     const nowMs = this.#host.nowMs()
     if (nowMs - (tally.rejectedAtMs ?? nowMs) > REJECTION_GAP_MS) tally.rejectedRecently = 0
-    tally.rejected += 1
+    count(tally, 'rejected', 1)
     tally.rejectedRecently += 1
     tally.rejectedAtMs = nowMs
   }
@@ -170,14 +177,17 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   #tallyOf(caller: Caller | undefined): Tally {
     if (caller === undefined || caller.hash === '') {
       const address = caller?.address ?? ''
-      return this.#use(address) ?? this.#add(address, 'address', address)
+      return this.#use(address) ?? Object.assign(this.#add(address, 'address', address), { shared: this.shared.none })
     }
     const { hash } = caller
     const known = this.#use(hash, this.#tokens)
     if (known !== undefined) return known
     const token = this.#host.tokens()?.of(caller)
     if (token !== undefined) return this.#add(hash, 'token', token.name, hash)
-    return this.#use('unknown token') ?? this.#add('unknown token', 'token', '')
+    return (
+      this.#use('unknown token') ??
+      Object.assign(this.#add('unknown token', 'token', ''), { shared: this.shared.unknown })
+    )
   }
 
   #tallyOfCertificate(certificate: ClientCertificate): Tally {
@@ -192,7 +202,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   #add(key: string, kind: string, name: string, hash = ''): Tally {
-    const counts = { calls: 0, cost: 0, failed: 0, rejected: 0, recentCost: 0, programLead: 0, loggedRejected: 0 }
+    const counts = { ...noCounts(), recentCost: 0, programLead: 0, loggedRejected: 0 }
     const times = { usedAtMs: this.#tickedAtMs, rejectedAtMs: undefined, loggedAtMs: Number.NEGATIVE_INFINITY }
     const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, rejectedRecently: 0, ...counts, ...times }
     const among = hash === '' ? this.#others : this.#tokens
@@ -260,11 +270,23 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
       const caller = { [kind]: name || undefined }
       const minutesLeft = Math.round(((expiresMs ?? 0) - this.#host.wallClockMs()) / 60_000)
-      const count = rejected - tally.loggedRejected
       if (problem === 'expiring') this.#host.warn({ ...caller, minutesLeft }, 'the credentials of a client expire soon')
-      else this.#host.warn({ ...caller, problem, count }, 'rejected the credentials of a client')
+      else
+        this.#host.warn(
+          { ...caller, problem, count: rejected - tally.loggedRejected },
+          'rejected the credentials of a client',
+        )
       tally.loggedAtMs = nowMs
       tally.loggedRejected = rejected
     }
   }
+}
+
+function noCounts(): Counts {
+  return { calls: 0, cost: 0, failed: 0, rejected: 0 }
+}
+
+function count(tally: Tally, field: keyof Counts, amount: number): void {
+  tally[field] += amount
+  if (tally.shared !== undefined) tally.shared[field] += amount
 }

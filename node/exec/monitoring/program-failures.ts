@@ -130,7 +130,7 @@ const KEPT_MS = 3_600_000
 const SITES_MAX = 2_000
 const LABELS_MAX = 2_000
 /** No program has this name, because it contains no dot. */
-const OTHER_LABEL = 'other'
+export const OTHER_LABEL = 'other'
 /** Keeps the status small, because `top` fetches it every second. */
 const LISTED_MAX = 100
 /** The minimum time between two log lines about one site. */
