@@ -16,6 +16,7 @@ import { SIGNALS } from './cli/signals.ts'
 import { exitWithUsage, parseArguments, parseCount, UsageError } from './cli/usage.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
+import { dialGrpc } from './session/grpc.ts'
 import type { Session } from './session/session.ts'
 
 interface StartOptions {
@@ -101,7 +102,9 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
   try {
     for (const server of servers) cluster.start(server, servers)
     const waiting = { timeoutMs: START_MS_MAX, signal: ending.signal }
-    session = await connectSession({ ...waiting, servers: servers.map(({ address }) => address) })
+    const { credentials } = cluster
+    const addresses = servers.map(({ address }) => address)
+    session = await connectSession({ ...waiting, servers: addresses }, undefined, dialGrpc(credentials))
     // Run an empty program to wait until the cluster has a working leader.
     await session.execute({ text: '', parameters: [] }, false, waiting)
     await awaitHttp(servers, ending.signal)
@@ -109,7 +112,15 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
     printLine(welcomeMessage(servers))
     const { stdin: input, stdout: output } = process
     const nodes = new NodeCommands(cluster, servers)
-    await repl({ session, nodes, input, output, terminal: input.isTTY && output.isTTY, signal: ending.signal })
+    await repl({
+      session,
+      credentials,
+      nodes,
+      input,
+      output,
+      terminal: input.isTTY && output.isTTY,
+      signal: ending.signal,
+    })
     return 0
   } catch (error) {
     const [death] = deaths

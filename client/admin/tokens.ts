@@ -32,6 +32,8 @@ export interface Token {
 export interface NewToken extends Partial<Omit<Token, 'name' | 'created' | 'suspended' | 'id'>> {
   /** The token's name: 1 to 64 characters, each a letter, a digit or one of `.@:+-_`. */
   readonly name: string
+  /** Accepts a first token on a cluster that other machines can reach without TLS. Default false. */
+  readonly withoutTls?: boolean | undefined
 }
 
 /** The rights of a token. An omitted right is not granted. */
@@ -70,11 +72,11 @@ const RIGHTS = { read: true, write: true, call: true, admin: true } as const
 
 /** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
 export function additionOf(given: NewToken) {
-  checkOptions(given, { name: true, ...RIGHTS, expires: true })
-  const { name, expires = null, ...rights } = given
+  checkOptions(given, { name: true, ...RIGHTS, expires: true, withoutTls: true })
+  const { name, expires = null, withoutTls, ...rights } = given
   const secret = newSecret()
   const token = { name, ...encodeRights(rights), expiresMs: encodeExpiry(expires), createdMs: 0 }
-  return { secret, request: { token, hash: hashOfSecret(secret), requestId: newRequestId() } }
+  return { secret, request: { token, hash: hashOfSecret(secret), requestId: newRequestId(), withoutTls } }
 }
 
 function encodeExpiry(expires: Date | null): number {

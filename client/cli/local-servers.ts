@@ -3,6 +3,8 @@ import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { newSecret, START_TOKEN_VARIABLE } from '../../proto/util/secret.ts'
+import { credentialsOf } from '../access.ts'
 
 /** How long three new nodes may take to find each other and elect a leader, in milliseconds. */
 export const START_MS_MAX = 20_000
@@ -33,6 +35,10 @@ export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm 
 
 /** Manages server processes on this machine. The servers exit when this process exits, even if it is killed. */
 export class LocalServers {
+  /** The secret of every server's `admin-token`. */
+  readonly #token = newSecret()
+  /** An administrator's credentials, which are valid whether or not the cluster has tokens. */
+  readonly credentials = credentialsOf({ token: this.#token })
   readonly #running = new Map<string, ChildProcess>()
   readonly #recentOutput = new Map<string, string>()
   /** For each server, the offset in the log file at which the output of the current run begins. */
@@ -57,6 +63,7 @@ export class LocalServers {
     // cannot outlive this process, because `--exit-with-stdin` makes it exit when our pipe closes.
     const child = spawn(process.execPath, [program, ...args, ...data, ...web], {
       detached: true,
+      env: { ...process.env, [START_TOKEN_VARIABLE]: this.#token },
       stdio: ['pipe', output, output],
     })
     if (log !== undefined) {

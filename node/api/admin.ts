@@ -55,7 +55,11 @@ export interface AdminHandler extends BackupHandler {
   manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse>
 }
 
-export function serveAdmin(server: Server, handler: AdminHandler): void {
+const NEEDS_TLS =
+  'other machines can reach this cluster without TLS, so a token would protect nothing. Enable TLS first. If the network is protected in another way, use token add --without-tls, or the field withoutTls.'
+
+/** `isExposed` is true if other machines can reach this server without TLS. */
+export function serveAdmin(server: Server, handler: AdminHandler, isExposed = false): void {
   const commands = {
     handOff: ({ request: { to } }, send) => reply(handler.transfer(to), send),
     changeMembers: ({ request }, send) => {
@@ -70,7 +74,12 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     },
     addToken: ({ request, metadata }, send) => {
       const wanted = decodeOrReject(() => decodeTokenRequest(request), send)
-      if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
+      if (wanted === null) return
+      const add = () => handler.changeTokens(wanted, callerOf(metadata))
+      if (!isExposed || request.withoutTls) return reply(add(), send)
+      const addUnlessFirst = (listed: TokensResponse) =>
+        listed.tokens.length > 0 ? add() : { ...listed, why: listed.why || NEEDS_TLS }
+      reply(handler.changeTokens({ type: 'list' }, callerOf(metadata)).then(addUnlessFirst), send)
     },
     updateToken: ({ request, metadata }, send) => {
       const wanted = decodeOrReject(() => decodeTokenUpdate(request), send)

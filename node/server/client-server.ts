@@ -35,14 +35,19 @@ export interface ListenOptions {
 export class ClientServer {
   readonly server: NodeServer
   readonly #log: ServerLog
+  readonly #isExposed: boolean
   readonly #gate: Gate
   readonly #health: ReturnType<typeof serveHealth>
   #callers: ApiHandler['callers']
   #clients: ReturnType<typeof serveClients> | null = null
 
-  /** Creates the gRPC server. Register any additional services before calling `startListening`. */
-  constructor(log: ServerLog) {
+  /**
+   * Creates the gRPC server. Register any additional services before calling `startListening`. `isExposed` is true if
+   * other machines can reach this server or a frontend without TLS.
+   */
+  constructor(log: ServerLog, isExposed = false) {
     this.#log = log
+    this.#isExposed = isExposed
     this.#gate = new Gate(log)
     this.server = new NodeServer(this.#gate)
     this.#health = serveHealth(this.server)
@@ -53,7 +58,7 @@ export class ClientServer {
     this.#callers = handler.callers
     this.#gate.open(handler.gatekeeper, (caller) => handler.callers?.rejected(caller))
     this.#clients = serveClients(this.server, handler)
-    serveAdmin(this.server, admin)
+    serveAdmin(this.server, admin, this.#isExposed)
   }
 
   /** Handles a call from another thread of this process as if it had arrived over the network. Call `serve` first. */

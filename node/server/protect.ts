@@ -1,4 +1,5 @@
 import type { ChannelCredentials } from '@grpc/grpc-js'
+import { hostOf, isLoopback } from '../../proto/transport/address.ts'
 import { credentialsFor, PLAIN_CREDENTIALS, renewConnections } from '../../proto/transport/channel.ts'
 import { TlsError, type TlsFiles } from '../../proto/transport/tls/credentials.ts'
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
@@ -45,5 +46,11 @@ function identityOf(files: TlsFiles, log: ServerLog): NodeIdentity {
 
 /** Whether other machines can connect to `address` (`host:port`). */
 export function isExposed(address: string): boolean {
-  return !/^(127\.|localhost:|\[::1\])/.test(address)
+  return !isLoopback(hostOf(address))
+}
+
+/** Whether other machines can reach one of the server's ports for clients without TLS. */
+export function isUnprotected({ tls, listen, http, etcd }: Settings): boolean {
+  const addresses = [listen, http?.address, etcd]
+  return (tls === null || tls.isOptional) && addresses.some((address) => address && isExposed(address))
 }

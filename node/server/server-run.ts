@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf } from '../../proto/util/reason.ts'
-import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret } from '../../proto/util/secret.ts'
+import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret, START_TOKEN_VARIABLE } from '../../proto/util/secret.ts'
 import { type DeletedFiles, serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'
@@ -27,7 +27,7 @@ import type { Extensions } from './extensions.ts'
 import { type Frontends, startFrontends } from './frontend-thread.ts'
 import type { ServerLog } from './log.ts'
 import { processStatus } from './process-status.ts'
-import { configureTls } from './protect.ts'
+import { configureTls, isUnprotected } from './protect.ts'
 import { waitUntilRebuildable } from './rebuild.ts'
 import { SyncTimes } from './sync-times.ts'
 
@@ -154,7 +154,7 @@ export class ServerRun {
       throw new StoreError('unusable', message)
     }
     logInitialState(store, log)
-    const clients = new ClientServer(log)
+    const clients = new ClientServer(log, isUnprotected(this.#settings))
     const { server } = clients
     releases.push(() => clients.release())
     const { peers, close } = await peersOf(clients)
@@ -172,7 +172,7 @@ export class ServerRun {
       maxBytes: settings.maxBytes,
       history: settings.history,
       isPlacing: settings.isPlacing,
-      localAdmin: writeAdminToken(settings.dataDirectory, log),
+      localAdmin: writeAdminToken(settings, log),
       mayFound: await mayBootstrapCluster(settings),
       mayMove: true,
       store,
@@ -237,7 +237,7 @@ export class ServerRun {
       onError: (error) => log.error({ err: error }, 'a database transaction failed'),
     })
     releases.unshift(() => engine.stop())
-    const clients = new ClientServer(log)
+    const clients = new ClientServer(log, isUnprotected(this.#settings))
     releases.push(() => clients.release())
     clients.serve(engine, engine)
     this.#metrics?.began({ node: engine, countStreams: clients.countStreams })
@@ -370,15 +370,17 @@ async function openMetrics(
  * If the write fails, returns undefined instead of throwing, because a full disk must not prevent the node from
  * starting.
  */
-function writeAdminToken(dataDirectory: string | null, log: ServerLog): string | undefined {
-  if (dataDirectory === null) return undefined
+function writeAdminToken({ dataDirectory, exitsWithStdin }: Settings, log: ServerLog): string | undefined {
+  const shared = exitsWithStdin ? process.env[START_TOKEN_VARIABLE] : undefined
+  const secret = shared ?? newSecret()
+  const hash = hashOfSecret(secret).toString('base64url')
+  if (dataDirectory === null) return shared && hash
   const path = join(dataDirectory, ADMIN_TOKEN_FILE)
   try {
     // Delete any existing file first, because overwriting it would keep its old permissions.
     rmSync(path, { force: true })
-    const secret = newSecret()
     writeFileSync(path, `${secret}\n`, { mode: 0o600, flag: 'wx' })
-    return hashOfSecret(secret).toString('base64url')
+    return hash
   } catch (error) {
     log.warn({ why: reasonOf(error) }, 'could not write the access token of the data directory')
     return undefined

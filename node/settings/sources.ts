@@ -1,4 +1,5 @@
 import { reasonOf } from '../../proto/util/reason.ts'
+import { START_TOKEN_VARIABLE } from '../../proto/util/secret.ts'
 import { readDkvVariables } from './dkv.ts'
 import { checkVariables, type Environment, type Source, variableIn } from './environment.ts'
 import { MissingSettingError, usage } from './error.ts'
@@ -22,6 +23,7 @@ export type SourcedSettings = { readonly [N in SettingName]: SourcedValue<Settin
 
 /** Environment variables used by the client. A server started from the same shell must not warn about them. */
 const CLIENT_VARIABLES = [
+  START_TOKEN_VARIABLE,
   'DECREE_SERVER_IP',
   'DECREE_TIMEOUT',
   'DECREE_HISTORY',

@@ -17,3 +17,9 @@ export function hashOfSecret(secret: string): Buffer {
 
 /** The name of the admin token file in a node's data directory. The token is valid until the node stops. */
 export const ADMIN_TOKEN_FILE = 'admin-token'
+
+/**
+ * `npm start` passes its nodes one admin token in this environment variable, so that its prompt keeps working whichever
+ * node restarts.
+ */
+export const START_TOKEN_VARIABLE = 'DECREE_START_TOKEN'

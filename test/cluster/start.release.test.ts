@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -77,6 +78,16 @@ describe('npm start', () => {
     expect(results(await type(['get "c"; get "y";']))).toEqual(['{"c": "AAABBB", "y": "yyy"}'])
     expect(results(await type(['get "c"; get "y";'], '--fresh', '--yes'))).toEqual(['{}'])
   }, 60_000)
+
+  it('keeps a working prompt after a token is added, through restarts of a node and of the cluster', async () => {
+    const { child, said } = launch()
+    await waitFor('the prompt', () => said().includes('Type a program'))
+    await administer(`127.0.0.1:${port}`).tokens.add({ name: 'ops', admin: true }, { timeoutMs: 30_000 })
+    child.stdin?.end('put "a" 1;\n\n.kill 1\nget "a";\n\n.start 1\nget "a";\n\n')
+    await once(child, 'close')
+    expect(results(said())).toEqual(['{}', '{"a": 1}', '{"a": 1}'])
+    expect(results(await type(['get "a";']))).toEqual(['{"a": 1}'])
+  }, 120_000)
 
   it('prints the URL of the HTTP API', async () => {
     const { said } = launch('--memory')

@@ -22,6 +22,7 @@ interface AddTokenOptions extends SharedOptions {
   readonly call?: readonly string[]
   readonly admin?: boolean
   readonly expires?: string
+  readonly withoutTls?: boolean
 }
 
 export function addTokenCommands(define: Define, streams: Streams): void {
@@ -38,7 +39,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       const [name = ''] = args
       const expires = time === undefined ? null : validUntil(time)
       return report(given, async () => {
-        const wanted = { name, read, write, call, admin, expires }
+        const wanted = { name, read, write, call, admin, expires, withoutTls: given.withoutTls }
         const { secret, isFirst, unmatchedGrants } = await addToken(clusterOf(given), wanted, explicitTimeoutOf(given))
         if (isFirst && !given.json) {
           streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
@@ -48,10 +49,9 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       })
     },
   )
-  withRightsOptions(add).option(
-    '--expires <time>',
-    'how long the token is valid, such as 12h or 90d (default: no expiry)',
-  )
+  withRightsOptions(add)
+    .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: no expiry)')
+    .option('--without-tls', 'accept a first token although other machines can reach the cluster without TLS')
   withRightsOptions(
     define<AddTokenOptions>(
       'update <name>',

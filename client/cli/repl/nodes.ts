@@ -1,5 +1,4 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { changeMembers } from '../../admin/members.ts'
 import { type LocalServer, type LocalServers, START_MS_MAX } from '../local-servers.ts'
@@ -35,7 +34,7 @@ export class NodeCommands {
     const { server, name } = this.#find(number, '.start')
     if (this.#cluster.isRunning(server)) return `${name} is already running`
     const { address } = server
-    const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
+    const access = { servers: this.#servers.map((each) => each.address), credentials: this.#cluster.credentials }
     // An in-memory node loses its data and its id when it restarts, so it must rejoin the cluster as a new member.
     // Ctrl-C is ignored until the node has rejoined.
     const isNew = server.dataDirectory === null

@@ -32,7 +32,14 @@ const EXPIRES = {
   description:
     'An expiry time such as `2027-06-30T12:00:00Z`, or a duration such as `12h` or `90d`. Null if the token never expires.',
 } as const
-const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), additionalProperties: false } as const
+const WITHOUT_TLS = {
+  ...BOOLEAN,
+  description: 'Accepts a first token although other machines can reach the cluster without TLS.',
+} as const
+const BODY = {
+  ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES, withoutTls: WITHOUT_TLS }),
+  additionalProperties: false,
+} as const
 
 const TOKEN_NAME_OBJECT = object({ name: NAME })
 
