@@ -75,7 +75,7 @@ async function putAndMerge(key: string, value: string): Promise<number> {
 
 it('streams changes under a prefix, starting at the current revision', async () => {
   const before = await put('w/a', 'old')
-  const follower = await WatchClient.open('?prefix=w/')
+  const follower = await WatchClient.open('?prefix=w/&ids=revision')
   expect(follower.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
   // The first message contains only the watch's starting revision. A browser does not dispatch it as an event.
   expect(await follower.waitForEvents(1)).toEqual([`id: ${before}`])
@@ -116,14 +116,14 @@ it("resumes from a position, and resets after another cluster's position or an u
     return { id, ...JSON.parse(data) }
   }
   const before = await put('p/a', '1')
-  const { id } = await firstEvent('ids=position')
+  const { id } = await firstEvent('')
   const revision = await putAndMerge('p/b', '2')
   const position = id.replace(`${before}@`, `${revision}@`)
   const all = [{ key: 'p/a' }, { key: 'p/b' }]
   for (const [after, expected] of [
     [id, { id: position, reset: false, changes: all.slice(1) }],
     [`${before}@other`, { id: position, reset: true, changes: all }],
-    [`${revision + 1}`, { id: `${revision}`, reset: true, changes: all }],
+    [`${revision + 1}`, { id: position, reset: true, changes: all }],
   ]) {
     expect(await firstEvent(`after=${after}`)).toMatchObject({ ...expected, position })
     expect(await firstEvent('after=0', { 'last-event-id': after })).toMatchObject({ ...expected, position })
@@ -138,7 +138,7 @@ it('sends a listing in parts, and advances the id only with the last one', async
   const [first, last] = await follower.waitForEvents(2)
   follower.end()
   expect(first).toMatch(/^id: 0\n.*"reset":true,"position":"0","first":true,"last":false}$/)
-  expect(last).toMatch(new RegExp(`^id: ${revision}\n.*"reset":false,.*"first":false,"last":true}$`))
+  expect(last).toMatch(new RegExp(`^id: ${revision}@\\w+\n.*"reset":false,.*"first":false,"last":true}$`))
   expect(follower.text.match(/"key"/g)).toHaveLength(1_501)
 })
 

@@ -48,7 +48,7 @@ export async function followKeys(watch: Watch): Promise<void> {
       // Always start from an explicit revision. Otherwise, if the connection broke before the first event, we would not
       // know where to resume. Running an empty program returns the current revision.
       at ??= Number((await read('', {}, signal)).get('revision'))
-      return `v1/watch?${new URLSearchParams({ prefix, after: String(at), ids: 'position' })}`
+      return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },
     onEvent: ({ data, id }) => {
       // The event id is the position that the watch has reached. When nothing has changed, the node reports progress by

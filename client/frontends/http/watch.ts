@@ -29,7 +29,8 @@ const SCHEMA = {
     ids: {
       type: 'string',
       enum: ['revision', 'position'],
-      description: "What an event's `id` contains. Default: `position` if the watch resumes from one, else `revision`.",
+      description:
+        "What an event's `id` contains. Default: `position`. After a `revision`, a watch can skip changes of a recreated cluster.",
     },
     previous: {
       type: 'string',
@@ -51,7 +52,7 @@ const SCHEMA = {
   response: responses({
     200: {
       description:
-        'Events whose `data` is a `Changes` and whose `id` is its revision or position. An event of the type `problem` has a `Problem`, and is the last one.',
+        'Events whose `data` is a `Changes` and whose `id` is its position. An event of the type `problem` has a `Problem`, and is the last one.',
       content: { 'text/event-stream': { schema: TEXT } },
     },
   }),
@@ -60,11 +61,9 @@ const SCHEMA = {
 /** Adds the route that watches a prefix. */
 export function addWatchRoute(app: Api, sessions: SessionPool, { limits, streams }: HttpContext): void {
   app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
-    const { prefix, after: given, lastEventId } = request.query
+    const { prefix, after: given, lastEventId, ids = 'position' } = request.query
     const after =
       parseLastEventId(request.headers['last-event-id']) ?? parseLastEventId(lastEventId) ?? parsePosition(given)
-    // Applications may parse an id as a number, and nodes up to 0.7.0 reject any other id.
-    const { ids = after?.lineage === undefined ? 'revision' : 'position' } = request.query
     const previous = (request.query.previous ?? 'false') !== 'false'
     const parts = (request.query.parts ?? 'false') !== 'false'
     checkWatch(prefix, { after: given === undefined ? undefined : String(given) })
