@@ -46,7 +46,12 @@ async function measure(servers: readonly string[], { program, perSecond, jobCall
   const admin = administer({ servers, token: secret })
   await admin.modules.deploy(MODULE, PATIENT)
   const open = async (name: string) =>
-    connect({ servers, ...PATIENT, noteWarnings: false, token: (await admin.tokens.add({ name, call: ['shop.*'] }, PATIENT)).secret })
+    connect({
+      servers,
+      ...PATIENT,
+      noteWarnings: false,
+      token: (await admin.tokens.add({ name, call: ['shop.*'] }, PATIENT)).secret,
+    })
   await using app = await open('app')
   await using job = await open('job')
   await app.call('shop.fill', {}, PATIENT)

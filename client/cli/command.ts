@@ -31,7 +31,7 @@ import { extendHelp, needsServer } from './help.ts'
 import { addMirrorCommand } from './mirror/command.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
-import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
+import { readSource } from './modules/check-file.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addIndexCommands } from './modules/indexes.ts'
 import { addTypesCommand } from './modules/types.ts'
@@ -248,7 +248,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   if (isInteractive && terminal) historyFile()
   try {
     const module =
-      given.module === undefined ? undefined : await loadModule(given.module, clusterOf(given), { timeoutMs }, stderr)
+      given.module === undefined ? undefined : await loadModule(given.module, clusterOf(given), { timeoutMs })
     if (text === undefined) {
       const connection = await connect(false)
       await repl({ ...connection, input: stdin, output: stdout, terminal, timeoutMs, parameters, module })
@@ -273,14 +273,10 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   }
 }
 
-async function programText(
-  { execute: program, file, encoding }: SharedOptions,
-  { stdin, stderr }: Streams,
-): Promise<string> {
+async function programText({ execute: program, file, encoding }: SharedOptions, { stdin }: Streams): Promise<string> {
   if (program !== undefined && file !== undefined) throw new UsageError('-e and --file cannot be used together.')
   if (program !== undefined) return checkArgument(program, '-e')
   if (file === undefined || file === '-') return readInput(stdin, encoding)
-  warnAboutIgnoredFiles(stderr, file)
   return isDirectory(file) ? readSource(file, encoding) : readText(file, encoding).text
 }
 

@@ -13,20 +13,13 @@ import { DecreeError, type Note } from '../errors.ts'
 import type { Parameters } from '../program/program.ts'
 import { convertLanguageErrors } from '../program/tools.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
-import { readSource, warnAboutIgnoredFiles } from './modules/check-file.ts'
-import type { OutputStream } from './shared-options.ts'
+import { readSource } from './modules/check-file.ts'
 
 /** Limits how long the search for a declaration can delay an error message. */
 const SEARCH_MS_MAX = 3_000
 
 /** Loads the module for `--module` or `.use`: a deployed module by its name, or else a file or directory. */
-export async function loadModule(
-  name: string,
-  access: ClusterAccess,
-  options: CallOptions,
-  stderr: OutputStream,
-): Promise<SelectedModule> {
-  if (isPath(name)) warnAboutIgnoredFiles(stderr, name)
+export async function loadModule(name: string, access: ClusterAccess, options: CallOptions): Promise<SelectedModule> {
   const source = await loadSource(name, access, options)
   if (isPath(name)) {
     const { dataModelOf } = await import('../../lang/module/data-model.ts')

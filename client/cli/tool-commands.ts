@@ -6,7 +6,6 @@ import { DecreeError } from '../errors.ts'
 import { describeExplanation } from '../program/explain-text.ts'
 import { isDirectory, requireSourceNames } from '../program/module-files.ts'
 import { explain, format } from '../program/tools.ts'
-import { warnAboutIgnoredFiles } from './modules/check-file.ts'
 import { describeError, reportCommandFailure } from './output.ts'
 import { replaceFiles } from './replace-files.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
@@ -54,7 +53,6 @@ export async function formatCommand(
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
   const { check, write, json, encoding, execute } = given
-  warnAboutIgnoredFiles(stderr, ...paths)
   const files = paths.flatMap((path) =>
     isDirectory(path) ? requireSourceNames(path).map((name) => join(path, name)) : path,
   )

@@ -12,16 +12,14 @@ import { convertLanguageErrors } from './tools.ts'
 
 /**
  * Reads a module from a `.decree` file, or from a directory of such files. Returns the source that `modules.deploy`,
- * `modules.verify` and `migrate` take. Throws a `DecreeError` if a file cannot be read, or belongs to another module.
+ * `modules.verify` and `migrate` take. Throws a `DecreeError` if a file cannot be read, belongs to another module,
+ * or is in a subdirectory.
  */
 export async function readModule(path: string | URL): Promise<string> {
   const read = (file: string) => orUnreadable(file, () => decodeText(readFileSync(file)).text)
   const name = typeof path === 'string' ? path : orUnreadable(String(path), () => fileURLToPath(path))
-  for (const file of ignoredFiles(name)) process.emitWarning(`${file}: ${IGNORED_FILE}`, 'DecreeWarning')
   return readSourceWith(name, read)
 }
-
-export const IGNORED_FILE = "this file is ignored, because it is in a subdirectory; move it to its module's directory"
 
 /**
  * If `path` is a module's directory, returns the files in its subdirectories that declare the same module. Searches the
@@ -89,10 +87,13 @@ export function sourceNames(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => isSourceName(name) && !isDirectory(join(directory, name)))
 }
 
-/** Like `sourceNames`, but throws a `DecreeError` if there are no files, or too many. */
+/** Like `sourceNames`, but throws a `DecreeError` if there are no files or too many, or if the module would lack one. */
 export function requireSourceNames(directory: string): readonly string[] {
   const names = orUnreadable(directory, () => sourceNames(directory))
   if (names.length === 0) throw invalid(`${directory} contains no .decree files`)
+  const [ignored] = ignoredFiles(directory)
+  if (ignored !== undefined)
+    throw invalid(`${ignored} declares the same module in a subdirectory; move it into ${directory}, or out of it`)
   if (names.length <= limits.moduleFilesMax) return names
   const message = `a directory of ${names.length} files exceeds moduleFilesMax, which is ${limits.moduleFilesMax}`
   throw new DecreeError('limit_exceeded', message, { subject: 'moduleFilesMax' })

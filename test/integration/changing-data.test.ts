@@ -1,10 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { program } from '../../client/index.ts'
-import { openLocal, startCluster } from '../../client/local.ts'
+import { startCluster } from '../../client/local.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { startWithFrontends } from '../support/frontends.ts'
-import { connect } from '../support/patience.ts'
 import { DRY, describeStores, migration, sumOf, TIMES_100 } from './filled-stores.ts'
 
 describeStores((_, filled) => {
@@ -15,6 +14,38 @@ describeStores((_, filled) => {
     expect(await db.migrate('n/', TIMES_100)).toMatchObject({ wasFinished: true, hasProgramChanged: false })
     await expect(db.migrate('n', TIMES_100)).rejects.toThrow('the progress for the prefix "n/"')
     expect(await sumOf(db)).toBe(30_000)
+  })
+
+  it('a migration changes nothing if it would make a key permanent, unless that is allowed', async () => {
+    const db = await filled(300)
+    await db.touch('n/399', 600_000)
+    const source = migration('put k v + 1;')
+    await expect(db.migrate('n/', source)).rejects.toThrow('ttl keep')
+    expect([await sumOf(db), await db.count('')]).toEqual([300, 300])
+    expect(await db.migrate('n/', source, { allowPermanent: true })).toMatchObject({ keys: 300, madePermanent: 1 })
+  })
+
+  it('a migration stops at a key that began to expire after the dry run', async () => {
+    const db = await filled(30)
+    await db.modules.deploy('module app; key n("n", id: string): int; export program p() {}')
+    const onUnreadable = async () => void (await db.touch('n/110', 600_000))
+    await expect(db.migrate('n/', migration('put k "text";'), { onUnreadable })).rejects.toThrow(/n\/110.*ttl keep/)
+    expect((await db.run('return expires "n/110";')).value).not.toBeNull()
+  })
+
+  it('a migration changes nothing if a module could not read its last record, unless that is allowed', async () => {
+    const db = await filled(300)
+    await db.modules.deploy('module app; key n("n", id: string): int; export program p() {}')
+    const source = migration('if k == "n/399" { put k "text"; } else { put k 2; }')
+    await expect(db.migrate('n/', source)).rejects.toThrow('app cannot read "n/399"')
+    expect([await sumOf(db), await db.count('')]).toEqual([300, 300])
+    expect(await db.migrate('n/', source, { allowUnreadable: true })).toMatchObject({ keys: 300 })
+  })
+
+  it('a different program is not reported as finished', async () => {
+    const db = await filled(3)
+    await db.migrate('n/', TIMES_100)
+    await expect(db.migrate('n/', migration('put k 0;'))).rejects.toThrow('a different program has already finished')
   })
 
   it('a migration skips and counts new keys on both sides of its position, even if they are overwritten', async () => {
@@ -129,23 +160,4 @@ it('a write that has no dry run rejects the option', async () => {
     await expect(write()).rejects.toThrow('dryRun')
   await expect(Reflect.apply(db.run, db, [program`put "a" 1;`, {}, DRY])).rejects.toThrow('second argument')
   await expect(admin.tokens.add(JSON.parse('{"name": "shop", "read": "shop/"}'))).rejects.toThrow('must be lists')
-})
-
-it('a misspelled or misplaced dryRun is rejected, and other unknown options are not', async () => {
-  await using db = await openLocal()
-  for (const name of ['dry_run', 'dry-run', 'dryrun', 'DRY_RUN', 'isDryRun', 'dry', 'dyrRun']) {
-    const options = { [name]: true }
-    await expect(db.run('put "a" 1;', {}, options)).rejects.toThrow('dryRun')
-    await expect(db.call('m.f', {}, options)).rejects.toThrow('dryRun')
-    await expect(db.put('a', 1, options)).rejects.toThrow('dryRun')
-    await expect(db.migrate('', TIMES_100, options)).rejects.toThrow('dryRun')
-  }
-  const misplaced: object = DRY
-  await expect(openLocal(misplaced)).rejects.toThrow('dryRun')
-  await expect(connect({ servers: [], ...misplaced })).rejects.toThrow('dryRun')
-  await expect(db.lock('a', misplaced)).rejects.toThrow('dryRun')
-  await expect(db.transact((tx) => tx.put('a', 1, misplaced))).rejects.toThrow('dryRun')
-  expect(await db.count('')).toBe(0)
-  const harmless: object = { dry_run: false, dryer: true, run: true }
-  expect(await db.run('put "a" 1;', {}, harmless)).toMatchObject({ status: 'committed' })
 })

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { savedFiles } from '../../client/cli/dev/saves.ts'
 import { readModule } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -62,34 +62,31 @@ function createDirectory() {
 }
 
 test.each([
-  ['check --strict DIR', 1],
-  ['deploy --strict DIR', 1],
-  ['check DIR', 0],
-  ['deploy DIR --json', 0],
-  ['types DIR', 0],
-  ['verify DIR', 0],
-  ['format --write DIR', 0],
-  ['explain --file DIR', 0],
-  ['--module DIR -e 1', 0],
-  ['import - --format json --module DIR', 0],
-  ['migrate n/ DIR/migrations/1.decree --module DIR --dry-run', 0],
-])('%s reports a file in a subdirectory, and exits with %i', async (line, expected) => {
+  'check DIR',
+  'deploy DIR',
+  'types DIR',
+  'verify DIR',
+  'format --write DIR',
+  'explain --file DIR',
+  '--module DIR -e 1',
+  'import - --format json --module DIR',
+  'migrate n/ DIR/migrations/1.decree --module DIR --dry-run',
+])('%s rejects a module that has a file in a subdirectory', async (line) => {
   const { directory, ignored } = createDirectory()
   const { status, stderr } = await client(
     line.split(' ').map((word) => word.replace('DIR', directory)),
     '{}',
   )
-  expect(stderr.match(/.+(?=: this file is ignored)/g)).toEqual([`${ignored}:1:1: ${expected ? 'error' : 'warning'}`])
-  expect(status, stderr).toBe(expected)
-  expect(await node.admin.modules.remove('nested')).toBe(line.startsWith('deploy DIR'))
+  expect(stderr).toContain(`${ignored} declares the same module in a subdirectory`)
+  expect(status).toBe(1)
+  expect(await node.admin.modules.get('nested')).toBeNull()
 })
 
-test('readModule warns about a file in a subdirectory', async () => {
+test('readModule rejects only a file of the same module in a subdirectory', async () => {
   const { directory, ignored } = createDirectory()
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  await readModule(directory)
-  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining(ignored), 'DecreeWarning')
+  await expect(readModule(directory)).rejects.toThrow(ignored)
+  rmSync(ignored)
+  expect(await readModule(directory)).toContain('module nested')
 })
 
 test('dev notices a new file in a subdirectory', async () => {

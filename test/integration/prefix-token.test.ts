@@ -80,7 +80,7 @@ describe.each(['a cluster', 'PostgreSQL'])('on %s, a token for one prefix', (kin
     writeFileSync(file('m.decree'), 'module m; export program up(name: string, n: any) { put name n + 1; }')
     const migrate = `migrate shop/a ${file('m.decree')} --progress-key shop/progress`
     await client(`${migrate} --dry-run`)
-    await client(migrate)
+    await client(`${migrate} --yes`)
     expect(await client('get shop/a')).toBe('2\n')
   })
 

@@ -144,7 +144,7 @@ describe('the commands', () => {
     return { ...node, client, read, shop: save('shop.decree', SHOP) }
   }
 
-  it('deploy warns about an index of a new field, and asks only on a terminal', async () => {
+  it('deploy rejects an index of a new field, unless the user accepts it', async () => {
     const { client, db, address } = await start()
     const old = save('old.decree', moduleWith(TASK))
     const next = save('next.decree', BY_DUE)
@@ -157,8 +157,9 @@ describe('the commands', () => {
     }
     await db.put('task/north/a', { title: 'A', tags: [] })
     expect([await onTerminal('y\n'), await onTerminal('', '--yes'), await onTerminal('n\n')]).toEqual([0, 0, 1])
-    expect(await client('deploy', next, '--strict')).toEqual({ status: 1, stdout: '', stderr: omitted })
-    expect(await client('deploy', next)).toEqual({ status: 0, stdout: omitted, stderr: omitted })
+    expect(await onTerminal('y\n', '--strict')).toBe(1)
+    expect(await client('deploy', next)).toEqual({ status: 1, stdout: '', stderr: omitted })
+    expect(await client('deploy', next, '--yes')).toEqual({ status: 0, stdout: omitted, stderr: omitted })
     expect(await client('verify', next)).toEqual({ status: 0, stdout: omitted, stderr: '' })
   })
 
@@ -192,7 +193,7 @@ describe('the commands', () => {
     expect(await client('import', exported, '--module', shop)).toMatchObject({ status: 0, stderr: '' })
   })
 
-  it('import matches headers to fields in any case, and warns of a point that may separate thousands', async () => {
+  it('import matches headers to fields in any case, and rejects a point that may separate thousands', async () => {
     const { client, db } = await start()
     const module = save('m.decree', 'module m; key user("user", id: string): {email: string?, pay: float?};')
     const run = (text: string) => client('import', save('u.csv', text), '--module', module, '--as', 'user')
@@ -202,12 +203,12 @@ describe('the commands', () => {
     expect(await db.get('user/a')).toEqual({ Email: 'x', email: 'y', Pay: 'high' })
     expect(await run('id;email;pay\na;1.000;0.125\n')).toMatchObject({ status: 0, stderr: '' })
     expect(await run('id;pay\na;12.000\n')).toMatchObject({
-      status: 0,
-      stderr: expect.stringContaining('"pay" has 12.000, which is ambiguous and is read as 12'),
+      status: 1,
+      stderr: expect.stringContaining('"pay" has 12.000, which is ambiguous'),
     })
   })
 
-  it('import warns once about rows that a deployed module would miss, and --module rejects them', async () => {
+  it('import rejects the rows that a deployed module would miss, or warns once if they are allowed', async () => {
     const { client, shop } = await start()
     const args = ['import', save('c.csv', 'id,zip\n7,a\n8,b\n'), '--key', 'id', '--prefix', 'customer/']
     expect(await client(...args, '--module', shop)).toMatchObject({
@@ -215,7 +216,8 @@ describe('the commands', () => {
       stdout: expect.stringContaining('imported 0 entries'),
     })
     await client('deploy', shop)
-    const { status, stderr } = await client(...args)
+    expect(await client(...args)).toMatchObject({ status: 1, stdout: expect.stringContaining('imported 0 entries') })
+    const { status, stderr } = await client(...args, '--allow', 'unreadable')
     expect([status, stderr.match(/warning: .*?:/g)]).toEqual([
       0,
       ['warning: the deployed module shop cannot read "customer/7":'],

@@ -81,8 +81,10 @@ describe('a retry after a lost response', () => {
   })
 })
 
-it('a token that cannot read the deployed modules can run a migration', async () => {
+it('a token that cannot read the deployed modules can run a migration only with allowUnreadable', async () => {
   const { secret } = await admin.tokens.add({ name: 'migrator', read: [''], write: [''] })
   const source = 'module m; export program up(k: string, v: int) { put k v + 1; }'
-  expect(await administer({ servers: server.address, token: secret }).migrate('n/', source)).toMatchObject({ keys: 0 })
+  const { migrate } = administer({ servers: server.address, token: secret })
+  await expect(migrate('n/', source)).rejects.toThrow('cannot be checked against the deployed modules')
+  expect(await migrate('n/', source, { allowUnreadable: true })).toMatchObject({ keys: 0 })
 })

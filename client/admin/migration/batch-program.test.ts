@@ -29,7 +29,7 @@ const SHARED = joinFiles([
 
 test("an error in a borrowed declaration has the declaration's own position", async () => {
   const source = 'module up; type User = {}; export program up(k: string, v: any) { put k scan byEmail(); }'
-  await expect(compileBatch(source, false, SHARED)).rejects.toMatchObject({
+  await expect(compileBatch(source, false, { module: SHARED })).rejects.toMatchObject({
     message: expect.stringMatching(/in the module with the keys and types \(b\.decree:4:25\)$/),
     position: { file: 'b.decree', line: 4, column: 25 },
   })
@@ -38,7 +38,7 @@ test("an error in a borrowed declaration has the declaration's own position", as
 test.each(['', ';', '; } type'])('a migration that stops after "%s" does not blame the other module', async (end) => {
   const source = `module up; export program up(k: string, v: any) { put k get user(v)${end}`
   const { message, position } = await compileBatch(source, false).catch((error) => error)
-  await expect(compileBatch(source, false, SHARED)).rejects.toMatchObject({ message, position })
+  await expect(compileBatch(source, false, { module: SHARED })).rejects.toMatchObject({ message, position })
 })
 
 test('a failure in a migration with several files has no position in the batch', async () => {
@@ -64,6 +64,6 @@ test.each(['size', 'start', 'last', 'chunk', 'state'])(
 
 test('a shared constant is not borrowed for a variable of the same name', async () => {
   const source = 'module up; export program up(k: string, v: int) { fee = v * RATE; put k fee; }'
-  const { text } = await compileBatch(source, false, 'module m; const fee = 1; const RATE = 2;')
+  const { text } = await compileBatch(source, false, { module: 'module m; const fee = 1; const RATE = 2;' })
   expect(text.match(/const \w+/g)).toEqual(['const RATE'])
 })

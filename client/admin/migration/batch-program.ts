@@ -85,6 +85,9 @@ const ADVANCE = `
   }
   put at state;`
 
+export const PERMANENT =
+  'the program removes an expiry time or owner. To keep it, write `put … ttl keep`. To remove it, use migrate --allow-permanent, or the option allowPermanent'
+
 const AMBIGUOUS =
   'version 0.3.0 began this migration, so this key may be converted already; convert it if necessary, then delete it and write it again'
 
@@ -92,7 +95,7 @@ const AMBIGUOUS =
  * The program reads each key again, because the call for an earlier key may have changed or deleted it. The loop counts
  * in a variable, because each assignment to a field copies the state.
  */
-const batchText = (name: string, isStored: boolean) => `
+const batchText = (name: string, isStored: boolean, allowsPermanent: boolean) => `
 export program ${MIGRATION_PROGRAM}(at: string, state: any, hash: string, size: int, chunkAt: string) {
   ${isStored ? CHECK_STATE : ''}
   start = state.start; found = 0; visited = 0; listAt = at + "${LIST_SUFFIX}"; state.hash = hash;
@@ -118,7 +121,9 @@ export program ${MIGRATION_PROGRAM}(at: string, state: any, hash: string, size: 
     visited += 1;
     if (old.expires ?? old.owner) == null { continue; }
     current = entry(last);
-    if current != null && (current.expires ?? current.owner) == null { state.madePermanent += 1; }
+    if current != null && (current.expires ?? current.owner) == null {
+      ${isStored && !allowsPermanent ? `abort "${PERMANENT}";` : 'state.madePermanent += 1;'}
+    }
   }
   state.keys += visited;
   if isCounting { state.cursor = last; } else { state.after = last; }
@@ -134,7 +139,14 @@ const RESERVED_NAMES = ['entry', 'starts', MIGRATION_PROGRAM]
 export type BatchProgram = Awaited<ReturnType<typeof compileBatch>>
 
 /** Appends a program that runs a batch to a migration's module. Throws a `DecreeError` if the module is unsuitable. */
-export async function compileBatch(source: string, isDryRun: boolean, shared?: string) {
+export async function compileBatch(
+  source: string,
+  isDryRun: boolean,
+  {
+    module: shared,
+    allowPermanent = false,
+  }: { readonly module?: string | undefined; readonly allowPermanent?: boolean | undefined } = {},
+) {
   const own = normalizeSource(source)
   const { whole, locate } = await borrowDeclarations(own, shared === undefined ? undefined : normalizeSource(shared))
   const module = await compileChecked(whole, 'run').catch(async (thrown: unknown) => {
@@ -159,7 +171,7 @@ export async function compileBatch(source: string, isDryRun: boolean, shared?: s
     canWrite,
     /** Whether the batches record their progress. */
     isStored,
-    text: withoutExport(text) + batchText(name, isStored),
+    text: withoutExport(text) + batchText(name, isStored, allowPermanent),
     /** Names the key in a batch's error, and removes the references to the appended program. */
     failureAt(key: string, error: DecreeError): DecreeError {
       const { message: located, position } =
@@ -210,7 +222,7 @@ async function borrowDeclarations(own: string, shared: string | undefined) {
 function checkConstants(text: string): void {
   const constants = declarationsOf(text).filter(({ kind }) => kind === 'const')
   if (constants.length === 0) return
-  const variables = variableNamesOf(`module batch; ${batchText('convert', true)}`)
+  const variables = variableNamesOf(`module batch; ${batchText('convert', true, true)}`)
   const clash = constants.find(({ name }) => variables.has(name))
   if (clash)
     throw invalid(`a migration cannot use a constant named ${clash.name}; rename it, for example in upper case`)

@@ -7,7 +7,6 @@ import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { isProgramFailure, withinLimits } from '../../program/batches.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
-import { warn } from '../../program/note-warnings.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { createRequester } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
@@ -17,9 +16,17 @@ import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import { AdminRejection } from '../leader-client.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
-import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
+import {
+  type BatchProgram,
+  chunkKey,
+  compileBatch,
+  type MigrationState,
+  PERMANENT,
+  PROGRESS_PREFIX,
+} from './batch-program.ts'
 import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -30,9 +37,16 @@ export interface MigrateOptions extends CallOptions {
   readonly progressKey?: string | undefined
   /** The source of a module whose types, keys and indexes the migration can use without declaring them. */
   readonly module?: string | undefined
+  /** Accepts writes that remove a key's expiry time or owner. Default false. */
+  readonly allowPermanent?: boolean | undefined
   /**
-   * Called before the first write if the migration makes records unreadable for a deployed module. Throw to stop the
-   * migration. By default, a process warning is emitted.
+   * Accepts records that a deployed module cannot read. A token that may not list the modules needs this option, because
+   * the records cannot be checked. Default false.
+   */
+  readonly allowUnreadable?: boolean | undefined
+  /**
+   * Decides about such records before the first write: return to accept them, or throw to stop the migration. By
+   * default, `allowUnreadable` decides.
    */
   readonly onUnreadable?: ((examples: readonly UnreadableWrite[]) => void | Promise<void>) | undefined
   /** Called before the first batch and after each batch. */
@@ -44,6 +58,8 @@ const MIGRATE_OPTIONS: OptionNames<MigrateOptions> = {
   dryRun: true,
   progressKey: true,
   module: true,
+  allowPermanent: true,
+  allowUnreadable: true,
   onUnreadable: true,
   onProgress: true,
 }
@@ -85,6 +101,8 @@ export interface Migrator {
 interface Hooks {
   /** Receives the expected total of visited and skipped keys. Counting takes time, so it is done only on request. */
   readonly onCounted?: ((all: number) => void) | undefined
+  /** Receives the progress of the dry run that precedes the first write. */
+  readonly onTried?: (progress: Migration) => void
   /** Receives the first writes of a dry run, in an encoding that distinguishes floats from ints. */
   readonly onWrite?: (change: KeyChange) => void
   readonly reportOnExit?: ReportOnExit
@@ -93,12 +111,11 @@ interface Hooks {
 /** Lets a dry run check its writes. */
 interface Inspection {
   readonly inspect?: (change: KeyChange) => void
-  /** Whether to return early, given the number of keys that this run has visited. */
-  readonly hasSeenEnough?: (keys: number) => boolean
+  /** Whether to return early, given the number of keys that this run has made permanent. */
+  readonly hasSeenEnough?: (madePermanent: number) => boolean
 }
 
-/** The trial run before a migration stops after this many keys, so that it delays a large migration only briefly. */
-const TRIAL_KEYS_MAX = 100_000
+const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
 const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
@@ -120,11 +137,11 @@ export function createMigrator(
 ): Migrator['migrate'] {
   return async (prefix, source, options = {}) => {
     checkOptions(options, MIGRATE_OPTIONS)
-    const { dryRun = false, timeoutMs, signal } = options
-    const { onUnreadable = (examples) => warn(describeUnreadableWrites(examples)) } = options
-    checkFlag(dryRun, 'dryRun')
+    const { dryRun = false, allowPermanent, allowUnreadable, onUnreadable, timeoutMs, signal } = options
+    for (const name of ['dryRun', 'allowPermanent', 'allowUnreadable'] as const) checkFlag(options[name], name)
     checkRange(prefix, {})
-    const program = await compileBatch(source, dryRun, options.module)
+    const program = await compileBatch(source, dryRun, options)
+    const isGuarded = program.isStored && !allowUnreadable
     const run = (record: (change: PartialChange) => void) => {
       const onProgress = (progress: Migration): void => {
         if (program.isStored) record({ changed: progress.keys, revisionBefore: progress.revisionBefore })
@@ -134,24 +151,35 @@ export function createMigrator(
         withSession({ timeoutMs, signal }, async (session, cluster) => {
           const driver = new BulkDriver(cluster && leaderCallCounter(cluster))
           const readers = await fetchReaders(modules, { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal })
+          if (readers instanceof DecreeError && isGuarded)
+            throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
           const unreadable: UnreadableWrite[] = []
           const inspect = (change: KeyChange): void => {
             const room = UNREADABLE_EXAMPLES_MAX - unreadable.length
-            if (room > 0) unreadable.push(...findUnreadable(readers, change).slice(0, room))
+            if (room > 0 && !(readers instanceof DecreeError))
+              unreadable.push(...findUnreadable(readers, change).slice(0, room))
           }
           const runAll = () => migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, inspect })
           const tried = dryRun ? await runAll() : undefined
-          if (program.isStored && readers.size > 0) {
-            const hasSeenEnough = (keys: number) => unreadable.length > 0 || keys >= TRIAL_KEYS_MAX
-            const trial = { ...options, dryRun: true, onProgress: undefined, inspect, hasSeenEnough }
-            await migrate(session, driver, prefix, await compileBatch(source, true, options.module), trial).catch(
+          if (program.isStored) {
+            const hasSeenEnough = (madePermanent: number) => {
+              if (madePermanent > 0 && !allowPermanent) throw new AdminRejection(PERMANENT)
+              return unreadable.length > 0
+            }
+            const trial = { ...options, dryRun: true, onProgress: hooks.onTried, inspect, hasSeenEnough }
+            await migrate(session, driver, prefix, await compileBatch(source, true, options), trial).catch(
               (error: unknown) => {
-                // The real run migrates the keys before the one that fails, and then reports the failure.
-                if (!isCausedByKeys(error)) throw error
+                if (error instanceof AdminRejection || !isCausedByKeys(error)) throw error
+                // A dry run has tighter limits, so the real run could pass this key, and write the rest unchecked.
+                if (error.code === 'limit_exceeded' && isGuarded && readers instanceof Map && readers.size > 0)
+                  throw new DecreeError(error.code, `in the dry run, ${error.message}\n${ACCEPT}`, { ...error })
+                // Otherwise the real run migrates the keys before the one that fails, and then reports the failure.
               },
             )
           }
-          if (unreadable.length > 0) await onUnreadable(unreadable)
+          if (unreadable.length > 0 && onUnreadable !== undefined) await onUnreadable(unreadable)
+          else if (unreadable.length > 0 && isGuarded)
+            throw invalid(`${describeUnreadableWrites(unreadable)}\n${ACCEPT}`)
           return { ...(tried ?? (await runAll())), ...(unreadable.length > 0 && { unreadable }) }
         }),
       )
@@ -189,10 +217,14 @@ async function migrate(
       ? await evaluate(START, { at, found, state: { ...first, pass: 'list', unwritten: 0 } })
       : first
   let state = checkState(found, prefix, at)
+  if (state.finished && state.hash !== hash)
+    throw new AdminRejection(
+      `a different program has already finished under the progress key ${JSON.stringify(at)}; to run this one on all keys, delete that key, or choose another with --progress-key or the option progressKey`,
+    )
 
   const writes = { count: 0, first: [] as DryRunWrite[] }
   const logs: LogLine[] = []
-  const keysBefore = state.keys
+  const permanentBefore = state.madePermanent
   const before = {
     wasFinished: state.finished,
     hasProgramChanged: state.hash !== hash,
@@ -242,7 +274,7 @@ async function migrate(
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
-    if (finished || options.hasSeenEnough?.(keys - keysBefore))
+    if (options.hasSeenEnough?.(madePermanent - permanentBefore) || finished)
       return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
     const { response } = await step(runLargestBatch)
     state = checkState(await resultOf(response), prefix, at)

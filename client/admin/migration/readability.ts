@@ -19,14 +19,15 @@ export interface UnreadableWrite {
 /** The declared keys by module. */
 export type Readers = ReadonlyMap<string, readonly DeclaredKey[]>
 
-/** Fetches the deployed modules that declare keys. Only an administrator may, but any token can run a migration. */
-export async function fetchReaders(modules: AdminModules, options: CallOptions): Promise<Readers> {
+/** Fetches the deployed modules that declare keys. Only an administrator may. */
+export async function fetchReaders(modules: AdminModules, options: CallOptions): Promise<Readers | DecreeError> {
   const readers = new Map<string, readonly DeclaredKey[]>()
   const deployed = await modules.list(options).catch((error: unknown) => {
-    const { code } = DecreeError.from(error)
-    if (error instanceof AdminRejection || code === 'not_allowed' || code === 'version_mismatch') return []
+    if (error instanceof AdminRejection || DecreeError.from(error).code === 'not_allowed')
+      return DecreeError.from(error)
     throw error
   })
+  if (deployed instanceof DecreeError) return deployed
   for (const { name } of deployed) {
     const keys = await deployedKeys((await modules.get(name, options))?.source ?? '')
     if (keys.length > 0) readers.set(name, keys)

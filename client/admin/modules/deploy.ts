@@ -40,11 +40,16 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly allowUnreadable?: boolean | undefined
   /** Skips the checks of signatures, stored records and other modules' keys. Default false. */
   readonly force?: boolean | undefined
-  /** Rejects a deployment that has `risks`, and a first one that has `unreadable` records. Excludes `force`. Default false. */
-  readonly strict?: boolean | undefined
-  /** Receives the `risks`, in place of process warnings, before anything changes. Throw to stop the deployment. */
+  /** Accepts keys that another deployed module declares differently. Default false. */
+  readonly allowDisagreement?: boolean | undefined
+  /**
+   * Decides about the `risks` before anything changes: return to accept them, or throw to stop the deployment. By
+   * default, a deployment with risks is rejected.
+   */
   readonly onRisks?: ((risks: readonly string[]) => void | Promise<void>) | undefined
-  /** Whether to report the deployment's `warnings`, `risks`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
+  /** Rejects `risks` without calling `onRisks`. Excludes `force`. Default false. */
+  readonly strict?: boolean | undefined
+  /** Whether to report the deployment's `warnings`, `unreadable` and `unusedIndexes` as process warnings too. Default true. */
   readonly noteWarnings?: boolean | undefined
 }
 
@@ -54,6 +59,7 @@ const DEPLOY_OPTIONS: OptionNames<DeployOptions> = {
   ifHash: true,
   allowBreaking: true,
   allowUnreadable: true,
+  allowDisagreement: true,
   force: true,
   strict: true,
   onRisks: true,
@@ -144,10 +150,7 @@ export async function deployModule(context: ModuleContext, text: string, options
   }
 }
 
-/**
- * Reports all problems at once, because `force` overrides all of them. A first deployment breaks no call that worked
- * before, so its unreadable records are returned instead, unless `strict` is set.
- */
+/** Reports the problems with signatures and records at once, because `force` overrides both. */
 async function checkCompatible(
   context: ModuleContext,
   current: StoredModule | undefined,
@@ -156,12 +159,18 @@ async function checkCompatible(
 ) {
   const { changes, unreadable, counter } = await examineVersion(context, current, next, options)
   const harmsData = unreadable.length > 0 && options.allowUnreadable !== true
-  if ((current === undefined && options.strict !== true) || (changes.length === 0 && !harmsData)) {
-    const risks = [...counter.risks(next.sparseIndexes), ...(await compareWithOthers(context, next, options))]
-    if (risks.length > 0) await reportRisks(next.name, risks, options)
+  if (changes.length === 0 && !harmsData) {
+    const disagreements = options.allowDisagreement === true ? [] : await compareWithOthers(context, next, options)
+    const risks = [...counter.risks(next.sparseIndexes), ...disagreements]
+    if (risks.length > 0) {
+      const { strict, onRisks } = options
+      if (strict === true || onRisks === undefined)
+        throw invalid([`${next.name} was not deployed:`, ...risks].join('\n'))
+      await onRisks(risks)
+    }
     return { unreadable, omissions: counter.omissions(), risks, counter }
   }
-  const subject = `the new version of ${next.name}`
+  const subject = current === undefined ? next.name : `the new version of ${next.name}`
   const problems = [
     changes.length > 0 && [`${subject} could break its callers:`, ...changes].join('\n  '),
     harmsData && `${describeUnreadable(subject, unreadable)}\n${CHANGE_ADVICE}`,
@@ -170,15 +179,6 @@ async function checkCompatible(
     options.strict !== true && 'To skip both checks, use deploy --force, or the option force.',
   ]
   throw invalid(problems.filter(Boolean).join('\n'))
-}
-
-async function reportRisks(name: string, risks: readonly string[], options: DeployOptions): Promise<void> {
-  if (options.strict === true)
-    throw invalid(
-      [`${name} was not deployed, because a strict deployment rejects these warnings:`, ...risks].join('\n'),
-    )
-  if (options.onRisks !== undefined) await options.onRisks(risks)
-  else if (options.noteWarnings !== false) for (const risk of risks) warn(risk)
 }
 
 function listNotes(notes: readonly Note[]): string {

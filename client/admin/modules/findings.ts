@@ -18,7 +18,7 @@ import { readModule } from './stored-module.ts'
 import { type KeyVerification, type VerifyOptions, verifyRecords } from './verify.ts'
 
 const DISAGREEMENT_ADVICE =
-  'Calls can fail or miss records until the declarations agree. See docs/changing-data.md#keys-that-modules-share.'
+  'Calls can fail or miss records until the declarations agree. To accept that, use deploy --allow-disagreement, or the option allowDisagreement. See docs/changing-data.md#keys-that-modules-share.'
 
 interface OtherModule {
   readonly source: string

@@ -98,11 +98,12 @@ test('named types are stored and compared by structure, without being expanded',
 
 const COUNTS = 'module counts; key count("count", name: string): int; export program f() {}'
 
-test('a first deployment warns of records that it cannot read, but succeeds', async () => {
+test('a first deployment that cannot read some records needs allowUnreadable', async () => {
   const emitted = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   onTestFinished(() => emitted.mockRestore())
   await db.put('count/a', 'many')
-  const deployment = await db.modules.deploy(COUNTS)
+  await expect(db.modules.deploy(COUNTS)).rejects.toThrow('1 unreadable')
+  const deployment = await db.modules.deploy(COUNTS, { allowUnreadable: true })
   expect(deployment).toMatchObject({ previousHash: null, unreadable: [{ name: 'count', misfits: 1 }] })
   expect(emitted.mock.calls).toEqual([[expect.stringMatching(/^counts cannot read.*"count\/a"/s), expect.anything()]])
   await db.put('count/b', 1)

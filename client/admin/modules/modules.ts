@@ -40,9 +40,9 @@ export interface AdminModules {
    * - The compiler warns about probable mistakes.
    * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
    *   a node is too old to run it.
-   * - The module replaces another version, could break its callers or make stored records unreadable, and no option allows that.
+   * - The module could break its callers or cannot read some stored records, and no option allows that.
    * - The stored records violate a new unique index, or exceed a limit of indexes. The new indexes are then removed.
-   * - The deployment has `risks`, and `strict` is set.
+   * - The deployment has `risks`, and `onRisks` does not accept them.
    * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type EmbeddedDatabase, openLocal } from '../../local.ts'
 
 const bills = (index: string, fields = '') =>
@@ -27,34 +27,29 @@ test.each([
   ['a sparse index that changes', 'index byDue of bill(due)', bills('index byDue of bill(due, cents)'), 2, null],
   ['a marked index', OLD, `${BY_CURRENCY} // decree-ignore(optional-column)`, 3, null],
 ])('deploy counts the records that %s leaves out', async (_, before, source, omitted, risk) => {
-  await deploy(bills(before), { strict: true })
-  const { omissions, risks } = await deploy(source)
+  await deploy(bills(before))
+  const { omissions, risks } = await deploy(source, { onRisks() {} })
   expect(omissions).toMatchObject([{ omitted, records: 3, reason: 'absent' }])
   expect(risks).toEqual(risk === null ? undefined : [expect.stringContaining(risk)])
-  expect(await deploy(`${source}\n`, { strict: true })).not.toHaveProperty('omissions')
+  expect(await deploy(`${source}\n`)).not.toHaveProperty('omissions')
 })
 
-test('strict and onRisks stop a deployment before it changes anything', async () => {
+test('a deployment with risks changes nothing, unless onRisks accepts them', async () => {
   const { hash } = await deploy(bills(OLD))
-  await expect(deploy(BY_CURRENCY, { strict: true })).rejects.toThrow('leaves out 3 of 3 records, because currency')
+  await expect(deploy(BY_CURRENCY)).rejects.toThrow('leaves out 3 of 3 records, because currency')
+  await expect(deploy(BY_CURRENCY, { allowDisagreement: true })).rejects.toThrow('leaves out')
+  await expect(deploy(BY_CURRENCY, { strict: true, onRisks() {} })).rejects.toThrow('leaves out')
   await expect(deploy(BY_CURRENCY, { onRisks: () => Promise.reject(new Error('no')) })).rejects.toThrow(/^no$/)
   await expect(deploy(BY_CURRENCY, { strict: true, force: true })).rejects.toThrow('cannot be combined')
   expect(await db.modules.list()).toMatchObject([{ hash }])
   expect(await db.modules.listIndexes()).toHaveLength(1)
 })
 
-test('strict rejects a first deployment that cannot read the records, unless that is allowed', async () => {
-  const source = bills(OLD, ', tax: int')
-  await expect(deploy(source, { strict: true })).rejects.toThrow('3 unreadable')
-  await deploy(source, { strict: true, allowUnreadable: true })
-})
-
-test('the return after a rollback warns again, although the index is still built', async () => {
-  const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => emitted.mockRestore())
-  for (const source of [bills(OLD), BY_CURRENCY, bills(OLD)]) await deploy(source)
-  expect(await db.modules.deploy(BY_CURRENCY)).not.toHaveProperty('builtIndexes')
-  expect(emitted).toHaveBeenCalledWith(expect.stringContaining('leaves out 3'), expect.anything())
+test('the return after a rollback is rejected again, although the index is still built', async () => {
+  const accepting = { onRisks() {} }
+  for (const source of [bills(OLD), BY_CURRENCY, bills(OLD)]) await deploy(source, accepting)
+  await expect(deploy(BY_CURRENCY)).rejects.toThrow('leaves out 3')
+  expect(await deploy(BY_CURRENCY, accepting)).not.toHaveProperty('builtIndexes')
 })
 
 test('verify explains each record that has no entry, before and after the build', async () => {
@@ -68,13 +63,13 @@ test('verify explains each record that has no entry, before and after the build'
     { from: 'sum', field: 'cents', reason: 'invalid', omitted: 1 },
   ]
   expect(await db.modules.verify(source)).toMatchObject({ omissions })
-  await deploy(source)
+  await deploy(source, { allowUnreadable: true })
   expect(await db.modules.verify(source)).toMatchObject({ omissions, indexes: [{ entries: 1 }] })
 })
 
-test('a shared union can grow without a warning only if its reader is deployed first', async () => {
-  const declaring = (name: string, more: string, body = '') =>
-    deploy(`module ${name}; key state("state"): "a" | "b"${more}; export program p() { ${body} }`, { strict: true })
+test('a shared union can grow without allowDisagreement only if its reader is deployed first', async () => {
+  const declaring = (name: string, more: string, body = '', options = {}) =>
+    deploy(`module ${name}; key state("state"): "a" | "b"${more}; export program p() { ${body} }`, options)
   const writer = (more: string) => declaring('writer', more, 'put state() "a";')
   await writer('')
   await declaring('reader', '')
@@ -82,4 +77,5 @@ test('a shared union can grow without a warning only if its reader is deployed f
   await declaring('reader', '| "c" | "d"')
   await writer('| "c"')
   await expect(declaring('reader', '')).rejects.toThrow('writer can write "c"')
+  await declaring('reader', '', '', { allowDisagreement: true })
 })

@@ -3,49 +3,57 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { withCluster } from '../../admin/diagnosis.ts'
 import { PROGRESS_PREFIX } from '../../admin/migration/batch-program.ts'
-import { createMigrator, type Migration } from '../../admin/migration/migrate.ts'
+import { createMigrator, type MigrateOptions, type Migration } from '../../admin/migration/migrate.ts'
 import { describeUnreadableWrites } from '../../admin/migration/readability.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { countText } from '../../admin/words.ts'
 import { confirm, NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
-import { readSource, warnAboutIgnoredFiles } from '../modules/check-file.ts'
+import { readSource } from '../modules/check-file.ts'
 import { describeLogs, describeWrites } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { reportOnSignal } from '../signals.ts'
 import { checkArgument } from '../text-input.ts'
 
 const CHANGED = 'the program has changed since the previous run; keys that were migrated then are not visited again'
-const PERMANENT = 'the program removes an expiry time or owner; to keep it, write "put … ttl keep"'
+
+interface MigrateCommandOptions extends SharedOptions {
+  readonly progressKey?: string
+  readonly allowPermanent?: boolean
+  readonly yes?: boolean
+}
 
 export function addMigrateCommand(define: Define, streams: Streams): void {
-  define<SharedOptions & { readonly progressKey?: string; readonly module?: string; readonly yes?: boolean }>(
+  define<MigrateCommandOptions>(
     'migrate <prefix> <file>',
     "calls a module's program once for each key that starts with PREFIX; resumes if it was interrupted",
     (given, [text = '', file = '']) => {
-      const { dryRun, progressKey } = given
-      warnAboutIgnoredFiles(streams.stderr, file, given.module)
+      const { dryRun, progressKey, allowPermanent, yes: allowUnreadable } = given
       const prefix = checkArgument(text, 'the prefix')
       const source = readSource(file, given.encoding)
       const module = given.module === undefined ? undefined : readSource(given.module, given.encoding)
       return runAndReport(given, streams, async (progress) => {
-        const { onProgress, onCounted, warn } = createDisplay(progress, streams)
+        const { onProgress, onCounted, onTried, warn } = createDisplay(progress, streams)
         const changes: KeyChange[] = []
         const access = clusterOf(given)
         const migrate = createMigrator(({ timeoutMs }, act) => withCluster(access, timeoutMs, act), modulesOf(access), {
           onCounted: progress === NO_PROGRESS ? undefined : onCounted,
+          onTried,
           onWrite: (change) => changes.push(change),
           reportOnExit: reportOnSignal(streams),
         })
+        const isAccepted = dryRun || allowUnreadable
+        const onUnreadable: MigrateOptions['onUnreadable'] = async (examples) => {
+          warn(describeUnreadableWrites(examples))
+          if (!isAccepted) await confirm('Calls that read these records will fail.', 'migrate', false, streams)
+        }
         const done = await migrate(prefix, source, {
           dryRun,
           progressKey,
           onProgress,
           module,
-          async onUnreadable(examples) {
-            warn(describeUnreadableWrites(examples))
-            const asks = streams.stdin.isTTY && !dryRun && !given.yes && !given.json
-            if (asks) await confirm('Calls that read these records will fail.', 'migrate', false, streams)
-          },
+          allowPermanent,
+          allowUnreadable,
+          onUnreadable: isAccepted || (streams.stdin.isTTY && !given.json) ? onUnreadable : undefined,
           timeoutMs: explicitTimeoutOf(given),
         })
         const diff = done.writes === undefined ? [] : describeWrites(changes, done.writes.count)
@@ -60,13 +68,15 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
   )
     .option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')
     .option('--module <file>', 'let the migration use the types, keys and indexes of this module (a file or directory)')
-    .option('--yes', 'do not ask for confirmation if records become unreadable for a deployed module')
+    .option('--allow-permanent', "accept writes that remove a key's expiry time or owner")
+    .option('--yes', 'accept records that a deployed module cannot read')
 }
 
 /** Shows the progress, and prints each warning as soon as it applies. */
 function createDisplay(progress: Progress, { stderr }: Streams) {
   const printed = new Set<string>()
   const meter = progress.meter('key', 'visited')
+  const trial = progress.meter('key', 'tried')
   let all: number | undefined
   const warn = (warning: string): void => {
     if (printed.has(warning)) return
@@ -79,9 +89,9 @@ function createDisplay(progress: Progress, { stderr }: Streams) {
     onCounted(count: number): void {
       all = count
     },
-    onProgress({ keys, skipped, madePermanent, hasProgramChanged, wasFinished }: Migration): void {
+    onTried: ({ keys, skipped }: Migration) => trial(keys + skipped),
+    onProgress({ keys, skipped, hasProgramChanged }: Migration): void {
       if (hasProgramChanged) warn(CHANGED)
-      if (madePermanent > 0 && !wasFinished) warn(PERMANENT)
       meter(keys + skipped, all)
     },
   }

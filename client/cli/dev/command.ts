@@ -11,6 +11,7 @@ import { savedFiles } from './saves.ts'
 interface DevOptions extends SharedOptions, Pick<ProjectOptions, 'out' | 'int'> {
   readonly port?: string
   readonly http?: string
+  readonly allowBreaking?: boolean
 }
 
 export function addDevCommand(define: Define, streams: Streams): void {
@@ -27,6 +28,7 @@ export function addDevCommand(define: Define, streams: Streams): void {
   })
     .option('--port <port>', 'the port of the local node, or the next free one (default: 50051)')
     .option('--http <port>', 'the port of the web console, or the next free one (default: 8080)')
+    .option('--allow-breaking', 'with --server-ip: accept signatures that could break other callers')
     .option('--out <file>', "write the client to this file; {name} stands for the module's name")
     .addOption(
       new Option('--int <type>', 'type ints as numbers or bigints, as in the types command').choices(INT_TYPES),

@@ -9,13 +9,7 @@ import { describeUnreadable } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { progressFor } from '../command-result.ts'
-import {
-  compileFile,
-  isError,
-  partialModuleWarnings,
-  reportProblems,
-  warnAboutIgnoredFiles,
-} from '../modules/check-file.ts'
+import { compileFile, isError, partialModuleWarnings, reportProblems } from '../modules/check-file.ts'
 import { showRisks } from '../modules/deploy.ts'
 import {
   generatedPaths,
@@ -45,6 +39,8 @@ export interface ProjectOptions extends Pick<OutputOptions, 'out' | 'int'> {
   readonly encoding?: string
   /** Whether the command has started the node. Other applications may depend on an existing cluster. */
   readonly isLocal: boolean
+  /** Accepts breaking signatures on an existing cluster too. */
+  readonly allowBreaking?: boolean
   readonly waiting: CallOptions
 }
 
@@ -113,7 +109,6 @@ export class Project {
       this.#generated.delete(file)
       return this.#print(`waiting for ${file}, which does not exist`)
     }
-    warnAboutIgnoredFiles(this.#streams.stderr, file)
     const { module, problems } = await compileFile(file, this.#options.encoding, true)
     const shown = module ? problems.map((problem) => ({ ...problem, severity: 'warning' as const })) : problems
     reportProblems(shown, false, this.#streams)
@@ -163,12 +158,13 @@ export class Project {
   }
 
   async #deploy(source: string) {
-    const { isLocal, waiting } = this.#options
+    const { isLocal, allowBreaking, waiting } = this.#options
     const progress = progressFor({}, this.#streams.stderr)
     const display = { onProgress: showChecked(progress), onIndexProgress: showIndexProgress(progress) }
-    const options = { ...waiting, ...display, allowBreaking: true, allowUnreadable: isLocal, noteWarnings: false }
     const onRisks = (risks: readonly string[]) => showRisks(risks, progress, this.#streams)
-    const deployment = await this.#modules.deploy(source, { ...options, onRisks }).finally(progress.clear)
+    const accepted = isLocal ? { allowBreaking: true, allowUnreadable: true, onRisks } : { allowBreaking }
+    const options = { ...waiting, ...display, ...accepted, noteWarnings: false }
+    const deployment = await this.#modules.deploy(source, options).finally(progress.clear)
     const { name, unreadable, builtIndexes = [], omissions = [] } = deployment
     if (unreadable) this.#streams.stderr.write(`warning: ${describeUnreadable(name, unreadable)}\n`)
     for (const index of builtIndexes) this.#print(`the index ${name}.${index} is built`)

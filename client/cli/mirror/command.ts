@@ -1,8 +1,6 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { parseValidity } from '../../admin/tokens.ts'
 import { createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport } from '../command-result.ts'
-import { warnAboutIgnoredFiles } from '../modules/check-file.ts'
-import { isPath } from '../selected-module.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { ArchiveOptions } from './archive-rules.ts'
@@ -30,7 +28,6 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     const archive = archiveOptionsOf(given)
     // Loaded lazily, so that other commands start faster.
     const { runDryRun, runMirror, runVerification } = await import('./actions.ts')
-    if (isPath(module)) warnAboutIgnoredFiles(streams.stderr, module)
     const progress = given.json ? NO_PROGRESS : createProgress(streams.stderr)
     const log = (line: string) => {
       progress.clear()

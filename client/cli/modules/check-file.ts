@@ -15,7 +15,7 @@ import {
 } from '../../../lang/source.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { DecreeError } from '../../errors.ts'
-import { IGNORED_FILE, ignoredFiles, isDirectory, readSourceWith } from '../../program/module-files.ts'
+import { isDirectory, readSourceWith } from '../../program/module-files.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
 import { siblingsOf } from './siblings.ts'
@@ -42,19 +42,6 @@ export interface CompiledFile {
 /** Like `readModule`, but throws `UsageError` if a file cannot be read. */
 export function readSource(path: string, encoding?: string): string {
   return readSourceWith(path, (file) => readText(file, encoding).text)
-}
-
-/** Returns a problem for each file that a module's directory leaves out. See `ignoredFiles`. */
-export function ignoredFileProblems(path: string, isStrict = false): readonly Problem[] {
-  return ignoredFiles(path).map((file) => ({
-    ...fileError(file, IGNORED_FILE),
-    severity: isStrict ? 'error' : 'warning',
-  }))
-}
-
-/** Prints the `ignoredFileProblems` of each path as warnings. */
-export function warnAboutIgnoredFiles(stderr: Streams['stderr'], ...paths: readonly (string | undefined)[]): void {
-  for (const path of paths) if (path) reportProblems(ignoredFileProblems(path), false, { stdout: stderr, stderr })
 }
 
 /** Warns if a command was given one file of a module that has several. */

@@ -3,7 +3,7 @@ import { findDisagreements } from '../../../lang/module/disagreements.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { deploymentProblem } from '../../admin/modules/compile.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
-import { compileFile, fileError, ignoredFileProblems, locate, type Problem, reportProblems } from './check-file.ts'
+import { compileFile, fileError, locate, type Problem, reportProblems } from './check-file.ts'
 import { outdatedFiles } from './generated-files.ts'
 
 interface CheckOptions extends SharedOptions {
@@ -20,15 +20,14 @@ export function addCheckCommand(define: Define, streams: Streams): void {
   define<CheckOptions>('check <files...>', description, async (options, files) => {
     const problems: Problem[] = []
     const declared: Declared = new Map()
-    for (const file of files)
-      problems.push(...ignoredFileProblems(file, options.strict), ...(await checkFile(file, options, declared)))
+    for (const file of files) problems.push(...(await checkFile(file, options, declared)))
     return reportProblems(problems, options.json, streams)
   })
     .option('--out <file>', 'also verify this file from types --out (repeatable)', (path, paths: string[] = []) => [
       ...paths,
       path,
     ])
-    .option('--strict', 'fail instead of warning if modules disagree about a key, or a file is ignored')
+    .option('--strict', 'fail instead of warning if modules disagree about a key')
 }
 
 /** Checks one file, compares its module with the `declared` ones, and adds it to them. */

@@ -11,7 +11,7 @@ import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput } from '../text-input.ts'
-import { ignoredFileProblems, locate, partialModuleWarnings, readSource, reportProblems } from './check-file.ts'
+import { locate, partialModuleWarnings, readSource, reportProblems } from './check-file.ts'
 import { showIndexProgress } from './indexes.ts'
 import { showChecked } from './verify.ts'
 
@@ -20,6 +20,7 @@ interface ModuleCommandOptions extends SharedOptions {
   readonly force?: boolean
   readonly allowBreaking?: boolean
   readonly allowUnreadable?: boolean
+  readonly allowDisagreement?: boolean
   readonly strict?: boolean
   readonly yes?: boolean
 }
@@ -28,29 +29,28 @@ export function addDeployCommand(define: Define, streams: Streams): void {
   const description =
     'builds the indexes of the module in a file or directory, stores it, and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
-    const { encoding, force, allowBreaking, allowUnreadable, ifHash, json } = given
+    const { encoding, force, allowBreaking, allowUnreadable, allowDisagreement, strict, ifHash, json, yes } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readSource(file, encoding)
     if (!json) reportProblems(partialModuleWarnings(file, source), false, streams)
-    if (reportProblems(ignoredFileProblems(file, given.strict), false, streams) !== 0)
-      throw invalid(`${file} was not deployed, because some of the module's files are in subdirectories`)
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
     const progress = progressFor({ json, verbose: true }, streams.stderr)
+    // If standard error is redirected, the question would be invisible.
+    const canAsk = streams.stdin.isTTY && streams.stderr.isTTY && file !== '-' && !json
+    const onRisks = async (risks: readonly string[]) => {
+      if (!json) showRisks(risks, progress, streams)
+      if (!yes) await confirm('Calls may fail or return wrong results.', 'deploy', false, streams)
+    }
     try {
       const deployment = await modules
         .deploy(source, {
           ...options,
           allowBreaking,
           allowUnreadable,
-          strict: given.strict,
+          allowDisagreement,
+          strict,
           noteWarnings: false,
-          async onRisks(risks) {
-            if (json) return
-            showRisks(risks, progress, streams)
-            // If standard error is redirected, the question would be invisible.
-            const asks = streams.stdin.isTTY && streams.stderr.isTTY && file !== '-' && !given.yes
-            if (asks) await confirm('Calls may fail or return wrong results.', 'deploy', false, streams)
-          },
+          onRisks: yes || canAsk ? onRisks : undefined,
           onProgress: showChecked(progress),
           onIndexProgress: showIndexProgress(progress),
         })
@@ -70,10 +70,11 @@ export function addDeployCommand(define: Define, streams: Streams): void {
   })
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
     .option('--allow-breaking', 'accept signatures that could break existing callers')
-    .option('--allow-unreadable', 'only warn if the new version cannot read some stored records')
+    .option('--allow-unreadable', 'accept a version that cannot read some stored records')
+    .option('--allow-disagreement', 'accept keys that another deployed module declares differently')
     .option('--force', "do not check the signatures, the stored records or other modules' keys")
-    .option('--strict', "fail instead of warning about ignored files, stored records or other modules' keys")
-    .option('--yes', 'do not ask for confirmation after such a warning')
+    .option('--strict', 'fail instead of asking about omitted records or other modules, even on a terminal')
+    .option('--yes', 'answer that question with yes')
 }
 
 export function showRisks(risks: readonly string[], progress: Progress, { stderr }: Streams): void {

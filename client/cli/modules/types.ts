@@ -6,15 +6,7 @@ import { isDirectory } from '../../program/module-files.ts'
 import { replaceFiles } from '../replace-files.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-import {
-  compileFile,
-  fileError,
-  ignoredFileProblems,
-  isError,
-  type Problem,
-  partialModuleWarnings,
-  reportProblems,
-} from './check-file.ts'
+import { compileFile, fileError, isError, type Problem, partialModuleWarnings, reportProblems } from './check-file.ts'
 import { generate, type OutputOptions, originOf, outputPath, recommendedPath } from './generated-files.ts'
 import { INT_TYPES } from './typescript.ts'
 
@@ -43,7 +35,7 @@ async function writeTypes(files: readonly string[], options: TypesOptions, strea
   }
   for (const file of files) {
     const { module, problems } = await compileFile(file, encoding)
-    found.push(...ignoredFileProblems(file), ...problems.filter(({ severity }) => severity !== 'note'))
+    found.push(...problems.filter(({ severity }) => severity !== 'note'))
     if (problems.some(isError)) continue
     if (module === undefined) found.push(fileError(file, 'a module must begin with "module NAME;"'))
     else if (module.programs.length === 0) found.push(fileError(file, 'this module exports no programs'))

@@ -5,7 +5,7 @@ import { describeKeyVerification } from '../../admin/modules/verify.ts'
 import { asIncomplete, type Progress, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
-import { readSource, warnAboutIgnoredFiles } from './check-file.ts'
+import { readSource } from './check-file.ts'
 import { describeIndexVerification, showIndexProgress } from './indexes.ts'
 
 interface VerifyCommandOptions extends SharedOptions {
@@ -17,7 +17,6 @@ interface VerifyCommandOptions extends SharedOptions {
 export function addVerifyCommand(define: Define, streams: Streams): void {
   const description = "checks the stored records against a module's declared keys and indexes"
   define<VerifyCommandOptions>('verify <file>', description, async (given, [file = '']) => {
-    warnAboutIgnoredFiles(streams.stderr, file, given.previous)
     const source = readSource(file, given.encoding)
     const previous = given.previous === undefined ? undefined : readSource(given.previous, given.encoding)
     const prefix = checkArgument(given.prefix ?? '', '--prefix')

@@ -174,8 +174,7 @@ class Repl {
 
   async #use(name: string): Promise<void> {
     await this.#request(async (options) => {
-      this.#module =
-        name === '' ? undefined : await loadModule(name, accessOf(this.#connection), options, this.#options.output)
+      this.#module = name === '' ? undefined : await loadModule(name, accessOf(this.#connection), options)
       return [this.#module ? `using the types, keys and indexes of ${this.#module.name}` : 'using no module']
     })
   }
