@@ -119,6 +119,7 @@ const LAYERS = {
   ],
   'node/store': [
     'lmdb',
+    'sorted',
     'redis',
     'memory',
     '{durable-store,deletion-recovery,checkpointer,state-overlay}.ts',

@@ -55,6 +55,8 @@ export async function openData(
     onConversion: logConversion(log),
     onCompaction: logCompaction(log),
     onSync,
+    warn: (message: string) => log.warn({}, message),
+    hasThread: true,
     onDeleted,
     carryOver,
     isExpectedFile: (name: string) => isAuditFile(name, dataDirectory, settings.auditLog),

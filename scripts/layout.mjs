@@ -17,6 +17,7 @@ export const ENTRY_POINTS = [
   'client/frontends/etcd/thread',
   'node/main',
   'node/parser/worker',
+  'node/store/sorted/worker',
 ]
 
 /** The subdirectory of dist/ for the package's exported modules, and for code that several bundles share. */

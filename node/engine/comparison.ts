@@ -155,7 +155,7 @@ export class Comparison {
     this.#ticks += 1
     if (this.#ticks >= this.#scrubAt) {
       this.#scrubAt = this.#ticks + this.#intervalTicks
-      this.#options.merged.damage.integrity?.scrub(CHUNK_BYTES)
+      this.#options.merged.scrub(CHUNK_BYTES)
     }
     if (this.#host.isMerging?.() === true) return
     if (this.#postponed !== null) this.#onChunk(this.#postponed.from, this.#postponed.chunk, state)

@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { type ParseJob, type ParseOutcome, parseShape } from '../../lang/index.ts'
+import { workerScript } from '../shared/worker-script.ts'
 
 /**
  * The parser thread's heap limit, which is several times what the largest program needs. Exceeding it kills the thread
@@ -22,7 +22,7 @@ type ParseCallback = (outcome: ParseOutcome | null) => void
 export class Parser {
   readonly #onDeath: (error: unknown) => void
   /** The URL of the worker script. Null if the script is missing, in which case parsing runs on the calling thread. */
-  readonly #script = workerScript()
+  readonly #script = workerScript('parser/worker')
   #worker: Worker | null = null
   /** The callback of the current job. */
   #done: ParseCallback | null = null
@@ -97,18 +97,4 @@ export class Parser {
     if (!this.#hasServedRequests) this.#idleTimer = setTimeout(() => void this.close(), IDLE_MS_MAX).unref()
     done?.(outcome)
   }
-}
-
-/**
- * Returns the URL of the compiled worker script. A worker thread cannot load TypeScript, so the compiled script is
- * needed even when running from source. `npm test` and similar commands build it first.
- *
- * Returns null if the script is missing. This happens when an application bundles `decree/local` into a single file.
- */
-function workerScript(): URL | null {
-  // Some bundlers remove `import.meta`.
-  const here: string | undefined = import.meta.url
-  if (here === undefined) return null
-  const script = new URL(here.endsWith('.ts') ? '../../dist/node/parser/worker.js' : './worker.js', here)
-  return existsSync(script) ? script : null
 }

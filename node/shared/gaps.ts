@@ -5,7 +5,7 @@ import type { Keyed } from './merge-scans.ts'
 import { lastUpTo, successorKey } from './sorted-keys.ts'
 
 /** A key range `[from, to)` that contains no live keys. */
-interface Gap {
+export interface Gap {
   readonly from: string
   readonly to: string
   /** The number of deleted keys found in the range. Later scans skip these keys. */
@@ -29,7 +29,16 @@ const GAPS_MAX = 2_000
  */
 export class Gaps {
   /** Sorted by key; gaps neither overlap nor touch. */
-  #gaps: Gap[] = []
+  #gaps: Gap[]
+
+  /** `gaps` is the `all` of an earlier instance. */
+  constructor(gaps: readonly Gap[] = []) {
+    this.#gaps = [...gaps]
+  }
+
+  get all(): readonly Gap[] {
+    return this.#gaps
+  }
 
   /** Removes `key` from its gap, if any. Call this whenever `key` gets a value, or scans would keep skipping it. */
   fill(key: string): void {

@@ -63,6 +63,7 @@ export async function openStore(
       failed: fail,
     }
     const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), { loop })
+    await opened.begin?.().catch((thrown: unknown) => Promise.reject(writeError(opened.tables.place, thrown)))
     const checkpointer = new Checkpointer(opened.tables, opened.log, host, options, recovered)
     await new Promise<void>((resolve, reject) => {
       setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))

@@ -138,6 +138,7 @@ export class StateOverlay {
         this.#observer = observer
       },
       this.#damage,
+      (bytes) => (tables.integrity ?? tables).scrub?.(bytes),
     )
     const entries = this.#entries
     const pending = this.#pending

@@ -24,6 +24,11 @@ export interface Storage {
 export interface OpenStorage {
   readonly tables: Tables
   readonly log: LogPlace
+  /**
+   * Called once the log has been replayed on top of the tables, and before the first write. Until then, the stored data
+   * may be inconsistent, and the storage must not discard any of it.
+   */
+  begin?(): Promise<void>
   /** Returns the used and available space. Called about once a second, so it must be cheap. */
   measure(): StorageUsage
   /**

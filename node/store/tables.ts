@@ -122,8 +122,11 @@ export interface Tables {
    *
    * The changes are visible to `get`, `scan` and new snapshots by the time `done` is called. The caller must not modify
    * the changes' bytes until then. Commits may overlap, and may become durable in any order.
+   *
+   * `isPartial` marks a slice of a checkpoint. The tables may postpone such changes until the next commit that is not
+   * partial, and call `done` early.
    */
-  commit(changes: readonly RowChange[], done: (failure: unknown) => void): void
+  commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial?: boolean): void
   snapshot(): Snapshot
   /** The size of a large row that a commit would have to copy for open snapshots if it changed the row, and otherwise 0. */
   copiedBytes?(table: Table, key: Uint8Array): number
@@ -133,6 +136,8 @@ export interface Tables {
    * storage does not need to provide this method.
    */
   compact?(signal: AbortSignal): Promise<void>
+  /** Verifies about `bytes` more of the stored data in the background. Custom storage does not need to provide this method. */
+  scrub?(bytes: number): void
   /** Present if the tables verify their rows. Custom storage does not need to provide it. */
   readonly integrity?: Integrity
 }

@@ -8,7 +8,7 @@ export const SUITES_BY_PATH = Object.entries({
   'node/exec/': 'node sim life cluster indexes postgres',
   'node/engine/': 'node sim life cluster indexes',
   'node/watch/ node/history/': 'node sim life live etcd mirror',
-  'node/store/': 'node sim cluster damage redis released',
+  'node/store/': 'node storage sim cluster damage redis released',
   'node/postgres/': 'postgres cockroach indexes live',
   'node/ proto/': 'node proto cluster integration',
   'client/admin/backup/ client/cli/scheduled-backup/': 'client life integration cluster indexes',

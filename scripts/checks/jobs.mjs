@@ -17,7 +17,8 @@ export const MERGE_JOBS = Object.entries({
   static: 'npm run check:static',
   quick: 'npm test',
   integration: 'npx vitest run --mode merge',
-  seeds: 'npm run sim -- --seeds 20 && npm run sim -- --nodes 5 --seeds 4 && npm run life -- --seeds 4',
+  seeds:
+    'npm run sim -- --seeds 20 && npm run sim -- --nodes 5 --seeds 4 && npm run life -- --seeds 4 && npm run storage -- --seeds 100',
 }).map(([name, command]) => ({ name, suite: 'merge', command }))
 
 /**
@@ -38,6 +39,8 @@ const TOOL_JOBS = Object.entries({
   'life: new seeds': 'npm run life -- --seeds 80 --from $TEST_SEED',
   'life: coverage': 'npm run life -- --seeds 100',
   'life: mutants': 'npm run life -- --mutants',
+  'storage: new seeds': 'npm run storage -- --seeds 1000 --from $TEST_SEED',
+  'storage: mutants': 'npm run storage -- --mutants --seeds 1000',
   'explore: search': 'npm run explore -- --minutes 0.5',
   'explore: mutants': 'npm run explore -- --mutants',
   'spec: model': 'npm run spec',

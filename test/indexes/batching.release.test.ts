@@ -122,7 +122,7 @@ describe.each(Array.from({ length: rounds(5, 1) }, (_, n) => n + 1))('seed %i ma
   compare('import', 5, async (model, writes) => {
     const puts = writes.filter(([, value]) => value !== null)
     const { stdout } = await client(
-      ['import', '-', '--json'],
+      ['import', '-', '--json', '--allow', 'repeats'],
       puts.map(([key, value]) => JSON.stringify({ key, value })).join('\n'),
     )
     expect(JSON.parse(stdout).rejected).toBe(puts.filter((write) => !apply(model, write)).length)

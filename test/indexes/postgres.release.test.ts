@@ -190,7 +190,7 @@ it('a running server of 0.8.0 prevents the deployment of a module with try', asy
 it('the first index locks out a running server of 0.4.0 that cannot be recognized, as behind a pooler', async () => {
   const [address = ''] = await freeAddresses(1)
   server.query('CREATE DATABASE pooled')
-  const store = `${server.url('pooled')}?application_name=pooler`
+  const store = `${server.url('pooled')}&application_name=pooler`
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
   old.start(address, { server: unpackServer('0.4.0', old.directory) })
   await using outdated = await connect({ servers: address })

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Failure } from '../sim/failure.ts'
+import type { Outcome } from '../support/seed-worker.ts'
 import { Application } from './application.ts'
 import { auditDirectory, checkSaved } from './audit.ts'
 import { backupDisk } from './files.ts'
@@ -10,7 +11,6 @@ import { type Image, Machine } from './machine.ts'
 import { network } from './network.ts'
 import { rebuild } from './rebuild.ts'
 import { Service, type Settings } from './service.ts'
-import type { Witness } from './witnesses.ts'
 import { ADDRESSES, World } from './world.ts'
 
 const ACTIONS_PER_RUN = 12
@@ -245,13 +245,6 @@ class Operator {
     await old.stop()
     world.witnesses.add('old cluster avoided')
   }
-}
-
-export interface Outcome {
-  readonly seed: number
-  readonly hash: string
-  readonly witnesses: readonly Witness[]
-  readonly failure: string | undefined
 }
 
 /** Simulates the life of one store. After a failure, the thread may still have open files. */

@@ -369,7 +369,7 @@ export class CheckedTables implements Tables, Integrity {
       this.#isBusy = false
       // The retry excludes the postponed commits, because they may need the file to be mended again.
       this.#writeNext(hasCommitFailed)
-      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
+      for (const [changes, done] of this.#postponed.splice(0)) this.commit(changes, done)
     })
   }
 
@@ -393,7 +393,7 @@ export class CheckedTables implements Tables, Integrity {
       compaction.resolve()
       this.#isBusy = false
       this.#writeNext()
-      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
+      for (const [changes, done] of this.#postponed.splice(0)) this.commit(changes, done)
     })
   }
 

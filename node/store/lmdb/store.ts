@@ -7,9 +7,10 @@ import { isLockFile, type Lock, lockDirectory } from '../directory/lock.ts'
 import { checkFreeSpace, diskSpaceAt, SPACE_CHECK_FILE } from '../directory/space.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
+import { openSortedDirectory, type SortedOptions } from '../sorted/storage.ts'
 import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
-import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync } from '../wal/files.ts'
-import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'
+import { DirectorySegmentFiles, isSegmentFile, isSpareFile } from '../wal/files.ts'
+import { SEGMENT_LOG_DEFAULTS, SegmentLogPlace } from '../wal/segments.ts'
 import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
 import { openDataFile } from './data-file.ts'
 import type { DataFileEvents } from './progress.ts'
@@ -49,6 +50,7 @@ async function openDirectory(
   const lock = await lockDirectory(path)
   try {
     throwIfMarkedDamaged(path)
+    if (process.env.DECREE_ENGINE === 'files') return await openSortedDirectory(path, lock, options, failed)
     checkDirectoryContents(path, options)
     restrictToOwner(path)
     await checkDigest(path)
@@ -68,12 +70,9 @@ async function openDirectory(
 }
 
 /** Options for an lmdb store. Production code needs only the callbacks and `carryOver`. The other options exist for tests. */
-export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions, DataFileEvents {
-  readonly onSync: OnSync
+export interface LmdbStoreOptions extends DurableStoreOptions, SortedOptions, DataFileEvents {
   /** Pass this if the store may be reopened after a RewrittenError. */
   readonly carryOver: CarryOver
-  /** A disk sync counts as slow if it takes longer than this many ms. See `DiskSync`. */
-  readonly slowSyncMs: number
   /** Whether a file that is not the store's may be in a new data directory. */
   readonly isExpectedFile: (name: string) => boolean
 }

@@ -26,9 +26,16 @@ export type MergedRows = ReturnType<typeof mergedRows>
  * Creates a `MergedRows`. The store applies writes lazily, so the `tables` callback must apply any pending writes
  * before returning.
  */
-export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void, damage: Damage) {
+export function mergedRows(
+  tables: () => Tables,
+  observe: (observer: MergeObserver) => void,
+  damage: Damage,
+  scrub: (bytes: number) => void,
+) {
   return {
     damage,
+    /** See `Tables.scrub`. */
+    scrub,
     /** Registers an observer to be notified of changes to the entries. There can be only one observer. */
     observe,
     /**

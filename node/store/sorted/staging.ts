@@ -1,0 +1,46 @@
+import type { RowChange, Table } from '../tables.ts'
+import { BlockBuilder, FIRST, REPLACEMENT, rowBytes, storedRow, TOMBSTONE } from './block.ts'
+import { keyOf } from './key.ts'
+import type { List } from './list.ts'
+import type { Version } from './version.ts'
+
+const NO_VALUE = new Uint8Array()
+
+/** The changes since the last complete commit. It looks up each key, to choose the row's kind and to keep exact totals. */
+export class Staging {
+  /** The list's totals after these changes. */
+  readonly totals: { readonly counts: Record<Table, number>; liveBytes: number }
+  /** The size of all encoded rows. */
+  rowBytes = 0
+  /** The size of each changed row, which is 0 if it is deleted. */
+  readonly #sizes = new Map<string, number>()
+
+  constructor({ counts, liveBytes }: List) {
+    this.totals = { counts: { ...counts }, liveBytes }
+  }
+
+  /** Returns a block for `Jobs.stage`. If this throws, the caller may pass the same changes again. */
+  encode(changes: readonly RowChange[], version: Version): Uint8Array {
+    const block = new BlockBuilder(Number.POSITIVE_INFINITY)
+    for (const { table, key: keyInTable, value } of changes) {
+      const key = keyOf(table, keyInTable)
+      const stored = version.find(key)
+      const storedBytes = stored === undefined || stored.kind === TOMBSTONE ? 0 : rowBytes(stored)
+      const stagedBytes = this.#sizes.get(key.text)
+      if (value === null && storedBytes === 0 && stagedBytes === undefined) continue
+      const row = storedRow(
+        key.bytes,
+        value === null ? TOMBSTONE : stored === undefined ? FIRST : REPLACEMENT,
+        value ?? NO_VALUE,
+      )
+      const before = stagedBytes ?? storedBytes
+      const after = value === null ? 0 : rowBytes(row)
+      this.#sizes.set(key.text, after)
+      this.totals.liveBytes += after - before
+      this.totals.counts[table] += Math.sign(after) - Math.sign(before)
+      this.rowBytes += rowBytes(row)
+      block.add(row)
+    }
+    return block.finish()
+  }
+}

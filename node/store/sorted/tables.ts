@@ -1,0 +1,208 @@
+import { reasonOf } from '../../../proto/util/reason.ts'
+import { after, type EventLoop } from '../../shared/event-loop.ts'
+import { closedError } from '../errors.ts'
+import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
+import { copy, type StoredRow } from './block.ts'
+import { FileReader } from './file-reader.ts'
+import type { Files } from './files.ts'
+import type { Jobs, StartJobs } from './jobs.ts'
+import { keyAfterPrefix, keyOf, keyOfText } from './key.ts'
+import { garbageBytes, type List, loadList } from './list.ts'
+import { Merger } from './merger.ts'
+import { Scrubber } from './scrubber.ts'
+import { SerialQueue } from './serial-queue.ts'
+import type { Settings } from './settings.ts'
+import { Staging } from './staging.ts'
+import type { Version } from './version.ts'
+import { Versions } from './versions.ts'
+
+export interface SortedTablesHost {
+  readonly files: Files
+  readonly settings: Settings
+  readonly loop: EventLoop
+  readonly startJobs: StartJobs
+  /** Reports that rows are lost, or that the list on disk is unknown. The node must stop. */
+  failed(failure: unknown): void
+  /** Reports corrected damage, and background work that has failed and will be repeated. */
+  warn(message: string): void
+}
+
+/** The number of places with many tombstones that scans can report between two commits. */
+const HINTS_MAX = 256
+/** How often `compact` looks whether older snapshots have been released. */
+const POLL_MS = 20
+const NO_BYTES = new Uint8Array()
+
+/** Tables in immutable sorted files. See docs/internals/sorted-files.md. */
+export class SortedTables implements Tables {
+  readonly place: string
+  readonly #host: SortedTablesHost
+  readonly #jobs: Jobs
+  readonly #versions: Versions
+  readonly #merger: Merger
+  readonly #scrubber: Scrubber
+  readonly #commits = new SerialQueue()
+  #staging: Staging | undefined
+  /** See `gapsAfter`. */
+  readonly #hints = new Set<string>()
+  #isClosed = false
+
+  /**
+   * Opens the tables, and changes nothing unless the directory is new. Rejects with a StoreError `corrupt` or
+   * `newer_format`, or with a system error.
+   */
+  static async open(host: SortedTablesHost): Promise<SortedTables> {
+    return new SortedTables(await loadList(host.files, host.warn), host)
+  }
+
+  private constructor(list: List, host: SortedTablesHost) {
+    const { files, settings, loop } = host
+    const corrected = (name: string): void => {
+      if (this.#merger.rewrite(name))
+        host.warn(`the file ${name} in ${files.place} is damaged; no data was lost, and the file will be rewritten`)
+    }
+    const reader = new FileReader(files, settings, { corrected, lost: host.failed })
+    this.place = files.place
+    this.#host = host
+    this.#versions = new Versions(list, files, reader, settings, {
+      saveList: (list) => this.#jobs.saveList(list),
+      listFailed: host.failed,
+      removalFailed: (thrown) => this.#report('deleting an unused file', thrown),
+      onTombstones: (key) => this.#hints.size < HINTS_MAX && this.#hints.add(key),
+    })
+    this.#jobs = host.startJobs(corrected)
+    this.#merger = new Merger(this.#versions, this.#jobs, files, settings, loop, (thrown) =>
+      this.#report('a merge', thrown),
+    )
+    this.#scrubber = new Scrubber(this.#versions, this.#jobs, files, host.warn)
+  }
+
+  /** Makes the list durable, deletes the files that are not in it, and starts to merge. A commit has the same effects. */
+  async begin(): Promise<void> {
+    await this.#versions.save()
+    this.#merger.wake()
+  }
+
+  get(table: Table, key: Uint8Array): Uint8Array | undefined {
+    return this.#current.get(keyOf(table, key))
+  }
+
+  count(table: Table): number {
+    return this.#current.list.counts[table]
+  }
+
+  bytes(): TableBytes {
+    const { list } = this.#current
+    const slack = garbageBytes(list)
+    return { used: list.liveBytes + slack, slack, reusable: 0 }
+  }
+
+  scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
+    const first = keyOf(table, prefix)
+    const start = keyOf(table, from)
+    return this.#current.scan(start.text > first.text ? start : first, keyAfterPrefix(first), false, copyOf)
+  }
+
+  scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
+    const first = keyOf(table, prefix)
+    const end = keyAfterPrefix(first)
+    const bound = keyOf(table, to)
+    return this.#current.scan(first, to.length > 0 && bound.text < end.text ? bound : end, true, copyOf)
+  }
+
+  snapshot(): Snapshot {
+    const version = this.#versions.acquire()
+    return {
+      get: (table, key) => {
+        const value = version.get(keyOf(table, key))
+        return value && Buffer.from(value)
+      },
+      rows: (table, after) => {
+        const first = keyOfText(keyOf(table, after).text + (after.length > 0 ? '\0' : ''))
+        return version.scan(first, keyAfterPrefix(keyOf(table, NO_BYTES)), false, copyOf)
+      },
+      release: () => {
+        this.#versions.release(version)
+        this.#merger.wake()
+      },
+    }
+  }
+
+  /** Partial changes stay in memory. After a failure, the same commit may be repeated. */
+  commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial = false): void {
+    const committed = this.#commits.run(async () => {
+      const version = this.#current
+      this.#staging ??= new Staging(version.list)
+      this.#jobs.stage(this.#staging.encode(changes, version))
+      if (!isPartial) return this.#writeStaged(this.#staging)
+      const { delayMs } = this.#merger
+      if (delayMs > 0) await after(delayMs, this.#host.loop)
+    })
+    const finish = (failure: unknown): void => this.#host.loop.soon(() => done(failure))
+    committed.then(() => finish(null), finish)
+  }
+
+  /** Merges all runs. Resolves once no file contains a row that was deleted or replaced before the call. */
+  async compact(signal: AbortSignal): Promise<void> {
+    await this.#merger.mergeAll(signal)
+    // The ends of a gap may be deleted keys.
+    const { sequence } = this.#current.list
+    await this.#commits.run(() => {
+      this.#hints.clear()
+      return this.#versions.save(() => ({ gaps: [] }))
+    })
+    while (!this.#isClosed && this.#versions.older.some(({ list }) => list.sequence <= sequence)) {
+      signal.throwIfAborted()
+      await after(POLL_MS, this.#host.loop)
+    }
+    if (this.#isClosed) throw closedError(this.place)
+    const failure = await this.#versions.removeUnused()
+    if (failure !== undefined) throw failure
+  }
+
+  scrub(bytes: number): void {
+    if (this.#isClosed || !this.#versions.hasBegun) return
+    this.#scrubber.scrub(bytes).catch((thrown: unknown) => this.#report('checking the files', thrown))
+  }
+
+  /** Abandons the work in progress. Snapshots must not be read afterwards. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#jobs.abort()
+    await Promise.all([this.#merger.stop(), this.#commits.run(() => undefined)])
+    await this.#versions.close()
+    await this.#jobs.close()
+  }
+
+  get #current(): Version {
+    if (this.#isClosed) throw closedError(this.place)
+    return this.#versions.current
+  }
+
+  async #writeStaged({ totals, rowBytes }: Staging): Promise<void> {
+    const hints = [...this.#hints]
+    this.#hints.clear()
+    await this.#versions.runJob(async (job, list) => {
+      const { run, gaps } = await this.#jobs.writeStaged(job, list, hints)
+      await this.#versions.save(({ runs }) => ({ runs: run.length > 0 ? [...runs, run] : runs, gaps, ...totals }))
+    })
+    this.#staging = undefined
+    this.#jobs.clearStaged()
+    this.#merger.onCommit(rowBytes)
+  }
+
+  /** Background work that fails for a reason such as a full disk has changed nothing, so the node can continue. */
+  #report(work: string, thrown: unknown): void {
+    if (this.#isClosed) return
+    if ((thrown as NodeJS.ErrnoException).syscall === undefined) this.#host.failed(thrown)
+    else this.#host.warn(`${work} in ${this.place} failed, and will be repeated: ${reasonOf(thrown)}`)
+  }
+}
+
+/** Copies a row, without the table's number in its key. */
+function copyOf({ key, keyLength, bytes, valueStart, valueEnd }: StoredRow): Row {
+  const row = { key: Buffer.allocUnsafe(keyLength - 1), value: Buffer.allocUnsafe(valueEnd - valueStart) }
+  copy(key, 1, keyLength, row.key, 0)
+  copy(bytes, valueStart, valueEnd, row.value, 0)
+  return row
+}

@@ -1,0 +1,60 @@
+import { Worker } from 'node:worker_threads'
+import { StoreError, type StoreErrorCode } from '../errors.ts'
+import type { Jobs } from './jobs.ts'
+import type { Settings } from './settings.ts'
+
+export interface WorkerData {
+  readonly place: string
+  readonly settings: Settings
+}
+
+/** A call without an id has no reply. */
+export interface Call {
+  readonly method: keyof Jobs
+  readonly args: readonly unknown[]
+  readonly id?: number
+}
+
+/** Cloning an error loses its class and its other properties, so they are sent separately. */
+export type Reply =
+  | { readonly corrected: string }
+  | { readonly id: number; readonly value: unknown }
+  | { readonly id: number; readonly error: Error; readonly properties: { name?: string; code?: string } }
+
+/** Runs `LocalJobs` in a worker thread. `script` is the built worker.ts. */
+export function startThread(script: URL, workerData: WorkerData, onCorrected: (name: string) => void): Jobs {
+  // The thread must inherit neither this process's flags nor its stdout. See `Parser`.
+  const worker = new Worker(script, { execArgv: [], stdout: true, stderr: true, workerData })
+  const pending = new Map<number, { resolve(value: never): void; reject(error: unknown): void }>()
+  let lastId = 0
+  let failure: Error | undefined
+  worker.on('error', (error: Error) => {
+    failure = error
+    for (const { reject } of pending.values()) reject(error)
+  })
+  worker.on('message', (reply: Reply) => {
+    if ('corrected' in reply) return onCorrected(reply.corrected)
+    const caller = pending.get(reply.id)
+    pending.delete(reply.id)
+    if ('value' in reply) caller?.resolve(reply.value as never)
+    else if (reply.properties.name !== 'StoreError') caller?.reject(Object.assign(reply.error, reply.properties))
+    else caller?.reject(new StoreError(reply.properties.code as StoreErrorCode, reply.error.message))
+  })
+  const send = (call: Call): void => worker.postMessage(call)
+  const call = (method: keyof Jobs, ...args: unknown[]): Promise<never> =>
+    new Promise((resolve, reject) => {
+      if (failure !== undefined) return reject(failure)
+      pending.set(++lastId, { resolve, reject })
+      send({ method, args, id: lastId })
+    })
+  return {
+    stage: (...args) => send({ method: 'stage', args }),
+    clearStaged: () => send({ method: 'clearStaged', args: [] }),
+    abort: () => send({ method: 'abort', args: [] }),
+    writeStaged: (...args) => call('writeStaged', ...args),
+    merge: (...args) => call('merge', ...args),
+    check: (...args) => call('check', ...args),
+    saveList: (...args) => call('saveList', ...args),
+    close: async () => void (await worker.terminate()),
+  }
+}

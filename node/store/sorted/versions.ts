@@ -1,0 +1,164 @@
+import { assert } from '../../core/assert.ts'
+import type { FileReader } from './file-reader.ts'
+import type { Files } from './files.ts'
+import { type FileInfo, garbageBytes, jobOf, type List } from './list.ts'
+import { SerialQueue } from './serial-queue.ts'
+import type { Settings } from './settings.ts'
+import { Version } from './version.ts'
+
+export interface VersionsHost {
+  saveList(list: List): Promise<void>
+  /** Called if a list could not be saved. Either that list or the previous one is then in effect after a restart. */
+  listFailed(failure: unknown): void
+  /** Called if a file could not be deleted. The next change tries again. */
+  removalFailed(failure: unknown): void
+  /** See `Version.onTombstones`. */
+  onTombstones(key: string): void
+}
+
+/**
+ * Replaces the list of files, and deletes the files that nothing needs anymore. A file is needed while a version that
+ * contains it has users, or while the job that writes it is running. Being the current version counts as one use.
+ */
+export class Versions {
+  #current: Version
+  readonly #files: Files
+  readonly #reader: FileReader
+  readonly #settings: Settings
+  readonly #host: VersionsHost
+  readonly #inUse = new Set<Version>()
+  /** The versions whose lists may or may not have been saved. They stay in use until another list has replaced them. */
+  #doubtful: Version[] = []
+  readonly #runningJobs = new Map<number, Promise<unknown>>()
+  readonly #saves = new SerialQueue()
+  readonly #removals = new SerialQueue()
+  #nextRemoval: Promise<unknown> | undefined
+  #lastJob: number
+  #sequence: number
+  #hasBegun = false
+
+  /** Throws a StoreError `corrupt` if a file of the list is missing. */
+  constructor(list: List, files: Files, reader: FileReader, settings: Settings, host: VersionsHost) {
+    this.#files = files
+    this.#reader = reader
+    this.#settings = settings
+    this.#host = host
+    this.#lastJob = files.names().reduce((last, name) => Math.max(last, jobOf(name) ?? 0), 0)
+    this.#sequence = list.sequence
+    try {
+      this.#current = this.#open(list)
+    } catch (thrown) {
+      reader.close()
+      throw thrown
+    }
+  }
+
+  get current(): Version {
+    return this.#current
+  }
+
+  /**
+   * Whether this process has saved a list. The list that it found may not be durable, or one copy of it may be older. So
+   * until then, the files of other lists must stay.
+   */
+  get hasBegun(): boolean {
+    return this.#hasBegun
+  }
+
+  /** The versions that are kept only for snapshots or jobs. */
+  get older(): readonly Version[] {
+    return [...this.#inUse].filter((version) => version !== this.#current)
+  }
+
+  /** Returns the current version. The caller must release it. */
+  acquire(): Version {
+    this.#current.users += 1
+    return this.#current
+  }
+
+  release(version: Version): void {
+    assert(version.users > 0, 'a version is released once for each use', { sequence: version.list.sequence })
+    version.users -= 1
+    if (version.users > 0) return
+    this.#inUse.delete(version)
+    void this.removeUnused()
+  }
+
+  /** Runs `work`, which may read the files of `list`, and may create files whose names contain `job`. */
+  async runJob<T>(work: (job: number, list: List) => Promise<T>): Promise<T> {
+    const job = ++this.#lastJob
+    const version = this.acquire()
+    try {
+      const running = work(job, version.list)
+      this.#runningJobs.set(job, running)
+      return await running
+    } finally {
+      this.#runningJobs.delete(job)
+      this.release(version)
+      void this.removeUnused()
+    }
+  }
+
+  /** Durably applies a change to the list that is current when the earlier changes have finished. */
+  save(change: (list: List) => Partial<List> = () => ({})): Promise<void> {
+    return this.#saves.run(async () => {
+      const previous = this.#current
+      const version = this.#open({ ...previous.list, ...change(previous.list), sequence: ++this.#sequence })
+      this.#doubtful.push(version)
+      await this.#host.saveList(version.list).catch((thrown: unknown) => {
+        this.#host.listFailed(thrown)
+        throw thrown
+      })
+      const replaced = [previous, ...this.#doubtful.filter((other) => other !== version)]
+      this.#current = version
+      this.#doubtful = []
+      this.#hasBegun = true
+      for (const other of replaced) this.release(other)
+    })
+  }
+
+  /** Deletes the files that are unused now. Resolves to undefined, or to the error that it has reported to the host. */
+  removeUnused(): Promise<unknown> {
+    this.#nextRemoval ??= this.#removals.run(async () => {
+      this.#nextRemoval = undefined
+      if (!this.#hasBegun) return undefined
+      const used = filesOf([...this.#inUse])
+      const isUnused = (name: string): boolean => {
+        const job = jobOf(name)
+        return job !== undefined && !this.#runningJobs.has(job) && !used.has(name)
+      }
+      try {
+        this.#reader.forgetUnless((name) => used.has(name))
+        for (const name of this.#files.names().filter(isUnused)) await this.#files.remove(name)
+        return undefined
+      } catch (thrown) {
+        this.#host.removalFailed(thrown)
+        return thrown
+      }
+    })
+    return this.#nextRemoval
+  }
+
+  /** Waits for the jobs, changes and deletions in progress, and closes the files. */
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#runningJobs.values())
+    await this.#saves.run(() => this.removeUnused())
+    this.#hasBegun = false
+    this.#reader.close()
+  }
+
+  #open(list: List): Version {
+    assert(garbageBytes(list) >= 0, 'the files contain all live rows', { liveBytes: list.liveBytes })
+    const version = new Version(list, this.#reader, this.#settings)
+    version.onTombstones = this.#host.onTombstones
+    const known = filesOf([...this.#inUse])
+    for (const file of list.runs.flat()) if (!known.has(file.name)) this.#reader.open(file)
+    this.#inUse.add(version)
+    return version
+  }
+}
+
+/** The files of some versions, by name. */
+export function filesOf(versions: readonly Version[]): Map<string, FileInfo> {
+  return new Map(versions.flatMap(({ list }) => list.runs.flat().map((file) => [file.name, file] as const)))
+}

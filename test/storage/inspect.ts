@@ -1,0 +1,63 @@
+// Checks that look at the files instead of the engine's answers.
+import { decodeList, garbageBytes, LIST_FILES, type List, sum } from '../../node/store/sorted/list.ts'
+import type { Settings } from '../../node/store/sorted/settings.ts'
+import type { SimDirectory } from './directory.ts'
+import { expectEqual, type Model } from './model.ts'
+import type { Witness } from './witnesses.ts'
+import { markerOf } from './workload.ts'
+
+const decoded = new WeakMap<Buffer, List | undefined>()
+
+/** Returns the newest intact list. */
+export function listIn({ names, place }: SimDirectory): List | undefined {
+  const lists = LIST_FILES.flatMap((name) => {
+    const bytes = names.get(name)?.cached
+    if (bytes === undefined) return []
+    if (!decoded.has(bytes)) decoded.set(bytes, decodeList(bytes, place))
+    return decoded.get(bytes) ?? []
+  })
+  return lists.sort((a, b) => b.sequence - a.sequence)[0]
+}
+
+/** What has happened between two lists. */
+export function* witnessesOf(before: List | undefined, after: List | undefined): Iterable<Witness> {
+  if (before === undefined || after === undefined || before.sequence === after.sequence) return
+  if (after.runs.flat().some(({ isTrimmed }) => isTrimmed)) yield 'file trimmed'
+  if (
+    after.runs.some((run) =>
+      run.some(
+        ({ name }) =>
+          before.runs.at(-1)?.some((file) => file.name === name) && run.length > (before.runs.at(-1)?.length ?? 0),
+      ),
+    )
+  )
+    yield 'file kept by a merge'
+  if (after.gaps.length > 0) yield 'gap recorded'
+  if (before.gaps.some((gap) => after.gaps.some(({ from, to }) => from === gap.from && to < gap.to))) yield 'gap split'
+}
+
+/** Throws if a file contains a value of an earlier checkpoint that the current one does not have. */
+export function checkErased(directory: SimDirectory, earlier: readonly Model[], current: Model): void {
+  const live = new Set(current.values.map(markerOf))
+  const dead = new Set(earlier.flatMap(({ values }) => values.map(markerOf)).filter((marker) => !live.has(marker)))
+  for (const [name, { cached }] of directory.names)
+    for (const [marker] of cached.toString('latin1').matchAll(/<\d+:\d+>/g))
+      if (dead.has(marker)) throw new Error(`after a compaction, ${name} still contains the value ${marker}`)
+}
+
+/** Throws unless the directory is as it should be when the engine has nothing left to do. */
+export function checkSettled(directory: SimDirectory, settings: Settings): void {
+  const list = listIn(directory)!
+  const needed = [...LIST_FILES, ...list.runs.flat().map(({ name }) => name)]
+  expectEqual('the directory', [...directory.names.keys()].sort().join(), needed.sort().join())
+  expectEqual(
+    'the number of descriptors',
+    directory.descriptors,
+    Math.min(directory.descriptors, settings.openFilesMax, needed.length - 2),
+  )
+  const garbage = garbageBytes(list)
+  if (garbage >= settings.fileBytes / 4 && garbage > settings.garbageShareMax * list.liveBytes)
+    throw new Error(`${garbage} bytes of garbage remain beside ${list.liveBytes} live bytes`)
+  const runsMax = settings.mergedRunsMin + Math.log2(1 + sum(list.runs.flat(), ({ rowBytes }) => rowBytes) / 10)
+  if (list.runs.length > runsMax) throw new Error(`${list.runs.length} runs remain`)
+}

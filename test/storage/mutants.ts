@@ -1,0 +1,137 @@
+import { type Mutant, mutant } from '../sim/mutants.ts'
+
+const inEngine = (name: string, file: string, from: string, to: string): Mutant =>
+  mutant(name, `node/store/sorted/${file}.ts`, from, to)
+
+const SYNCS = [
+  inEngine('a sorted file', 'file-writer', 'parityBytes)\n    await this.#file.sync()', 'parityBytes)'),
+  inEngine(
+    'a failed early sync is ignored',
+    'file-writer',
+    '#writtenBytes\n    await this.#file.sync()',
+    '#writtenBytes\n    await this.#file.sync().catch(() => {})',
+  ),
+  inEngine('a list', 'list', '      await file.sync()\n', ''),
+  inEngine('the names before a list', 'list', 'its files.\n  await files.syncNames()', 'its files.'),
+  inEngine('the names after a list', 'list', '  }\n  await files.syncNames()', '  }'),
+  inEngine('the list that a process finds', 'tables', 'await this.#versions.save()\n', ''),
+  inEngine(
+    'the second copy of a list',
+    'list',
+    'for (const name of LIST_FILES) {',
+    'for (const name of LIST_FILES.slice(0, list.sequence > 1 ? 1 : 2)) {',
+  ),
+  inEngine(
+    'the first list',
+    'list',
+    '    await saveList(files, EMPTY_LIST)\n    return EMPTY_LIST',
+    '    return EMPTY_LIST',
+  ),
+]
+
+const CHECKSUMS = [
+  inEngine('a block, index or filter', 'file-reader', '=== length && crc32(bytes) === checksum', '=== length'),
+  inEngine(
+    'a second read',
+    'file-reader',
+    'crc32(this.#readPages(file, extent.offset, bytes)) === extent.checksum',
+    'this.#readPages(file, extent.offset, bytes)',
+  ),
+  inEngine('a correction', 'parity', 'if (crc32(bytes) === checksum) return true', 'return true'),
+  inEngine('a list', 'list', " || bytes.toString('latin1', line.length) !== `${crc32(line)}\\n`", ''),
+  inEngine('the background check of blocks', 'jobs', 'reader.block(file, extentIn(index)).bytes.length', '0'),
+  inEngine('the background check of a filter', 'jobs', '      reader.filter(file)\n', ''),
+  inEngine(
+    'the background check of parity',
+    'jobs',
+    '!reader.readIntact(file, file.parity, Buffer.allocUnsafe(file.parity.length))',
+    'false',
+  ),
+]
+
+const TOMBSTONES = [
+  inEngine('a merge drops all', 'merge', 'else if (!isOnlyVersion) output.add(row, TOMBSTONE)', ''),
+  inEngine('a merge drops none', 'merge', 'else if (!isOnlyVersion) output.add', 'else output.add'),
+  inEngine('any merge counts as the oldest', 'merger', 'rank === 0, sweep', 'true, sweep'),
+  inEngine('a rewrite counts as the oldest', 'merger', '[[file]], false', '[[file]], true'),
+  inEngine('the oldest merge keeps them', 'merge', 'step.isOldest || cursor', 'cursor'),
+  inEngine('any value counts as the first', 'merge', 'cursor.oldestKind === FIRST', 'cursor.oldestKind !== TOMBSTONE'),
+  inEngine('a merged value counts as the first', 'merge', 'isOnlyVersion ? FIRST : REPLACEMENT', 'FIRST'),
+  inEngine('a new value counts as the first', 'staging', 'stored === undefined ? FIRST : REPLACEMENT', 'FIRST'),
+  inEngine('the oldest merge keeps a file that has some', 'merge', 'step.isOldest && file.tombstones > 0', 'false'),
+  inEngine('a staged value is not deleted', 'staging', ' && stagedBytes === undefined', ''),
+  inEngine(
+    'a lookup continues in older runs',
+    'version',
+    'row.compareTo(bytes) === 0) return',
+    'row.compareTo(bytes) === 0 && row.kind !== TOMBSTONE) return',
+  ),
+  inEngine('a scan returns them', 'version', 'row.kind === TOMBSTONE ? tombstones + 1 : 0', '0'),
+  inEngine('a gap hides a new row', 'gaps', 'gaps.all.length > 0', 'false'),
+  inEngine('a gap includes the row before it', 'gaps', 'successorKey(previous)', 'previous'),
+  inEngine('a gap includes the row after it', 'gaps', ', next, dead)', ', successorKey(next), dead)'),
+]
+
+const FILES = [
+  inEngine('a running job loses its output', 'versions', ' && !this.#runningJobs.has(job)', ''),
+  inEngine(
+    'a snapshot loses its files',
+    'versions',
+    'const used = filesOf([...this.#inUse])',
+    'const used = filesOf([this.#current, ...this.#doubtful])',
+  ),
+  inEngine(
+    'a list that may be in effect loses its files',
+    'versions',
+    '        this.#host.listFailed(thrown)\n',
+    '        this.#host.listFailed(thrown)\n        this.release(this.#doubtful.pop())\n',
+  ),
+  inEngine('files are deleted before the log is replayed', 'versions', 'if (!this.#hasBegun) return undefined', ''),
+  inEngine('a job keeps its version', 'versions', '      this.release(version)\n      void', '      void'),
+  inEngine(
+    'the names of files are used again',
+    'versions',
+    'const job = ++this.#lastJob',
+    'const job = ++this.#lastJob % 20',
+  ),
+  inEngine('the older list is used', 'list', 'b.sequence - a.sequence', 'a.sequence - b.sequence'),
+  inEngine('a damaged copy of the list stays', 'scrubber', 'await this.#versions.save()', 'return'),
+  inEngine('a damaged file stays', 'merger', 'this.#damaged.add(name)', ''),
+  inEngine(
+    'a short write is complete',
+    'files',
+    'written += file.write(bytes.subarray(written))',
+    'written += file.write(bytes) + bytes.length',
+  ),
+  inEngine('a short read is the end of the file', 'files', 'count !== 0 && total < target.length', 'count < 0'),
+  inEngine('damage before a block is not corrected', 'parity', 'pageBytes - chunkBytes - (offset', '-(offset'),
+  inEngine('an evicted block is used', 'cursors', 'this.#block?.isEvicted', 'false'),
+]
+
+const MERGES = [
+  inEngine('an input is not trimmed', 'merge', 'file.first < next ?', 'false ?'),
+  inEngine('a lookup finds trimmed rows', 'version', ' || text < file.first', ''),
+  inEngine('a scan finds trimmed rows', 'cursors', 'this.isAtFileStart ? keyOfText(this.file.first) : key', 'key'),
+  inEngine('a reverse scan finds trimmed rows', 'cursors', '!(isTrimmed && ', '!(false && '),
+  inEngine('a trimmed file is kept', 'merge', 'file.isTrimmed || ', ''),
+  inEngine(
+    'a file is kept although it shares its last key',
+    'merge',
+    'file.last < keyText(rival)',
+    'file.last <= keyText(rival)',
+  ),
+  inEngine('the older version wins', 'cursors', 'b.rank - a.rank', 'a.rank - b.rank'),
+  inEngine('the earlier staged row wins', 'jobs', 'this.#staged.sort(', 'this.#staged.toReversed().sort('),
+  inEngine('runs move during a sweep', 'merger', ' || at < rank || !isFinished', ''),
+  inEngine('garbage stays', 'merger', 'garbage > garbageShareMax * list.liveBytes', 'false'),
+  inEngine('a compaction ignores snapshots', 'tables', 'list.sequence <= sequence', 'false'),
+]
+
+/** Deliberate bugs that the simulation must detect. */
+export const MUTANTS: readonly Mutant[] = Object.entries({
+  'no sync': SYNCS,
+  'no checksum': CHECKSUMS,
+  tombstones: TOMBSTONES,
+  files: FILES,
+  merges: MERGES,
+}).flatMap(([group, mutants]) => mutants.map(({ name, changes }) => ({ name: `${group}: ${name}`, changes })))
