@@ -1,14 +1,13 @@
-// Writes the history of a ledger directly into a data file, which is much faster than making the transfers.
+// Writes the history of a ledger directly into a node's tables, which is much faster than making the transfers.
 
-import { promisify } from 'node:util'
+import { setImmediate } from 'node:timers/promises'
 import type { Value } from '../../lang/index.ts'
 import { prefixesOf } from '../../lang/indexes/catalog.ts'
 import { encodeColumn } from '../../lang/indexes/entries.ts'
 import { joinKey } from '../../lang/key-parts.ts'
 import { encodeEntry } from '../../node/store/format/rows.ts'
-import { openDataFile } from '../../node/store/lmdb/data-file.ts'
+import { lmdbStorage } from '../../node/store/index.ts'
 import type { RowChange } from '../../node/store/tables.ts'
-import { Random } from '../../test/support/random.ts'
 
 export const LEDGER_MODULE = `module ledger;
 key account("account", id: int): {balance: int};
@@ -28,9 +27,9 @@ export const ACCOUNTS = 100_000
 /** A transfer adds its record and two index entries. */
 export const KEYS_PER_TRANSFER = 3
 const FIRST_TRANSFER_MS = Date.UTC(2024, 0)
-/** A range has about this many neighbouring keys, and a commit fills this many ranges. */
-const RANGE_KEYS = 300
-const RANGES_PER_COMMIT = 16
+/** About as many as a node's checkpoint contains. */
+const TRANSFERS_PER_COMMIT = 20_000
+const SLICE_ROWS = 200
 
 export interface History {
   readonly transfers: number
@@ -70,74 +69,59 @@ function rowOf(key: string, value: Value): RowChange {
   return { table: 'entries', key: Buffer.from(key), value: encodeEntry({ slot: 1, revision: 1, version: 0, value }) }
 }
 
-/** Divides the transfers' rows into ranges of keys. `shareOf` returns the approximate rank of a row, between 0 and 1. */
-function rangesOf(transfers: number, shareOf: (n: number) => number, row: (n: number) => RowChange) {
-  const firsts = new Int32Array(Math.ceil(transfers / RANGE_KEYS)).fill(-1)
-  const nexts = new Int32Array(transfers)
-  for (let n = transfers - 1; n >= 0; n -= 1) {
-    const range = Math.floor(shareOf(n) * firsts.length)
-    nexts[n] = firsts[range] as number
-    firsts[range] = n
-  }
-  return Array.from(firsts, (first) => () => {
-    const rows: RowChange[] = []
-    for (let n = first; n >= 0; n = nexts[n] as number) rows.push(row(n))
-    return rows
-  })
-}
-
-/**
- * Each range receives its rows in the order of the transfers, so its pages split as they would in a real ledger. The ranges
- * are filled in random order, which scatters the pages over the file. But each page is written only about once.
- */
+/** Yields the rows that the node's checkpoints would write, so the files are merged as in a real ledger. */
 function* commitsOf({ transfers, hasOrderedIds }: History): Generator<readonly RowChange[]> {
-  const keyOf = (n: number) => `entry/${idOf(n, hasOrderedIds)}`
-  const recordOf = (n: number) =>
-    new Map([
-      ['at', timeOf(n)],
-      ['cents', BigInt(centsOf(n))],
-      ['source', BigInt(sourceOf(n))],
-      ['target', BigInt(targetOf(n))],
-    ])
-  const records = rangesOf(
-    transfers,
-    (n) => (hasOrderedIds ? n / transfers : draw(n, 0) / 2 ** 32),
-    (n) => rowOf(keyOf(n), recordOf(n)),
-  )
-  const indexes = [sourceOf, targetOf].flatMap((accountOf, index) => {
-    const prefixes = Array.from(
-      { length: ACCOUNTS },
-      (_, id) => prefixesOf(index + 1).prefix + encodeColumn(BigInt(id)),
-    )
-    const entryOf = (n: number) => rowOf(`${prefixes[accountOf(n)]}${encodeColumn(timeOf(n))}${keyOf(n)}`, true)
-    return rangesOf(transfers, (n) => accountOf(n) / ACCOUNTS, entryOf)
-  })
-  const ranges = new Random(1).shuffled([...records, ...indexes])
-  for (let first = 0; first < ranges.length; first += RANGES_PER_COMMIT)
-    yield ranges.slice(first, first + RANGES_PER_COMMIT).flatMap((rowsOf) => rowsOf())
+  const indexes = [sourceOf, targetOf].map((accountOf, index) => ({
+    accountOf,
+    prefixes: Array.from({ length: ACCOUNTS }, (_, id) => prefixesOf(index + 1).prefix + encodeColumn(BigInt(id))),
+  }))
   const balances = new Map<number, number>()
-  const add = (account: number, cents: number) => balances.set(account, (balances.get(account) ?? 0) + cents)
-  for (let n = 0; n < transfers; n += 1) {
-    add(sourceOf(n), -centsOf(n))
-    add(targetOf(n), centsOf(n))
+  for (let first = 0; first < transfers; first += TRANSFERS_PER_COMMIT) {
+    const end = Math.min(transfers, first + TRANSFERS_PER_COMMIT)
+    const rows = [rowOf('total', BigInt(end))]
+    const changed = new Set<number>()
+    const add = (account: number, cents: number): void => {
+      balances.set(account, (balances.get(account) ?? 0) + cents)
+      changed.add(account)
+    }
+    for (let n = first; n < end; n += 1) {
+      const key = `entry/${idOf(n, hasOrderedIds)}`
+      const record = {
+        at: timeOf(n),
+        cents: BigInt(centsOf(n)),
+        source: BigInt(sourceOf(n)),
+        target: BigInt(targetOf(n)),
+      }
+      rows.push(rowOf(key, new Map(Object.entries(record))))
+      for (const { accountOf, prefixes } of indexes)
+        rows.push(rowOf(`${prefixes[accountOf(n)]}${encodeColumn(timeOf(n))}${key}`, true))
+      add(sourceOf(n), -centsOf(n))
+      add(targetOf(n), centsOf(n))
+    }
+    for (const id of changed)
+      rows.push(rowOf(joinKey(['account', id]), new Map([['balance', BigInt(balances.get(id) ?? 0)]])))
+    yield rows
   }
-  yield Array.from(balances, ([id, cents]) => rowOf(joinKey(['account', id]), new Map([['balance', BigInt(cents)]])))
-  yield [rowOf('total', BigInt(transfers))]
 }
 
 /** Adds the history to a node that was stopped cleanly, and that contains only the deployed module. */
 export async function writeHistory(directory: string, history: History): Promise<void> {
-  const { file, tables } = await openDataFile(directory, {}, (failure) => {
+  const storage = await lmdbStorage(directory, { hasThread: true }).open((failure) => {
     throw failure
   })
-  const commit = promisify(tables.commit.bind(tables))
+  const commit = (rows: readonly RowChange[], isPartial: boolean) =>
+    new Promise<void>((resolve, reject) =>
+      storage.tables.commit(rows, (failure) => (failure === null ? resolve() : reject(failure)), isPartial),
+    )
   let previous = Promise.resolve()
+  // Each commit is prepared while the storage's thread writes the previous one. Slices let the merges keep up.
   for (const rows of commitsOf(history)) {
-    // Prepare this commit while lmdb's thread writes the previous one.
-    const current = commit(rows)
     await previous
-    previous = current
+    for (let start = 0; start < rows.length; start += SLICE_ROWS)
+      await commit(rows.slice(start, start + SLICE_ROWS), true)
+    previous = commit([], false)
+    await setImmediate()
   }
   await previous
-  await file.close()
+  await storage.close(true)
 }

@@ -1,6 +1,6 @@
 // Measures transfers in a ledger that already has a long history. The data stays on disk for the next run.
 
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Command } from 'commander'
@@ -55,7 +55,7 @@ async function measure(
     const { cpuUs, memoryBytes } = usageOf(nodes)
     report(
       what,
-      `${took.toFixed(1)} s, ${(cpuUs / 1e6).toFixed(1)} s of CPU time, ${mebibytes(memoryBytes)} MiB; ${await describeFile(nodes)}`,
+      `${took.toFixed(1)} s, ${(cpuUs / 1e6).toFixed(1)} s of CPU time, ${mebibytes(memoryBytes)} MiB; ${await describeFiles(nodes)}`,
     )
   }
   await start('start-up')
@@ -106,14 +106,14 @@ function memoryBytesOf(nodes: LedgerNodes): number {
   return Math.max(...nodes.pids().map((pid) => memoryOf(pid)?.ownBytes ?? 0))
 }
 
-function dataFileOf(nodes: LedgerNodes): string {
-  return join(nodes.dataDirectory(nodes.addresses[0] ?? ''), 'data.mdb')
+function directoryOf(nodes: LedgerNodes): string {
+  return nodes.dataDirectory(nodes.addresses[0] ?? '')
 }
 
 /** The resources that an average node has used so far. The disk's counters include all other processes. */
 function usageOf(nodes: LedgerNodes) {
   const pids = nodes.pids()
-  const { dev } = statSync(dataFileOf(nodes))
+  const { dev } = statSync(directoryOf(nodes))
   const device = `/sys/dev/block/${dev >> 8}:${dev & 255}/stat`
   const counters = existsSync(device) ? readFileSync(device, 'utf8').trim().split(/ +/) : []
   const counter = (column: number) => Number(counters[column]) / pids.length
@@ -126,12 +126,16 @@ function usageOf(nodes: LedgerNodes) {
   }
 }
 
-async function describeFile(nodes: LedgerNodes): Promise<string> {
-  const path = dataFileOf(nodes)
-  const { size } = statSync(path)
-  const cached = await outputOf('fincore', '--bytes', '--noheadings', '--output', 'RES', path).then(
-    (bytes) => `${Math.round((100 * Number(bytes)) / size)}% cached`,
+/** The sizes are approximate, because a merge may be replacing files. */
+async function describeFiles(nodes: LedgerNodes): Promise<string> {
+  const directory = directoryOf(nodes)
+  const paths = readdirSync(directory).flatMap((name) =>
+    /^(sorted-|data\.mdb)/.test(name) ? [join(directory, name)] : [],
+  )
+  const size = paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0)
+  const cached = await outputOf('fincore', '--bytes', '--noheadings', '--output', 'RES', ...paths).then(
+    (lines) => `${Math.round((100 * lines.split('\n').reduce((sum, line) => sum + Number(line), 0)) / size)}% cached`,
     () => 'install fincore to see how much is cached',
   )
-  return `data file ${mebibytes(size)} MiB, ${cached}`
+  return `data ${mebibytes(size)} MiB, ${cached}`
 }

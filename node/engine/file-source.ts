@@ -71,7 +71,7 @@ export class FileSource {
       queued.delete(offset)
     }
     transfer.sending = transfer.sending
-      .then(() => (file.isUrgent?.(offset) === true ? sendPart() : this.#host.files.paced(sendPart)))
+      .then(() => this.#host.files.paced(sendPart))
       .catch((error: unknown) => this.#abandon(transfer, error))
   }
 

@@ -307,11 +307,8 @@ export class DurableStore {
       this.#received = Promise.resolve(null)
       return adoption
     })
-    const committed = new Promise<void>((resolve, reject) =>
-      theirs.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
-    )
-    const replaced = new ReplacedError(`the data file in ${this.#place} was replaced by that of another member.`)
-    const installed = committed.then(() => file.install()).finally(() => file.discard())
+    const replaced = new ReplacedError(`the data in ${this.#place} was replaced by that of another member.`)
+    const installed = file.install(changes).finally(() => file.discard())
     this.fail(await installed.then(() => replaced).catch((thrown: unknown) => thrown))
   }
 

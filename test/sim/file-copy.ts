@@ -43,6 +43,7 @@ export function receivedFile(
 ): ReceivedFile {
   const file = Buffer.alloc(bytes)
   let install: (() => void) | null = null
+  let tables: Tables | undefined
   let isDiscarded = false
   return {
     verified: 0,
@@ -52,9 +53,14 @@ export function receivedFile(
         if (isDiscarded) throw new Error('the file was discarded')
         const loaded = load(JSON.parse(file.toString()))
         install = loaded.install
+        tables = loaded.tables
         return loaded.tables
       }),
-    install: () => (isDiscarded ? Promise.reject(new Error('the file was discarded')) : io(write, () => install?.())),
+    install: async (changes) => {
+      await io((_, done) => tables?.commit(changes, done))
+      if (isDiscarded) throw new Error('the file was discarded')
+      await io(write, () => install?.())
+    },
     discard: async () => {
       isDiscarded = true
       discarded()

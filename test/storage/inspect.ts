@@ -61,3 +61,11 @@ export function checkSettled(directory: SimDirectory, settings: Settings): void 
   const runsMax = settings.mergedRunsMin + Math.log2(1 + sum(list.runs.flat(), ({ rowBytes }) => rowBytes) / 10)
   if (list.runs.length > runsMax) throw new Error(`${list.runs.length} runs remain`)
 }
+
+/** Throws if a list refers to a file whose content a power cut would change. */
+export function checkSynced({ names }: SimDirectory, list: List | undefined): void {
+  for (const { name } of list?.runs.flat() ?? []) {
+    const inode = names.get(name)
+    if (inode?.cached !== inode?.durable) throw new Error(`the list refers to ${name}, which is not durable`)
+  }
+}

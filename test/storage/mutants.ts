@@ -34,11 +34,11 @@ const CHECKSUMS = [
   inEngine(
     'a second read',
     'file-reader',
-    'crc32(this.#readPages(file, extent.offset, bytes)) === extent.checksum',
-    'this.#readPages(file, extent.offset, bytes)',
+    'crc32(this.readUnverified(file, extent.offset, bytes)) === extent.checksum',
+    'this.readUnverified(file, extent.offset, bytes)',
   ),
   inEngine('a correction', 'parity', 'if (crc32(bytes) === checksum) return true', 'return true'),
-  inEngine('a list', 'list', " || bytes.toString('latin1', line.length) !== `${crc32(line)}\\n`", ''),
+  inEngine('a list', 'list', 'line.length === 0 || ', 'line.length === 0 && '),
   inEngine('the background check of blocks', 'jobs', 'reader.block(file, extentIn(index)).bytes.length', '0'),
   inEngine('the background check of a filter', 'jobs', '      reader.filter(file)\n', ''),
   inEngine(

@@ -10,7 +10,7 @@ import { Random } from '../support/random.ts'
 import type { Outcome } from '../support/seed-worker.ts'
 import { Damage } from './damage.ts'
 import { type Operation, SimDirectory } from './directory.ts'
-import { checkErased, checkSettled, listIn, witnessesOf } from './inspect.ts'
+import { checkErased, checkSettled, checkSynced, listIn, witnessesOf } from './inspect.ts'
 import { expectEqual, Model } from './model.ts'
 import { Process } from './process.ts'
 import type { Witness } from './witnesses.ts'
@@ -29,6 +29,8 @@ const OPERATIONS: readonly Operation[] = [
 ]
 /** No run needs this much simulated time unless the engine hangs. */
 const RUN_MS_MAX = 3_600_000
+/** Nor this many changes of one directory, unless the engine merges forever. */
+const CHANGES_MAX = 300_000
 
 /** Runs the engine on a simulated disk through a series of processes, and compares every answer with a model. */
 export async function run(seed: number, print?: (line: string) => void): Promise<Outcome> {
@@ -95,7 +97,7 @@ class Simulation {
       while (!isDone) await this.#live(true, () => (isDone = true))
     })
     await this.#schedule
-      .run(RUN_MS_MAX, () => isDone || this.#failure !== undefined)
+      .run(RUN_MS_MAX, () => isDone || this.#failure !== undefined || this.#directory.changes > CHANGES_MAX)
       .catch((thrown) => this.#fail(thrown))
     return this.#failure ?? (isDone ? undefined : 'the run hangs')
   }
@@ -189,7 +191,7 @@ class Simulation {
       this.#onEnd = resolve
     })
     this.#spawn(async () => {
-      const tables = await this.#recover(process).catch((thrown) => this.#excuse(thrown, process))
+      const tables = await this.#recover(process, isLast).catch((thrown) => this.#excuse(thrown, process))
       if (tables === undefined || !process.isAlive) return this.#end(process)
       isRecovering = false
       const life: Life = { process, tables, snapshots: [], isCompacting: false, isStopping: false }
@@ -204,9 +206,10 @@ class Simulation {
     const random = this.#random
     process.operationsLeft = 1 + random.below(random.pick([15, 100, 1_000, 5_000]))
     if (!this.#uses.failures) return
-    for (const operation of OPERATIONS)
-      if (random.chance(0.3))
-        process.failureShares[operation] = random.pick([0.002, 0.02]) / (operation === 'read' ? 10 : 1)
+    for (const operation of OPERATIONS) {
+      const shares = operation === 'read' ? [0.0002, 0.002] : [0.002, 0.02, 0.1]
+      if (random.chance(0.25)) process.failureShares[operation] = random.pick(shares)
+    }
   }
 
   #onWarning(message: string, process: Process): void {
@@ -219,7 +222,7 @@ class Simulation {
   }
 
   /** Opens the tables as a node does. The model stands in for the log, which rejects tables that are too old. */
-  async #recover(process: Process): Promise<SortedTables | undefined> {
+  async #recover(process: Process, isLast: boolean): Promise<SortedTables | undefined> {
     const { changes } = this.#directory
     const isNew = (listIn(this.#directory)?.sequence ?? 0) === 0
     const tables = await process.open(this.#settings)
@@ -233,13 +236,15 @@ class Simulation {
     tables.snapshot().release()
     tables.scrub(Number.POSITIVE_INFINITY)
     await after(5, process.loop)
+    const isRejected = !this.#possible.has(id)
+    // A node also closes its tables if the log is damaged.
+    const isClosed = isRejected || (!isLast && this.#random.chance(0.05))
+    if (isClosed) await tables.close()
     if (!isNew)
       expectEqual('the number of changes before the log has been replayed', this.#directory.changes - changes, 0)
-    if (!this.#possible.has(id)) {
-      this.witnesses.add('outdated list rejected')
-      this.#isLost = true
-      return undefined
-    }
+    if (isRejected) this.witnesses.add('outdated list rejected')
+    this.#isLost ||= isRejected
+    if (isClosed) return undefined
     if (this.#possible.size > 1)
       this.witnesses.add(
         id === Math.min(...this.#possible) ? 'unfinished checkpoint lost' : 'unacknowledged checkpoint survived',
@@ -320,6 +325,7 @@ class Simulation {
       const list = listIn(this.#directory)
       for (const witness of witnessesOf(previous, list)) this.witnesses.add(witness)
       previous = list
+      checkSynced(this.#directory, list)
       this.#attempt(process, () => this.#read(life, list))
       if (random.chance(0.1)) tables.scrub(random.pick([100, 100_000]))
       if (random.chance(0.1)) this.#damage.remember()
@@ -414,6 +420,7 @@ class Simulation {
     }
     await this.#checkpoint(life)
     await rest()
+    for (let faults = this.#random.below(4); faults > 0; faults -= 1) this.#injectDamage()
     for (
       let calls = 0;
       calls < this.#directory.names.size + 3 || (calls < 2_000 && this.#damage.remaining.length > 0);
@@ -427,8 +434,9 @@ class Simulation {
     if (this.#isLost || !process.isAlive) return false
     expectEqual('the damage after a full check', this.#damage.remaining.join(), '')
     checkSettled(this.#directory, this.#settings)
-    if (this.#random.chance(0.3)) {
-      await this.#compact(life)
+    if (this.#random.chance(0.7)) {
+      await tables.compact(new AbortController().signal)
+      expectEqual('the garbage after a compaction', tables.bytes().slack, 0)
       await rest()
       model.checkAll(tables)
     }

@@ -59,9 +59,10 @@ export class FileReader {
   /** Reads an extent from the disk, and corrects it if necessary. */
   read(file: FileInfo, extent: Extent, bytes: Buffer = Buffer.allocUnsafeSlow(extent.length)): Buffer {
     if (this.readIntact(file, extent, bytes)) return bytes
-    const read = (position: number, length: number) => this.#readPages(file, position, Buffer.allocUnsafeSlow(length))
+    const read = (position: number, length: number) =>
+      this.readUnverified(file, position, Buffer.allocUnsafeSlow(length))
     const isRight =
-      crc32(this.#readPages(file, extent.offset, bytes)) === extent.checksum ||
+      crc32(this.readUnverified(file, extent.offset, bytes)) === extent.checksum ||
       correct(bytes, extent, file.parity, read, this.#settings)
     if (!isRight) throw this.#loss(file, `is damaged at byte ${extent.offset}`)
     this.#listener.corrected(file.name)
@@ -112,8 +113,9 @@ export class FileReader {
     return loaded
   }
 
-  /** Reads page by page, so that a bad sector loses only its own page. What cannot be read becomes zeros. */
-  #readPages(file: FileInfo, position: number, bytes: Buffer): Buffer {
+  /** What cannot be read becomes zeros. After a failure, reads page by page, so that a bad sector loses only its own page. */
+  readUnverified(file: FileInfo, position: number, bytes: Buffer): Buffer {
+    if (this.#readUnlessBad(file, position, bytes) === bytes.length) return bytes
     const { pageBytes } = this.#settings
     for (let start = -(position % pageBytes); start < bytes.length; start += pageBytes) {
       const page = bytes.subarray(Math.max(0, start), start + pageBytes)

@@ -1,6 +1,7 @@
-// A sorted file consists of blocks of rows, an index, a filter that extends to the end of a page, and the parity. The index is
-// a block too. It has a row for each block, whose key is at least the block's last key and less than the next block's
-// first key, and whose value is the block's extent.
+// A sorted file consists of blocks of rows, an index, a filter that extends to the end of a page, the parity and a footer.
+// The index is a block too. It has a row for each block, whose key is at least the block's last key and less than the next
+// block's first key, and whose value is the block's extent. The footer has the extents of the index and the filter. Only
+// a salvage reads it, if both lists are lost.
 import { crc32 } from 'node:zlib'
 import { violated } from '../../core/assert.ts'
 import { BlockBuilder, FIRST, type Kind, keyText, rowBytes, type StoredRow, storedRow, TOMBSTONE } from './block.ts'
@@ -10,15 +11,22 @@ import type { Extent, FileInfo } from './list.ts'
 import { Parity } from './parity.ts'
 import type { Settings } from './settings.ts'
 
+export const EXTENT_BYTES = 12
+
 /** Reads the value of a row in an index. */
-export function extentIn({ bytes, valueStart: at }: StoredRow & { readonly bytes: Buffer }): Extent {
+export function extentIn({ bytes, valueStart: at }: { readonly bytes: Buffer; readonly valueStart: number }): Extent {
   return { offset: bytes.readUInt32LE(at), length: bytes.readUInt32LE(at + 4), checksum: bytes.readUInt32LE(at + 8) }
 }
 
 function encodeExtent({ offset, length, checksum }: Extent): Buffer {
-  const bytes = Buffer.allocUnsafe(12)
+  const bytes = Buffer.allocUnsafe(EXTENT_BYTES)
   bytes.writeUInt32LE(checksum, bytes.writeUInt32LE(length, bytes.writeUInt32LE(offset)))
   return bytes
+}
+
+/** Returns -1 at the end of the key. */
+function byteAt({ key, keyLength }: Pick<StoredRow, 'key' | 'keyLength'>, at: number): number {
+  return at < keyLength ? (key[at] as number) : -1
 }
 
 /** Writes one sorted file. The caller opens and closes the file. */
@@ -61,9 +69,7 @@ export class FileWriter {
   add(row: StoredRow, kind: Kind): void {
     const block = this.#block
     const shared = block.sharedWith(row)
-    const byteAfterShared = ({ key, keyLength }: Pick<StoredRow, 'key' | 'keyLength'>) =>
-      shared < keyLength ? (key[shared] as number) : -1
-    if (byteAfterShared(row) <= byteAfterShared(block))
+    if (byteAt(row, shared) <= byteAt(block, shared))
       violated('the keys of a file ascend', { key: keyText(row), after: this.#lastKey().toString('latin1') })
     if (block.length > 0 && block.length + rowBytes(row) > this.#settings.blockBytes)
       this.#finishBlock(shared + 1 < row.keyLength ? row.key.subarray(0, shared + 1) : this.#lastKey())
@@ -90,7 +96,7 @@ export class FileWriter {
     const filterEnd = Math.ceil((filterStart + (this.#hashes.length * filterBitsPerKey) / 8) / pageBytes) * pageBytes
     const filter = this.#append(buildFilter(this.#hashes, filterEnd - filterStart))
     this.#write(this.#bufferedBytes)
-    const parityBytes = this.#parity.finish()
+    const parityBytes = Buffer.concat([this.#parity.finish(), encodeExtent(index), encodeExtent(filter)])
     writeAll(this.#file, parityBytes)
     await this.#file.sync()
     const parity = { offset: this.#writtenBytes, length: parityBytes.length, checksum: crc32(parityBytes) }

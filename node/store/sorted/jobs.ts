@@ -83,13 +83,18 @@ export class LocalJobs {
   }
 
   /** Verifies every part of a file. Rejects with a StoreError `corrupt` if rows are lost. */
-  check(job: number, file: FileInfo): Promise<void> {
-    return this.#run(job, false, async (reader, turns) => {
+  check(job: number, file: FileInfo, isUrgent: boolean): Promise<void> {
+    return this.#run(job, isUrgent, async (reader, turns) => {
       for (const index = new BlockReader().open(reader.index(file)); index.next(); )
         if (turns.charge(reader.block(file, extentIn(index)).bytes.length)) await turns.pause()
       reader.filter(file)
       if (!reader.readIntact(file, file.parity, Buffer.allocUnsafe(file.parity.length))) this.#onCorrected(file.name)
     })
+  }
+
+  /** Reads a part of a file for another node, which verifies it. What cannot be read becomes zeros. */
+  read(file: FileInfo, position: number, length: number): Promise<Uint8Array> {
+    return this.#run(0, true, async (reader) => reader.readUnverified(file, position, Buffer.allocUnsafeSlow(length)))
   }
 
   saveList(list: List): Promise<void> {

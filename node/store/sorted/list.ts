@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib'
 import type { Gap } from '../../shared/gaps.ts'
 import { isBadSector, StoreError } from '../errors.ts'
 import { forEachTable, type Table } from '../tables.ts'
-import { type Files, readAll, writeAll } from './files.ts'
+import { type Files, readAll, withNewFile, writeAll } from './files.ts'
 
 /** A range of a file, with its CRC-32. */
 export interface Extent {
@@ -24,7 +24,7 @@ export interface FileInfo {
   readonly tombstones: number
   readonly index: Extent
   readonly filter: Extent
-  /** The parity covers everything before it, and ends the file. */
+  /** The parity of everything before it, and the footer, which ends the file. */
   readonly parity: Extent
 }
 
@@ -143,13 +143,10 @@ export async function saveList(files: Files, list: List): Promise<void> {
   // A list must not outlive the names of its files.
   await files.syncNames()
   for (const name of LIST_FILES) {
-    const file = files.create(NEW_LIST_FILE)
-    try {
+    await withNewFile(files, NEW_LIST_FILE, async (file) => {
       writeAll(file, bytes)
       await file.sync()
-    } finally {
-      file.close()
-    }
+    })
     files.rename(NEW_LIST_FILE, name)
   }
   await files.syncNames()

@@ -38,7 +38,7 @@ export class Scrubber {
     const file = files.get(this.#unchecked.shift() ?? '')
     if (file !== undefined) {
       this.#creditBytes -= sizeOf(file)
-      return this.#versions.runJob((job) => this.#jobs.check(job, file))
+      return this.#versions.runJob((job) => this.#jobs.check(job, file, false))
     }
     this.#unchecked = [...files.keys()]
     if (!checkLists(this.#files, this.#versions.current.list.sequence, this.#warn)) await this.#versions.save()

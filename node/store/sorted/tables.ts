@@ -1,20 +1,23 @@
 import { reasonOf } from '../../../proto/util/reason.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { after, type EventLoop } from '../../shared/event-loop.ts'
-import { closedError } from '../errors.ts'
+import { closedError, StoreError } from '../errors.ts'
 import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
+import type { FileTransfer, OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
 import { copy, type StoredRow } from './block.ts'
 import { FileReader } from './file-reader.ts'
-import type { Files } from './files.ts'
+import { type Files, restoreFile } from './files.ts'
 import type { Jobs, StartJobs } from './jobs.ts'
 import { keyAfterPrefix, keyOf, keyOfText } from './key.ts'
-import { garbageBytes, type List, loadList } from './list.ts'
+import { garbageBytes, LIST_FILES, type List, loadList, sizeOf, sortedFileName, sum } from './list.ts'
 import { Merger } from './merger.ts'
 import { Scrubber } from './scrubber.ts'
 import { SerialQueue } from './serial-queue.ts'
 import type { Settings } from './settings.ts'
 import { Staging } from './staging.ts'
-import type { Version } from './version.ts'
-import { Versions } from './versions.ts'
+import { Download, type DownloadHost, offerFiles } from './transfer.ts'
+import { Version } from './version.ts'
+import { filesOf, Versions } from './versions.ts'
 
 export interface SortedTablesHost {
   readonly files: Files
@@ -34,9 +37,10 @@ const POLL_MS = 20
 const NO_BYTES = new Uint8Array()
 
 /** Tables in immutable sorted files. See docs/internals/sorted-files.md. */
-export class SortedTables implements Tables {
+export class SortedTables implements Tables, FileTransfer {
   readonly place: string
   readonly #host: SortedTablesHost
+  readonly #reader: FileReader
   readonly #jobs: Jobs
   readonly #versions: Versions
   readonly #merger: Merger
@@ -45,6 +49,7 @@ export class SortedTables implements Tables {
   #staging: Staging | undefined
   /** See `gapsAfter`. */
   readonly #hints = new Set<string>()
+  #download: Download | undefined
   #isClosed = false
 
   /**
@@ -64,6 +69,7 @@ export class SortedTables implements Tables {
     const reader = new FileReader(files, settings, { corrected, lost: host.failed })
     this.place = files.place
     this.#host = host
+    this.#reader = reader
     this.#versions = new Versions(list, files, reader, settings, {
       saveList: (list) => this.#jobs.saveList(list),
       listFailed: host.failed,
@@ -165,11 +171,68 @@ export class SortedTables implements Tables {
     this.#scrubber.scrub(bytes).catch((thrown: unknown) => this.#report('checking the files', thrown))
   }
 
+  /** Verifies one file now, if it is in the list. Rejects with a StoreError `corrupt` if rows are lost. */
+  async check(name: string): Promise<void> {
+    const file = filesOf([this.#current]).get(name)
+    if (file !== undefined) await this.#versions.runJob((job) => this.#jobs.check(job, file, true))
+  }
+
+  offer(): OfferedFile {
+    return offerFiles(this.#versions, this.#jobs, () => this.#merger.wake())
+  }
+
+  async receive(bytes: number): Promise<ReceivedFile> {
+    await this.#download?.discard()
+    if (this.#isClosed) throw closedError(this.place)
+    const { files, settings } = this.#host
+    const versionOf = (list: List) => new Version(list, this.#reader, settings)
+    const host: DownloadHost = {
+      files,
+      settings,
+      versions: this.#versions,
+      jobs: this.#jobs,
+      read: (list) => ({ place: this.place, get: (table, key) => versionOf(list).get(keyOf(table, key)) }),
+      install: (list, changes) =>
+        this.#commits.run(async () => {
+          await this.#merger.stop()
+          const staging = new Staging(list)
+          this.#jobs.clearStaged()
+          this.#jobs.stage(staging.encode(changes, versionOf(list)))
+          await this.#writeStaged(staging, list)
+        }),
+    }
+    this.#download = new Download(host, bytes)
+    return this.#download
+  }
+
+  /** Whether someone has deleted a list, or a file that it refers to. */
+  get hasMissingFiles(): boolean {
+    const names = new Set(this.#host.files.names())
+    return [...LIST_FILES, ...filesOf([this.#versions.current]).keys()].some((name) => !names.has(name))
+  }
+
+  /** Recreates deleted files, which is possible while they are open. */
+  restoreFiles(): Promise<void> {
+    const { files } = this.#host
+    return this.#versions.runJob(async (job, list) => {
+      const names = new Set(files.names())
+      const missing = list.runs.flat().filter(({ name }) => !names.has(name))
+      if (missing.length > 0 && sum(missing, sizeOf) > files.spareBytes())
+        throw new StoreError(
+          'unusable',
+          `rewriting the data in ${this.place} needs ${sizeText(sum(missing, sizeOf))} of spare disk space; free up space there.`,
+        )
+      for (const file of missing) await restoreFile(this.#reader.open(file), files, file.name, sortedFileName(job, 0))
+      await this.#versions.save()
+    })
+  }
+
   /** Abandons the work in progress. Snapshots must not be read afterwards. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#jobs.abort()
     await Promise.all([this.#merger.stop(), this.#commits.run(() => undefined)])
+    await this.#download?.discard()
     await this.#versions.close()
     await this.#jobs.close()
   }
@@ -179,12 +242,14 @@ export class SortedTables implements Tables {
     return this.#versions.current
   }
 
-  async #writeStaged({ totals, rowBytes }: Staging): Promise<void> {
+  /** Adds the staged rows to the current list, or to `base`, which then replaces it. */
+  async #writeStaged({ totals, rowBytes }: Staging, base?: List): Promise<void> {
     const hints = [...this.#hints]
     this.#hints.clear()
     await this.#versions.runJob(async (job, list) => {
-      const { run, gaps } = await this.#jobs.writeStaged(job, list, hints)
-      await this.#versions.save(({ runs }) => ({ runs: run.length > 0 ? [...runs, run] : runs, gaps, ...totals }))
+      const { run, gaps } = await this.#jobs.writeStaged(job, base ?? list, hints)
+      const added = run.length > 0 ? [run] : []
+      await this.#versions.save((current) => ({ runs: [...(base ?? current).runs, ...added], gaps, ...totals }))
     })
     this.#staging = undefined
     this.#jobs.clearStaged()

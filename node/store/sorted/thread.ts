@@ -54,6 +54,7 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
     writeStaged: (...args) => call('writeStaged', ...args),
     merge: (...args) => call('merge', ...args),
     check: (...args) => call('check', ...args),
+    read: (...args) => call('read', ...args),
     saveList: (...args) => call('saveList', ...args),
     close: async () => void (await worker.terminate()),
   }

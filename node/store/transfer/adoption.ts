@@ -7,7 +7,7 @@ import type { RowChange, Tables } from '../tables.ts'
  * Returns the commit that turns another member's tables into this node's. The node takes the facts that describe the
  * rows. It keeps its own identity, configuration, promise and log, and drops the other member's vote.
  */
-export function adoptionOf(theirs: Tables, ours: Tables): readonly RowChange[] {
+export function adoptionOf(theirs: Pick<Tables, 'place' | 'get'>, ours: Tables): readonly RowChange[] {
   const { state: source } = readState(theirs, theirs.place)
   const { state: own, log } = readState(ours, ours.place)
   if (log === null || source.config?.cluster !== own.config?.cluster || source.marks.complete === 0)

@@ -5,7 +5,7 @@ import { loadManifest, RowVerifier } from '../../checked/loading.ts'
 import { DATA_FILE, OWNER_ONLY_FILE } from '../../directory/directory.ts'
 import { checkReserve, diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { closedError, StoreError } from '../../errors.ts'
-import { PASS_TURN_MS, type Pausable, runInTurns, type Tables } from '../../tables.ts'
+import { PASS_TURN_MS, type Pausable, type RowChange, runInTurns, type Tables } from '../../tables.ts'
 import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
 import { type DataFile, openDataFile } from '../data-file.ts'
 import { META_PAGES, read } from '../pages/meta.ts'
@@ -17,8 +17,6 @@ import { RECEIVED_DIRECTORY, Replacement } from './replacement.ts'
 /** A received file is synced in steps of this size, because one large sync would stall all other users of the disk. */
 const UNSYNCED_BYTES_MAX = 2 * 2 ** 20
 
-/** An offered file grows with every commit. It is sent at full speed while it has grown by more than this share of the bytes sent. */
-const GROWTH_SHARE = 0.15
 /** The offer ends when the file has doubled, and has grown by this much. */
 const GROWTH_BYTES_MAX = 2 ** 30
 
@@ -34,7 +32,6 @@ export function offerDataFile({ lmdb, descriptor, place }: DataFile): OfferedFil
   let grownBytes = 0
   return {
     bytes,
-    isUrgent: (offset) => grownBytes > GROWTH_SHARE * offset,
     read: async (offset, length) => {
       handle ??= open(join(place, DATA_FILE), 'r')
       grownBytes = fstatSync((await handle).fd).size - bytes
@@ -126,8 +123,11 @@ export class ReceivedDataFile implements ReceivedFile {
     return { manifest: loaded.manifest, entryBytes }
   }
 
-  async install(): Promise<void> {
+  async install(changes: readonly RowChange[]): Promise<void> {
     const opened = await this.#opening
+    await new Promise<void>((resolve, reject) =>
+      opened?.tables.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
+    )
     await this.#close()
     if (opened === undefined) throw closedError(this.#replacement.directory)
     const { file, carryOver } = this.#receiver
