@@ -1,2 +1,2 @@
 /** The software's version. A test checks that it equals the one in package.json. */
-export const VERSION = '0.9.0'
+export const VERSION = '0.10.0'
