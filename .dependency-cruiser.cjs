@@ -65,14 +65,12 @@ const MAY_IMPORT = {
   'node/conformance': ['node/{peer,store}/index.ts'],
   'node/settings': ['proto', 'node/shared', ...VALUES, ...RECORDS],
   'node/runtime': [...NODE_BASICS, 'node', 'node/{access,api,engine,exec,metrics,parser,peer,store}'],
-  // The frontends run in worker threads, so the server only needs the types of their messages.
   'node/server': [
     ...NODE_BASICS,
     'node',
     'node/{access,api,connections,forward,metrics,peer,postgres,runtime,settings,store,tls}',
     'lang/tools/visible.ts',
     'type node/exec/index.ts',
-    `type ${FRONTENDS}`,
   ],
 
   // The library must not load server, administration or command-line code.

@@ -6,16 +6,7 @@ import type { Schema } from './collection/schema.ts'
 import { UntrackedUse } from './collection/untracked.ts'
 import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import type { ReadOptions } from './history/options.ts'
-import type {
-  DeclaredChange,
-  Explicit,
-  GeneratedKey,
-  OtherKey,
-  TypedKey,
-  TypedPrefix,
-  UntypedKey,
-  Writable,
-} from './key.ts'
+import type { DeclaredChange, Explicit, GeneratedKey, OtherKey, TypedPrefix, Writable } from './key.ts'
 import { load } from './load/load.ts'
 import type { LiteralEntry, LoadEntries, LoadOptions, LoadProgress, TypedEntries } from './load/options.ts'
 import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
@@ -44,14 +35,7 @@ import {
   type RunOptions,
 } from './program/program.ts'
 import { createRequester, programOf, type Request, stateOf } from './program/requests.ts'
-import {
-  type CallResult,
-  decodeConclusion,
-  decodeResponse,
-  type Ended,
-  type Result,
-  withoutReads,
-} from './program/result.ts'
+import { type CallResult, decodeConclusion, decodeResponse, type Ended, type Result } from './program/result.ts'
 import {
   type CountOptions,
   checkRange,
@@ -199,7 +183,7 @@ export class Database implements AsyncDisposable {
    * Returns the value of a key, or null if the key does not exist. To read a past value, pass a revision as the `at`
    * option. `get<User>(key)` types the value as `User` without checking it. Throws `DecreeError` on failure.
    */
-  get<T = Value>(key: TypedKey<T>, options?: ReadOptions): Promise<T | null>
+  get<T = Value>(key: GeneratedKey<T>, options?: ReadOptions): Promise<T | null>
   get(key: string, options?: ReadOptions): Promise<Value>
   get<T extends Value>(key: string, options?: ReadOptions): Promise<T | null>
   get(key: string, options?: ReadOptions): Promise<Value> {
@@ -233,13 +217,13 @@ export class Database implements AsyncDisposable {
    * With `ttlMs`, the key is deleted after that time, unless it is overwritten in the meantime. With `owner`, it is
    * deleted together with the owner key. A put with neither option makes the key permanent.
    */
-  put<K extends TypedKey<unknown>>(
+  put<K extends GeneratedKey<unknown>>(
     key: K,
     value: Writable<K['~value']>,
     options?: PutOptions,
   ): Promise<{ readonly revision: bigint }>
-  put<T>(key: UntypedKey, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
-  put(key: UntypedKey, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
+  put<T>(key: OtherKey, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
+  put(key: OtherKey, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }> {
     return this.#checkedCall('put', options, PUT_OPTIONS, () => this.#entries.put(key, value, options))
   }
@@ -271,7 +255,6 @@ export class Database implements AsyncDisposable {
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
   scan<T = Value>(prefix: TypedPrefix<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
-  scan<T = Value>(prefix: TypedKey<T>, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
   scan(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry, void, undefined>
   scan(prefix: string, options: KeysOptions): AsyncGenerator<ScanKey, void, undefined>
   scan<T extends Value>(prefix: string, options?: ScanOptions): AsyncGenerator<ScanEntry<T>, void, undefined>
@@ -625,7 +608,7 @@ export class Database implements AsyncDisposable {
         mayWrite(text),
         options,
       )
-      const result = decodeResponse(reads ? response : withoutReads(response))
+      const result = decodeResponse(response)
       if (noteWarnings && result.notes !== undefined) NOTE_WARNINGS.emit(text, result.notes)
       const warning = response.value.usage?.warning
       if (warning !== undefined) NOTE_WARNINGS.emitNearLimit(text, warning)

@@ -21,7 +21,7 @@ export {
   type Position,
 } from './errors.ts'
 export type { ReadOptions } from './history/options.ts'
-export { type GeneratedKey, type KeyPart, key, keyPrefix, parseKey, type TypedKey, type TypedPrefix } from './key.ts'
+export { type GeneratedKey, type KeyPart, key, keyPrefix, parseKey, type TypedPrefix } from './key.ts'
 export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/options.ts'
 export type { Leader, LeaderOptions } from './lock/election.ts'
 export type { Lock } from './lock/lock.ts'

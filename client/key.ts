@@ -33,23 +33,14 @@ export function keyPrefix(...parts: readonly KeyPart[]): string {
   return parts.length === 0 ? '' : key(...parts, '')
 }
 
-/** A key or prefix from a module's generated file. `T` is the declared type, and the property exists only as a type. */
-export type TypedKey<T> = string & { readonly '~value': T }
-
-/** Any string except a `TypedKey`. */
-export type UntypedKey = string & { readonly '~value'?: never }
-
 /** A string from a generated file, used as a prefix. `T` covers all declared keys that can begin with the string. */
 export type TypedPrefix<T> = string & { readonly '~prefixed': T }
 
-/**
- * A key from a file that a version after 0.4.0 generated. Only such a key is typed in methods other than `get`, `put`
- * and `scan`, so that an application keeps compiling until it regenerates its files.
- */
-export type GeneratedKey<T> = TypedKey<T> & TypedPrefix<unknown>
+/** A key from a module's generated file. `T` is the declared type, and the property exists only as a type. */
+export type GeneratedKey<T> = TypedPrefix<unknown> & { readonly '~value': T }
 
 /** Any string except a `GeneratedKey`. */
-export type OtherKey = string & { readonly '~prefixed'?: never }
+export type OtherKey = string & { readonly '~value'?: never }
 
 /** What can be written to a key of the declared type `T`. Null deletes the key. */
 export type Writable<T> = T | WithFloats<T> | null

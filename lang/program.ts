@@ -25,7 +25,7 @@ export interface Program {
   readonly shapeKey: string
   /** False if the program can never write, regardless of the stored data and the parameters. */
   readonly canWrite: boolean
-  /** Whether the program uses `ttl` or `expires`, which older servers do not support. */
+  /** Whether the program uses `ttl` or `expires`. */
   readonly usesExpiry: boolean
   /** The names of the parameters that the program uses, without `$`. */
   readonly parameters: ReadonlySet<string>

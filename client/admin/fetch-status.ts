@@ -3,7 +3,6 @@ import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/stor
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import { legacySubject } from '../released/errors.ts'
 import { describeConnectError } from '../session/connect-errors.ts'
 import { unary } from '../session/unary.ts'
 
@@ -151,9 +150,9 @@ export async function fetchStatusWithClient(
  * Returns the `DecreeError.subject` for a failed admin RPC. The subject identifies what was rejected, such as the
  * token.
  */
-export function subjectOfStatus({ code, details, metadata }: ServiceError): string | undefined {
+export function subjectOfStatus({ code, metadata }: ServiceError): string | undefined {
   if (code === codes.UNAUTHENTICATED) return TOKEN_SUBJECT
-  return metadata?.get(SUBJECT_TRAILER)[0]?.toString() ?? legacySubject('not_allowed', details)
+  return metadata?.get(SUBJECT_TRAILER)[0]?.toString()
 }
 
 function classifyStatusError(error: ServiceError): Omit<NoStatus, keyof AbsentNode> {

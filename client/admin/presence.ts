@@ -32,13 +32,13 @@ export function isStalledBySyncs(silentMs: number | undefined, syncMs = 0): bool
 
 /**
  * Returns the member's median sync time if it is running with a slow disk, and otherwise 0. Such a member may not
- * respond in time, so its peers' reports count instead. Versions up to 0.8.0 report only the median of a whole minute.
+ * respond in time, so its peers' reports count instead.
  */
 export function slowSyncMsOf(servers: readonly ServerStatus[], member: MemberStatus): number {
   const node = nodeOf(servers, member)
   if (node === undefined || (!node.reached && node.isTimeout !== true)) return 0
   if (node.reached) {
-    const { process, syncMs = process?.syncs?.medianMs ?? 0 } = node.status
+    const { syncMs = 0 } = node.status
     return syncMs >= SLOW_DISK_MS ? syncMs : 0
   }
   const [latest] = servers

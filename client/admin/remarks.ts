@@ -53,18 +53,12 @@ export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): s
   const kept = [[tombstones, 'tombstone'] as const, [expiredSessions, 'expired session'] as const]
   const what = kept.flatMap(([count, noun]) => (count === 0 ? [] : [countText(count, noun)])).join(' and ')
   const are = tombstones + expiredSessions === 1 ? 'is' : 'are'
-  switch (why) {
-    case 'away': {
-      const since = sinceMs === undefined ? '' : ` since ${formatIsoSeconds(sinceMs)}`
-      const minutes = Math.max(1, Math.ceil((leftMs ?? 0) / 60_000))
-      const until = leftMs === undefined ? 'until it is back' : `for another ${countText(minutes, 'minute')} at most`
-      return `${address} has been unreachable${since}: ${what} ${are} kept for it ${until}`
-    }
-    case 'behind':
-      return `${address} is ${slots ? `${countText(slots, 'slot')} ` : ''}behind: ${what} ${are} kept until it has caught up`
-    default:
-      return `${address} runs an older release: ${what} ${are} kept until it is upgraded`
-  }
+  if (why !== 'away')
+    return `${address} is ${slots ? `${countText(slots, 'slot')} ` : ''}behind: ${what} ${are} kept until it has caught up`
+  const since = sinceMs === undefined ? '' : ` since ${formatIsoSeconds(sinceMs)}`
+  const minutes = Math.max(1, Math.ceil((leftMs ?? 0) / 60_000))
+  const until = leftMs === undefined ? 'until it is back' : `for another ${countText(minutes, 'minute')} at most`
+  return `${address} has been unreachable${since}: ${what} ${are} kept for it ${until}`
 }
 
 /** Returns a warning if the node's data files were deleted while it was running, or an empty list otherwise. */

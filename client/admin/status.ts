@@ -89,7 +89,6 @@ function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest
     complete: status.complete,
     lag: highest - status.complete,
     revision: status.revision,
-    // Nodes running an older version do not report program cache statistics.
     programs: programs === undefined ? null : { ...programs },
     clockAheadMs: status.clockAheadMs,
     timeAheadMs: status.timeAheadMs ?? 0,
@@ -103,7 +102,7 @@ function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest
   }
 }
 
-/** Converts the storage statistics. Returns null for an older node that does not report them. */
+/** Converts the storage statistics. Returns null if the node reports none. */
 function heldOf(held: HeldStatus | undefined): NodeStatus['held'] {
   if (held === undefined) return null
   const { delay, ...rest } = held

@@ -24,7 +24,7 @@ export interface Token {
   readonly created: Date
   /** A suspended token is rejected until it is resumed. */
   readonly suspended: boolean
-  /** Identifies the token in the metrics. Empty if the leader runs a version up to 0.8.0. */
+  /** Identifies the token in the metrics. */
   readonly id: string
 }
 
@@ -140,10 +140,7 @@ export async function addToken(
   const { name, call } = request.token
   // Check the grants first, because a failure after the token was added would lose its secret.
   const unmatchedGrants = await findUnmatchedGrants(access, call, patienceMs)
-  // Use a separate RPC for a token with `call` grants, because an older leader would accept `addToken` and silently
-  // drop those grants.
-  const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
-  const add: AdminRpc<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
+  const add: AdminRpc<TokensResponse> = (client, ...rest) => client.addToken(request, ...rest)
   const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error

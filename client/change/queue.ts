@@ -5,8 +5,7 @@ import { LIMITS } from '../limits.ts'
 import { inBatches, isProgramFailure } from '../program/batches.ts'
 import { withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, readKey, type SendProgram } from '../program/requests.ts'
-import { type ChangeOptions, expiryPreservingPuts, nextTtl, type Ttl, writePreservingExpiry } from '../program/ttl.ts'
-import { requireTtlSupport } from '../released/probes.ts'
+import { type ChangeOptions, nextTtl, type Ttl, writePreservingExpiry } from '../program/ttl.ts'
 import { valueBytes } from '../session/call.ts'
 import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
@@ -18,7 +17,6 @@ import { isMap, isNull, NULL_VALUE } from '../wire/parts.ts'
  */
 const CHECK = 'if revision $key != $revision { abort null; } '
 const PUT = 'put $key value;'
-const PUTS_KEEPING_EXPIRY = expiryPreservingPuts('$key', 'value')
 
 /**
  * Computes a key's new value from its old value. `old` is null if the key does not exist. Returning null deletes the
@@ -240,8 +238,10 @@ class ChangeQueue {
     }
     const ttl = lastTtl(made, seen.revision > 0n)
     const response = await (typeof ttl === 'number'
-      ? requireTtlSupport(write('put $key value ttl $ttl;', { ttl: encodeValue(ttl, 'ttl') }))
-      : writePreservingExpiry(ttl === null ? [] : PUTS_KEEPING_EXPIRY, PUT, write))
+      ? write('put $key value ttl $ttl;', { ttl: encodeValue(ttl, 'ttl') })
+      : ttl === null
+        ? write(PUT)
+        : writePreservingExpiry((keeps) => write(keeps ? 'put $key value ttl keep;' : PUT)))
     if (response.$case === 'aborted') return null
     return { value, revision: isNull(value) ? 0n : BigInt(response.value.revision) }
   }

@@ -5,7 +5,6 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { createRequester, type Request } from '../program/requests.ts'
 import type { Bounds, CountOptions, FoundEntry, Page, PageOptions, Paging } from '../program/scan.ts'
-import { isUnknownKind, scanWithPrograms } from '../released/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 import { checkText } from '../value.ts'
@@ -46,13 +45,7 @@ export async function* scanPages(
       for (const bound of [options.from, options.to])
         if (bound) checkKey(prefix + bound, prefixProblem, 'a bound, with the prefix,')
     }
-    let page: RowsPage
-    try {
-      page = await (at === undefined ? requestRows(request, query, false) : readAt(request, query, at))
-    } catch (error) {
-      if (at !== undefined || !isUnknownKind(error)) throw error
-      return yield* scanWithPrograms(request, prefix, { ...options, after, limit: left }, paging)
-    }
+    const page = await (at === undefined ? requestRows(request, query) : readAt(request, query, at))
     const { entries, more, revision, isExact = true } = page
     const last = more || entries.length === limit ? (entries.at(-1)?.key ?? null) : null
     yield { entries: entries.map(foundEntryOf), after: after ?? null, last, at: BigInt(revision), isExact }

@@ -1,7 +1,6 @@
 import type { KeyChange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { type Request, unexpectedResponse } from '../program/requests.ts'
-import { isUnknownKind, queryAsProgram } from '../released/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 
@@ -34,13 +33,8 @@ export function readRows(session: Pick<Connection, 'execute'>, query: Query, opt
   return requestRows((operation) => session.execute(operation, false, options), { needsHistory: true, ...query })
 }
 
-/** Sends a query. If `asksOldHistory` is false, the caller handles the rejection by a node up to 0.2.0. */
-export async function requestRows(request: Request, query: Query, asksOldHistory = true): Promise<RowsPage> {
-  const value = { ...DEFAULTS, ...query }
-  const response = await request({ $case: 'rows', value }).catch((error: unknown) => {
-    if (asksOldHistory && isUnknownKind(error)) return request(queryAsProgram(value))
-    throw error
-  })
+export async function requestRows(request: Request, query: Query): Promise<RowsPage> {
+  const response = await request({ $case: 'rows', value: { ...DEFAULTS, ...query } })
   if (response.$case !== 'committed') throw unexpectedResponse('a range read')
   const { rows, revision, inexact } = response.value
   if (rows === undefined) throw new DecreeError('version_mismatch', NO_HISTORY)
@@ -48,4 +42,4 @@ export async function requestRows(request: Request, query: Query, asksOldHistory
 }
 
 const NO_HISTORY =
-  'the server keeps no history: start all nodes with --history-time 300s, or pass history: true to decree/local; PostgreSQL and versions before 0.2.0 have no history'
+  'the server keeps no history: start all nodes with --history-time 300s, or pass history: true to decree/local; PostgreSQL has no history'

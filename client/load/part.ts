@@ -52,7 +52,7 @@ export function excludeRanges({ range: [from, to], items }: LoadBatch, ranges: r
 
 /** The statements that write a batch of entries, together with their parameters. */
 export interface Puts extends Statements {
-  /** Whether the statements use `ttl`, which older servers do not support. */
+  /** Whether the statements use `ttl`. */
   readonly usesTtl: boolean
 }
 

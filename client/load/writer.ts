@@ -4,7 +4,6 @@ import { copyError, DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { inBatches, isRejected } from '../program/batches.ts'
 import { programOf, type Request, reasonWithoutPosition, violatesIndex } from '../program/requests.ts'
-import { requireTtlSupport } from '../released/probes.ts'
 import { decodeValue } from '../value.ts'
 import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
 import { batchOf, excludeRanges, type Item, type LoadBatch, putsOf, RETURN_EXPIRED } from './part.ts'
@@ -60,11 +59,9 @@ export function openWriter(
   const send = async (request: Request, part: LoadBatch): Promise<number | null> => {
     hasSent = true
     const puts = putsOf(part.items, options.ttlMs)
-    const sent =
-      entry === null
-        ? request(programOf(puts.text + (puts.usesTtl ? RETURN_EXPIRED : ''), puts.parameters))
-        : entry.write(request, part.range, puts)
-    const response = await (puts.usesTtl ? requireTtlSupport(sent) : sent)
+    const response = await (entry === null
+      ? request(programOf(puts.text + (puts.usesTtl ? RETURN_EXPIRED : ''), puts.parameters))
+      : entry.write(request, part.range, puts))
     return response === null ? null : Number(decodeValue(response.value.value))
   }
 

@@ -3,7 +3,6 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Parameters } from '../program/program.ts'
 import type { Ended, Result } from '../program/result.ts'
-import { requireTtlSupport } from '../released/probes.ts'
 import type { CallOptions } from '../session/call.ts'
 import { Deadline, repeatedlyWithin, TIMER_MS_MAX } from '../session/deadline.ts'
 import type { Life } from '../session/life.ts'
@@ -186,7 +185,7 @@ async function enqueue(
   const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
   const hasPrefix = prefix !== ''
   const parameters = { name, owner, ms: ttlMs, ...(hasPrefix && { prefix }) }
-  const taking = requireTtlSupport(store.run(lockProgram({ hasPrefix, onlyIfFree }), parameters, options))
+  const taking = store.run(lockProgram({ hasPrefix, onlyIfFree }), parameters, options)
   const result = await taking.catch(async (error: unknown) => {
     await leaveIfEnqueued(store, error)
     throw explainRights(error, prefix)

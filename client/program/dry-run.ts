@@ -34,9 +34,9 @@ export interface DryRunResult {
   readonly reads: ReadonlyMap<string, Value>
   /** The writes in key order. Empty if the program aborted. */
   readonly writes: readonly DryRunWrite[]
-  /** The cost units that the program used. Not enumerable, so comparisons ignore it. Servers up to 0.3.0 omit it. */
+  /** The cost units that the program used. Not enumerable, so comparisons ignore it. */
   readonly cost?: number
-  /** The `abort` that stopped the program. Not enumerable either. Servers up to 0.6.0 omit it. */
+  /** The `abort` that stopped the program. Not enumerable either. */
   readonly abortedAt?: Position
   readonly notes?: readonly Note[]
   readonly logs?: readonly LogLine[]

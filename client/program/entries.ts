@@ -1,7 +1,6 @@
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { requireTtlSupport } from '../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Input, type Value } from '../value.ts'
 import { encodeProgram, type Parameters } from './program.ts'
@@ -62,7 +61,7 @@ export class Entries {
   async put(key: string, value: Input, options?: PutOptions): Promise<Written> {
     const ttl = ttlFor(options)
     if (ttl === undefined) return toWriteResult(await this.#run('put $key $value;', { key, value }, options))
-    return toWriteResult(await requireTtlSupport(this.#run('put $key $value ttl $ttl;', { key, value, ttl }, options)))
+    return toWriteResult(await this.#run('put $key $value ttl $ttl;', { key, value, ttl }, options))
   }
 
   async delete(key: string, options?: CallOptions): Promise<Deleted> {
@@ -82,7 +81,7 @@ export class Entries {
    */
   async touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
     if (ttlMs !== null) checkTtl(ttlMs)
-    return isTrue(await requireTtlSupport(this.#run(TOUCH, { key, ttl: ttlMs }, options)))
+    return isTrue(await this.#run(TOUCH, { key, ttl: ttlMs }, options))
   }
 
   async #run(

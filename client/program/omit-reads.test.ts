@@ -15,7 +15,7 @@ async function start() {
 }
 
 describe('the reads option', () => {
-  test('false asks the server to omit the reads, and drops those that it sends anyway', async () => {
+  test('false asks the server to omit the reads', async () => {
     const { db, sent } = await start()
     const results = [
       await db.run('return get $key;', { key: 'k' }, { reads: false }),
@@ -25,7 +25,6 @@ describe('the reads option', () => {
       { status: 'committed', value: 'old' },
       { status: 'aborted', value: 'old' },
     ])
-    expect(results.map(({ reads }) => reads)).toEqual([new Map(), new Map()])
     expect(sent().map(({ omitReads }) => omitReads)).toEqual([true, true])
   })
 
@@ -58,11 +57,6 @@ test("the library's own programs ask for reads only if they use them", async () 
   await (await db.lock('lock')).release()
   const withReads = sent().flatMap(({ text, omitReads }) => (omitReads ? [] : [text]))
   expect(new Set(withReads)).toEqual(
-    new Set([
-      'get $key;',
-      expect.stringContaining('scan $prefix'),
-      'for key in $keys { get key; }',
-      'get $key; return revision $key;',
-    ]),
+    new Set(['get $key;', 'for key in $keys { get key; }', 'get $key; return revision $key;']),
   )
 })

@@ -68,7 +68,7 @@ function isTemplate(value: Input): boolean {
 /**
  * Encodes a program for the wire. Throws `invalid_argument` if the program text or a parameter is invalid.
  *
- * `omitReads` asks the server to leave the result's `reads` empty. Older servers ignore this flag.
+ * `omitReads` asks the server to leave the result's `reads` empty.
  * Set `warnsOfLimits` for a program that the user wrote; see `Program` in store.proto.
  */
 export function encodeProgram(

@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import {
-  type Behaviour,
   committed,
   defaultBehaviour,
   type FakeServer,
@@ -23,12 +22,6 @@ function sessions(server: FakeServer): readonly number[] {
   return server.frames.flatMap(({ session, requests }) =>
     requests.filter((request) => server.programs.includes(request)).map(() => session),
   )
-}
-
-async function serveOld(behave?: Behaviour): Promise<FakeServer> {
-  const server = await serve(behave)
-  server.isOld = true
-  return server
 }
 
 describe('a read-only client', () => {
@@ -113,53 +106,5 @@ describe('the first call that may write', () => {
     const error = await failure(db.put('a', 1, { timeoutMs: 200 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none', requestId: undefined })
     expect(await db.get('a')).toBeNull()
-  })
-})
-
-describe('an older server that requires a session for reads', () => {
-  test('receives the reads in a session', async () => {
-    const server = await serveOld()
-    const db = await join(server)
-    await Promise.all([db.get('a'), db.get('b'), db.put('a', 1)])
-    await db.get('a')
-    expect(server.opened).toBe(1)
-    expect(server.programs.length).toBeGreaterThan(3)
-  })
-
-  test('can be the target of a redirect from a newer server', async () => {
-    // Stop the clock. Otherwise, a slow response would make the client send its request again.
-    vi.useFakeTimers({ toFake: ['performance'] })
-    const leader = await serveOld()
-    const follower = await serve(({ reply }) => reply(redirect(leader.address)))
-    const db = await join(follower)
-    expect(await db.get('a')).toBeNull()
-    expect(await db.get('a')).toBeNull()
-    expect(leader.opened).toBe(1)
-  })
-
-  test('can redirect to a newer server', async () => {
-    const leader = await serve()
-    const db = await join(await serveOld(({ reply }) => reply(redirect(leader.address))))
-    expect(await db.get('a')).toBeNull()
-    expect(leader.programs).toHaveLength(1)
-  })
-
-  test('can replace a newer server at the same address', async () => {
-    const server = await serve()
-    const db = await join(server)
-    await db.get('a')
-    server.behave = ({ hangUp }) => {
-      server.isOld = true
-      server.behave = defaultBehaviour
-      hangUp()
-    }
-    expect(await db.get('a')).toBeNull()
-    expect(server.opened).toBe(1)
-  })
-
-  test('has its unrelated protocol errors reported to the caller', async () => {
-    const server = await serveOld(programs(({ reply }) => reply(failed('protocol_error', 'no such parameter'))))
-    const db = await join(server)
-    expect(await failure(db.get('a'))).toMatchObject({ code: 'protocol_error', message: 'no such parameter' })
   })
 })

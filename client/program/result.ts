@@ -75,11 +75,6 @@ export function decodeResponse(response: ProgramResult): Result {
   return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...remarks })
 }
 
-/** Empties a response's `reads` list. This is needed because older servers ignore the request's `omitReads` flag. */
-export function withoutReads<Response extends ProgramResult>(response: Response): Response {
-  return response.value.reads.length === 0 ? response : { ...response, value: { ...response.value, reads: [] } }
-}
-
 /** Decodes the outcome of an earlier request. Throws `protocol_error` for a value of unknown type. */
 export function decodeConclusion(conclusion: Conclusion): Ended {
   if (conclusion.$case === 'failed') return { status: 'failed', error: conclusion.error }

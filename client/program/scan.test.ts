@@ -3,7 +3,6 @@ import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
 import { Session } from '../session/session.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { failed, isGreeting } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
 import type { ScanEntry } from './scan.ts'
 
@@ -135,18 +134,14 @@ describe('scan', () => {
   })
 })
 
-describe.each([
-  ['range reads', 'rows'],
-  ['programs, on a server without range reads', 'program'],
-])('a scan with %s', (_, kind) => {
+describe('a scan of several pages', () => {
   /** Starts a scan of 1,001 keys. The server hangs up instead of responding to the page request `lostRequest`. */
   async function start(lostRequest?: number) {
     const store = new Store()
-    store.hasRangeReads = kind === 'rows'
     for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
     let requests = 0
     const server = await serve((received) => {
-      const isPage = received.request.kind?.$case === kind && !isGreeting(received.request)
+      const isPage = received.request.kind?.$case === 'rows'
       if (isPage && ++requests === lostRequest) received.hangUp()
       else store.handle(received)
     })
@@ -174,44 +169,4 @@ describe.each([
     expect(await entries.next()).toMatchObject({ done: true })
     expect(requests()).toBe(1)
   })
-})
-
-test('older servers can scan, but not in reverse or between bounds', async () => {
-  const store = new Store()
-  store.put('k', 1n)
-  const server = await serve((received) => {
-    const { kind } = received.request
-    const isNew = kind?.$case === 'program' && / from | reverse /.test(kind.value.text)
-    received.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(received))
-  })
-  const db = await join(server)
-  const expected = {
-    code: 'version_mismatch',
-    message: 'the servers are too old for scans with from, to or reverse; upgrade them',
-  }
-  expect(await keysOf(db.scan('k', { reverse: false }))).toEqual(['k'])
-  for (const range of [{ from: 'a' }, { to: 'a' }, { reverse: true }]) {
-    expect(await failure(all(db.scan('k', range)))).toMatchObject(expected)
-    expect(await failure(db.transact((tx) => all(tx.scan('k', range))))).toMatchObject(expected)
-  }
-})
-
-test('a scan fails with limit_exceeded if even a single entry exceeds a limit', async () => {
-  const store = new Store()
-  const server = await serve((received) => {
-    const isProgram = received.request.kind?.$case === 'program'
-    if (!isProgram) return store.handle(received)
-    received.reply({
-      $case: 'failed',
-      value: {
-        code: 'limit_exceeded',
-        message: 'too much',
-        unknown: false,
-        position: { line: 2, column: 9 },
-        retryAfterMs: 0,
-      },
-    })
-  })
-  const db = await join(server)
-  expect(await failure(all(db.scan('k')))).toMatchObject({ code: 'limit_exceeded', position: undefined })
 })

@@ -82,8 +82,6 @@ export interface PageOptions extends Bounds, Pick<ReadOptions, 'at'> {
 export interface Paging {
   /** Returns the maximum number of entries in the next page. Default: `LIMITS.pageEntriesMax`. */
   readonly size?: () => number
-  /** Whether even older servers must return expiry times and owners, which costs them extra work. */
-  readonly needsMetadata?: boolean
 }
 
 /** Decodes an entry for the caller. */

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Database } from '../database.ts'
 import { openLocal, startCluster } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { failed, isGreeting } from '../testing/fake-server.ts'
+import { failed } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
 import type { Transaction } from '../transaction/attempt.ts'
 
@@ -60,20 +60,6 @@ test('an invalid ttlMs is rejected', async () => {
     const error = await failure(db.put('k', 1, { ttlMs: ttlMs as number }))
     expect(error).toMatchObject({ code: 'invalid_argument', message: expect.stringContaining('ttlMs is ') })
   }
-})
-
-test('using a TTL fails with version_mismatch if the servers do not support it', async () => {
-  const server = await serve(({ request, reply }) => {
-    if (request.kind?.$case === 'open') return reply({ $case: 'opened', value: { session: 7 } })
-    if (isGreeting(request))
-      return reply({ $case: 'committed', value: { revision: 1, reads: [], value: undefined, complete: true } })
-    return reply(failed('syntax_error', 'expected ;'))
-  })
-  const db = await join(server)
-  const expected = { code: 'version_mismatch', outcome: 'none', cause: { code: 'syntax_error' } }
-  expect(await failure(db.put('k', 1, { ttlMs: 5 }))).toMatchObject(expected)
-  expect(await failure(db.lock('k'))).toMatchObject(expected)
-  expect(await failure(db.put('k', 1))).toMatchObject({ code: 'syntax_error' })
 })
 
 describe('the expiry of a key', () => {
@@ -167,38 +153,6 @@ describe('the expiry of a key', () => {
       tx.put('k', 2)
     })
     expect([await db.get('k'), await db.get('many/1999'), await expiryOf(db)]).toEqual([2, 1999, before])
-  })
-
-  test('needs no server support unless a TTL is set', async () => {
-    const store = new Store()
-    const server = await serve((received) => {
-      const { kind } = received.request
-      const isNew = kind?.$case === 'program' && /ttl|expires/.test(kind.value.text)
-      received.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(received))
-    })
-    const db = await join(server)
-    for (const [, write] of WRITERS) {
-      store.put('k', 1n)
-      await write(db)
-      expect(store.entries.get('k')?.value).toBe(2n)
-      expect(await failure(write(db, { ttlMs: 5 }))).toMatchObject({ code: 'version_mismatch', outcome: 'none' })
-    }
-  })
-
-  test('is preserved on servers that do not support `ttl keep`', async () => {
-    const store = new Store()
-    store.clock = () => 0
-    const server = await serve((received) => {
-      const { kind } = received.request
-      const isNew = kind?.$case === 'program' && /ttl keep/.test(kind.value.text)
-      received.reply(isNew ? failed('unknown_name', 'no variable keep') : store.execute(received))
-    })
-    const db = await join(server)
-    for (const [, write] of WRITERS) {
-      store.entries.set('k', { value: 1n, version: 0, revision: 8, expiresMs: 60_000 })
-      await write(db)
-      expect(store.entries.get('k')).toMatchObject({ value: 2n, expiresMs: 60_000 })
-    }
   })
 
   test("stays tied to the key's owner after a write fails on a full disk", async () => {

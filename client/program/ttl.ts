@@ -59,39 +59,11 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   return ttlMs === undefined ? last : ttlMs
 }
 
-/**
- * Returns two alternative statements that write an entry without changing its expiry. Prefer the first, which also
- * keeps the entry's owner. The second is for older servers, which do not support owners. `key` names a variable or
- * parameter of the program.
- */
-export function expiryPreservingPuts(key: string, value: string): readonly string[] {
-  // An expired key exists until the cluster deletes it, so the remaining TTL can be zero or negative. Use at least
-  // 1 ms, so that the key still expires after this write.
-  const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
-  return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
+/** Writes with `ttl keep`, or without it if the access token may only write, and so cannot read a key's expiry. */
+export function writePreservingExpiry<T>(write: (keepsExpiry: boolean) => Promise<T>): Promise<T> {
+  return write(true).catch((error: unknown) => {
+    // Try again only if the first program definitely had no effect. Otherwise the write could be applied twice.
+    if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
+    return write(false)
+  })
 }
-
-/**
- * Tries each expiry-preserving program in `texts` until the server accepts one. If all are rejected, runs `plain`,
- * which writes the keys without preserving their expiry.
- *
- * The fallback is needed for older servers, which do not support expiry. It is also needed for write-only access
- * tokens, which cannot read a key's current expiry.
- */
-export async function writePreservingExpiry<T>(
-  texts: readonly string[],
-  plain: string,
-  request: (text: string) => Promise<T>,
-): Promise<T> {
-  for (const text of texts) {
-    try {
-      return await request(text)
-    } catch (error) {
-      // Try the next program only if this one definitely had no effect. Otherwise the write could be applied twice.
-      if (!(error instanceof DecreeError) || !FALLBACK_CODES.has(error.code) || error.outcome !== 'none') throw error
-    }
-  }
-  return request(plain)
-}
-
-const FALLBACK_CODES: ReadonlySet<string> = new Set(['syntax_error', 'unknown_name', 'version_mismatch', 'not_allowed'])

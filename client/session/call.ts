@@ -4,7 +4,6 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isCompileError, isProgramError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
-import { legacySubject } from '../released/errors.ts'
 import { asString } from '../wire/parts.ts'
 import type { Stream } from './stream.ts'
 
@@ -72,8 +71,6 @@ export class SessionCall implements CallStart {
    * once the request may have been executed.
    */
   session: number | undefined
-  /** Whether the request was sent without a session. Older servers reject such requests. */
-  isBare = false
   /** The number of attempts that a server may have executed. If it is 0, the call has had no effect. */
   attemptsInDoubt = 0
   /** The time at which the request was sent. A retry resets it, unless an earlier attempt is still in flight. */
@@ -235,7 +232,7 @@ export function isRetryableRejection({ kind }: SessionCall, code: ErrorCode, { u
 export function convertFailure(
   call: SessionCall,
   code: ErrorCode,
-  { message, position, unknown, notes, logs, readable, indexHash, subject = legacySubject(code, message) }: Failed,
+  { message, position, unknown, notes, logs, readable, indexHash, subject }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
   // The cluster records a run-time error as the request's final result, so such an error proves that no earlier attempt
   // committed.

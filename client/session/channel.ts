@@ -24,11 +24,7 @@ export interface Greeting {
   readonly forwardsRequests: boolean
   /** The server forwards requests if the client asks it to. */
   readonly forwardsOnRequest: boolean
-  /** The server is an older version that requires a session even for read-only programs. */
-  readonly readsNeedSession: boolean
-  /**
-   * The members of the server's cluster. Undefined if the server is an older version or has not joined a cluster yet.
-   */
+  /** The members of the server's cluster. Undefined if the server has not joined a cluster yet. */
   readonly members: Membership | undefined
 }
 

@@ -1,6 +1,5 @@
 import { DecreeError } from '../errors.ts'
 import type { CallStart, SessionCall } from './call.ts'
-import type { Stream } from './stream.ts'
 
 /** Half of the idle time after which the cluster drops a session. */
 const AGE_MS_MAX = 30 * 60_000
@@ -31,10 +30,10 @@ export class ClusterSession {
     this.#fail = fail
   }
 
-  /** Whether the call must wait for a session before it can be sent to this server. */
-  mustWait(call: SessionCall, { readsNeedSession }: Stream): boolean {
+  /** Whether the call must wait for a session before it can be sent. */
+  mustWait(call: SessionCall): boolean {
     if (this.id !== 0 || call.session !== undefined || isOpening(call) || call.kind.$case === 'idempotent') return false
-    return call.mayWrite || readsNeedSession
+    return call.mayWrite
   }
 
   /**

@@ -110,7 +110,6 @@ export function greetingOf(headers: Metadata): Greeting {
   return {
     forwardsRequests: headers.get(HEADERS.forwardsRequests).length > 0,
     forwardsOnRequest: headers.get(HEADERS.forwardsOnRequest).length > 0,
-    readsNeedSession: headers.get(HEADERS.freeReads).length === 0,
     members: members === undefined ? undefined : decodeMembers(String(members)),
   }
 }

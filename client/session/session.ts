@@ -4,7 +4,6 @@ import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkTimeout } from '../arguments.ts'
 import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { requireDryRuns } from '../released/probes.ts'
 import { Backoff } from './backoff.ts'
 import {
   type CallOptions,
@@ -108,7 +107,7 @@ export class Session implements StreamOwner {
   /** Runs a program. Rejects with a `DecreeError` on failure. If the program aborts, the promise still resolves. */
   execute(program: Operation, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
     if ('$case' in program) return this.#execute(program, mayWrite, options)
-    if (program.text.startsWith(DRY_RUN_PREFIX)) return requireDryRuns(this.#execute(program, false, options))
+    if (program.text.startsWith(DRY_RUN_PREFIX)) return this.#execute(program, false, options)
     const name = calledName(program.text)
     return name === undefined ? this.#execute(program, mayWrite, options) : this.#stored.execute(name, program, options)
   }
@@ -270,7 +269,7 @@ export class Session implements StreamOwner {
     const call = new SessionCall(start, timeoutMs, release)
     this.#monitor.begin(call.deadlineMs)
     const { leader } = this.routes
-    if (!this.#cluster.mustWait(call, leader) && this.#window.tryAdmit(call)) return this.#send(call, leader)
+    if (!this.#cluster.mustWait(call) && this.#window.tryAdmit(call)) return this.#send(call, leader)
     this.#calls.addUnsent(call)
     this.#enqueue(call)
   }
@@ -305,9 +304,8 @@ export class Session implements StreamOwner {
   }
 
   #send(call: SessionCall, stream: Stream): void {
-    if (this.#cluster.mustWait(call, stream)) return this.#awaitSession(call)
+    if (this.#cluster.mustWait(call)) return this.#awaitSession(call)
     if (this.#cluster.id !== 0) call.session ??= this.#cluster.id
-    else call.isBare = call.session === undefined && !isOpening(call) && !call.mayWrite
     this.#calls.assignNumber(call)
     const now = performance.now()
     if (!call.isInFlight) call.sentAtMs = now
@@ -367,7 +365,7 @@ export class Session implements StreamOwner {
 
   #enqueue(call: SessionCall): void {
     this.#releaseNumber(call)
-    if (this.#cluster.mustWait(call, this.routes.leader)) this.#awaitSession(call)
+    if (this.#cluster.mustWait(call)) this.#awaitSession(call)
     else this.#window.enqueue(call)
     this.#pump()
   }
@@ -444,14 +442,7 @@ export class Session implements StreamOwner {
   #failed(call: SessionCall, stream: Stream, failed: Failed): void {
     const code = errorCode(failed.code)
     if (code === 'session_expired') return this.#expired(call, failed)
-    // This is how a 0.4.0 server rejects a write in a session that a newer server has retired.
-    if (code === 'settled' && call.mayWrite && call.session === this.#cluster.id) this.#cluster.id = 0
     if (!failed.unknown) call.forgetCopy()
-    // A node up to 0.2.0 rejects a request with an id. The preferred server can translate it for an older leader.
-    const { home = stream } = this.routes
-    if (code === 'protocol_error' && call.kind.$case === 'idempotent' && stream !== home)
-      return call.askedOn.includes(home) ? undefined : this.#send(call, home)
-    if (code === 'protocol_error' && call.isBare && stream.readsNeedSession) return this.#resendInNewSession(call)
     if (isRetryableRejection(call, code, failed) || (code === 'timeout' && isOpening(call))) {
       if (code === 'closed') this.routes.failOverFrom(stream)
       if (call.isInFlight) return
@@ -476,13 +467,7 @@ export class Session implements StreamOwner {
     }
     call.forgetCopy()
     if (outcomeOf(call) === 'unknown') return this.#fail(call, failureOf(call, 'session_expired', message))
-    this.#resendInNewSession(call)
-  }
-
-  /** Detaches the call from its session, and queues it again unless it is still in flight or backing off. */
-  #resendInNewSession(call: SessionCall): void {
     call.session = undefined
-    call.isBare = false
     if (call.isInFlight || this.#backoff.has(call)) return
     this.#enqueue(call)
   }

@@ -63,13 +63,6 @@ test.each(['', 'pay', 'bank.pay;', 'bank.pay // x', 'a.b; delete "k"', `bank.${'
   },
 )
 
-test('a server without stored programs is reported as too old', async () => {
-  const db = await join(await serve(programs(({ reply }) => reply(failed('syntax_error', 'expected "="')))))
-  const error = await failure(db.call('bank.pay'))
-  expect(error).toMatchObject({ code: 'version_mismatch', outcome: 'none', program: 'bank.pay' })
-  expect(await failure(db.run('put "k" 1;'))).toMatchObject({ code: 'syntax_error', outcome: 'none' })
-})
-
 test.each([
   ['call bank.pay', 'syntax_error'],
   ['put "k" true ? 1 : 2;', 'syntax_error'],
@@ -79,12 +72,6 @@ test.each([
   const { outcome, requestId = '' } = await failure(db.run(program))
   expect(outcome).toBe('unknown')
   expect(await db.outcome(requestId)).toMatchObject({ status: 'committed', value: 'done' })
-})
-
-test('the outcome of a put is unknown if an older leader rejects its retry', async () => {
-  const db = await join(await serve(failingRetry('syntax_error')))
-  const error = await failure(db.put('k', 1, { ttlMs: 1_000 }))
-  expect(error).toMatchObject({ code: 'version_mismatch', outcome: 'unknown', requestId: expect.any(String) })
 })
 
 test.each(['type_error', 'unknown_program'])(

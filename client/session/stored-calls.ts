@@ -2,7 +2,6 @@ import type { Program } from '../../proto/gen/decree/v1/store.ts'
 import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { explainOldServer, requireFeature } from '../released/probes.ts'
 import type { CallOptions, ProgramResult } from './call.ts'
 import { Deadline } from './deadline.ts'
 
@@ -28,8 +27,7 @@ export class StoredCalls {
     if (this.#writers.has(name)) return this.#write(name, program, options)
     const deadline = new Deadline(options)
     return this.#send({ ...program, text: `${READ_ONLY_PREFIX}call ${name}` }, false, options).catch((error) => {
-      if (!(error instanceof DecreeError) || error.code !== 'protocol_error')
-        throw explainOldServer(error, `the stored program ${name}`)
+      if (!(error instanceof DecreeError) || error.code !== 'protocol_error') throw error
       if (this.#writers.size >= LIMITS.knownWritersMax) this.#writers.clear()
       this.#writers.add(name)
       return this.#write(name, program, deadline.options())
@@ -37,7 +35,6 @@ export class StoredCalls {
   }
 
   #write(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
-    const sent = this.#send({ ...program, text: `${WRITE_PREFIX}call ${name}` }, true, options)
-    return requireFeature(`the stored program ${name}`, sent)
+    return this.#send({ ...program, text: `${WRITE_PREFIX}call ${name}` }, true, options)
   }
 }

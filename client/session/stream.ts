@@ -52,8 +52,6 @@ export class Stream {
   #canForward = false
   /** When the latest stream was opened, on the `performance.now()` clock. */
   #openedAtMs = Number.POSITIVE_INFINITY
-  /** Whether the server requires a session even for read-only programs, as older servers do. */
-  readsNeedSession = false
   /** When the server last sent anything, on the `performance.now()` clock; 0 if never. */
   heardAtMs = 0
   /** The shortest recent response time in ms, used as an estimate of the network latency. */
@@ -218,11 +216,10 @@ export class Stream {
     return line
   }
 
-  #onGreeting(line: FrameStream, { forwardsRequests, forwardsOnRequest, readsNeedSession, members }: Greeting): void {
+  #onGreeting(line: FrameStream, { forwardsRequests, forwardsOnRequest, members }: Greeting): void {
     if (line !== this.#line) return
     this.forwardsRequests = forwardsRequests
     this.#canForward = forwardsOnRequest
-    this.readsNeedSession = readsNeedSession
     this.heardAtMs = performance.now()
     this.lastError = undefined
     this.#owner.onAccepted(this)

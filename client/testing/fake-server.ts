@@ -44,7 +44,7 @@ export class FakeServer {
   behave: Behaviour = defaultBehaviour
   /** The only valid access token, or undefined if none is required. */
   token: string | undefined
-  /** The handler for watch requests. If undefined, the server behaves like an older version without watch support. */
+  /** The handler for watch requests. If undefined, the server lacks the method. */
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests to the leader instead of redirecting the client. */
   forwardsRequests = false
@@ -52,8 +52,6 @@ export class FakeServer {
   forwardsOnRequest = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
-  /** Whether the server behaves like an older version that requires a session for every program. */
-  isOld = false
   status: StatusResponse | undefined
   /** If false, status requests that ask for a hash of the data fail. */
   canHash = true
@@ -127,7 +125,6 @@ export class FakeServer {
       if (this.members.length > 0) {
         metadata.set(HEADERS.members, encodeMembers({ version: 1, addresses: this.members }))
       }
-      if (!this.isOld) metadata.set(HEADERS.freeReads, 'true')
       call.sendMetadata(metadata)
     }
     if (this.forwardsRequests) greet()
@@ -149,10 +146,6 @@ export class FakeServer {
         }
         if (!isValid()) {
           reply(failed('not_allowed', 'the access token is not valid'))
-          continue
-        }
-        if (this.isOld && frame.session === 0 && request.kind?.$case !== 'open') {
-          reply(failed('protocol_error', `Request ${request.number} has no session; open one first.`))
           continue
         }
         this.behave({

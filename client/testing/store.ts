@@ -25,8 +25,6 @@ export class Store {
   clock: () => number = Date.now
   /** The number of executed programs that contain `put` or `delete`. A retried request counts once. */
   executed = 0
-  /** By default, the store imitates 0.2.0, which has neither range reads nor request ids. */
-  hasRangeReads = false
 
   /** Sets the value of a key, as another client would. */
   put(key: string, value: Value): void {
@@ -50,7 +48,7 @@ export class Store {
           return this.#run(kind.value)
         })
       case 'rows':
-        return this.hasRangeReads ? this.#readRows(kind.value) : UNKNOWN_KIND
+        return this.#readRows(kind.value)
       default:
         return UNKNOWN_KIND
     }

@@ -3,9 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
-import { closeAll, join, serve } from '../testing/connections.ts'
-import { failed } from '../testing/fake-server.ts'
-import { Store } from '../testing/store.ts'
+import { closeAll } from '../testing/connections.ts'
 import type { Transaction } from './attempt.ts'
 
 let db: Database
@@ -93,21 +91,6 @@ test("a transaction is retried if a key's owner changes between two reads", asyn
     seen.push([before, await tx.get('d')])
   })
   expect(seen).toEqual([[1, null]])
-})
-
-test('a transaction can read after a delete on servers that do not support owners', async () => {
-  const store = new Store()
-  const server = await serve((received) => {
-    const { kind } = received.request
-    const isNew = kind?.$case === 'program' && kind.value.text.includes('entry(')
-    received.reply(isNew ? failed('unknown_name', 'no function entry') : store.execute(received))
-  })
-  store.put('a', 1n)
-  const read = (await join(server)).transact((tx) => {
-    tx.delete('o')
-    return tx.get('a')
-  })
-  expect(await read).toBe(1)
 })
 
 test.each([undefined, 600_000])(

@@ -1,4 +1,3 @@
-import { DecreeError, isCompileError } from '../errors.ts'
 import { inBatches } from '../program/batches.ts'
 import { listOf, programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { encodeValue } from '../value.ts'
@@ -23,23 +22,15 @@ for key in $keys {
 return found;
 `
 
-/**
- * Returns the owner of each key, in the same order as `keys`. Returns an empty list if the servers are too old to
- * support owners.
- */
+/** Returns the owner of each key, in the same order as `keys`. */
 export async function readOwners(request: Request, keys: readonly string[]): Promise<readonly Ownership[]> {
-  try {
-    // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
-    const responses = await inBatches(keys, (part) => request(programOf(OWNERS, { keys: encodeValue(part, 'keys') })))
-    const pairs = responses.flatMap((response) => listOf(response.value.value))
-    return pairs.map((pair) => {
-      const [first, owner] = listOf(pair)
-      const revision = asInt(first)
-      if (revision === undefined) throw unexpectedResponse('a read')
-      return { revision, owner: asString(owner) }
-    })
-  } catch (error) {
-    if (error instanceof DecreeError && isCompileError(error.code)) return []
-    throw error
-  }
+  // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
+  const responses = await inBatches(keys, (part) => request(programOf(OWNERS, { keys: encodeValue(part, 'keys') })))
+  const pairs = responses.flatMap((response) => listOf(response.value.value))
+  return pairs.map((pair) => {
+    const [first, owner] = listOf(pair)
+    const revision = asInt(first)
+    if (revision === undefined) throw unexpectedResponse('a read')
+    return { revision, owner: asString(owner) }
+  })
 }

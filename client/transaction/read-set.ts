@@ -26,33 +26,24 @@ interface RangeRead {
 type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 
 /**
- * Builds the validation program, which aborts if any key or range that the transaction read has changed.
+ * The validation program, which aborts if any key or range that the transaction read has changed.
  *
  * For a range, comparing the revisions and the number of entries is not enough. If a key is deleted from a full page, a
  * key from the next page moves up and the count stays the same. So we also compare the page's last key.
  */
-const buildCheckProgram = (scan: string) => `
+const CHECK = `
 for key, seen in $keys { if revision key != seen { abort key; } }
 for range in $ranges {
-  ${scan}
-  if len(entries) != range.count { abort range.prefix; }
-  if range.last != null && entries[range.count - 1][0] != range.last { abort range.prefix; }
-  for key, value in entries { if revision key > range.at { if revision key != range.later[key] { abort key; } } }
-}
-`
-const CHECK = buildCheckProgram('entries = scan (range.prefix) after (range.after) limit (range.limit);')
-
-/**
- * The validation program for scans that use `from`, `to` or `reverse`. Older servers reject these clauses, so this
- * variant is used only when needed.
- */
-const CHECK_WITH_BOUNDS = buildCheckProgram(`
   if range.reverse {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) reverse limit (range.limit);
   } else {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) limit (range.limit);
   }
-`)
+  if len(entries) != range.count { abort range.prefix; }
+  if range.last != null && entries[range.count - 1][0] != range.last { abort range.prefix; }
+  for key, value in entries { if revision key > range.at { if revision key != range.later[key] { abort key; } } }
+}
+`
 
 /**
  * Tracks a transaction's reads and ensures that they form a consistent snapshot. If the store may have changed between
@@ -105,9 +96,8 @@ export class ReadSet {
       ...range,
       limit: range.last === null ? range.count + 1 : range.count,
     }))
-    const hasBounds = ranges.some(({ from, to, reverse }) => from !== null || to !== null || reverse)
     return {
-      text: hasBounds ? CHECK_WITH_BOUNDS : CHECK,
+      text: CHECK,
       parameters: { keys: encodeValue([...this.#keys], 'keys'), ranges: encodeValue(ranges, 'ranges') },
     }
   }

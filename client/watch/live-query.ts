@@ -32,7 +32,7 @@ type Fingerprint = (value: WireValue) => Uint8Array
 /** Copies a value out of its response, once for all the queries that receive it. */
 const sharedCopy = memoize(unshared)
 
-/** A connection's live queries. They have a separate stream, because servers up to 0.5.0 close it on seeing one. */
+/** A connection's live queries. They share one stream, which is separate from that of the watches. */
 export class LiveFeed {
   readonly #feed: Feed
   readonly #all = new Set<LiveQuery>()
@@ -184,10 +184,7 @@ export class LiveQuery implements FeedConsumer {
   }
 
   end(error: DecreeError): void {
-    const isPrefixRejected = error.code === 'protocol_error' && error.message.includes('the prefix of a watch')
-    if (!isPrefixRejected && error.code !== 'version_mismatch') return this.stop(error)
-    const message = 'live queries require Decree 0.6.0, and all servers are older'
-    this.stop(new DecreeError('version_mismatch', message, { cause: error }))
+    this.stop(error)
   }
 }
 

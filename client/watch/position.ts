@@ -3,14 +3,14 @@ export interface Position {
   readonly revision: number
   /**
    * Names the cluster, and the revision's epoch if it has one (see `lineageOf`). Undefined for a plain revision, or if
-   * the server reports no id, as on PostgreSQL up to 0.7.0.
+   * the server reports no id.
    */
   readonly lineage?: string | undefined
 }
 
 /** A cluster's id is a SHA-256 hash, or a UUID on PostgreSQL. */
 export const POSITION = /^(\d+)(?:@([\w-]{1,64}))?$/
-/** The part of a cluster's id that fits beside an epoch. Version 0.8.0 takes such a position for another cluster's. */
+/** The part of a cluster's id that fits beside an epoch. */
 const CLUSTER_LENGTH = 47
 
 export function lineageOf(cluster: string, epoch: string | undefined): string {

@@ -1,4 +1,4 @@
-import { DecreeError } from '../errors.ts'
+import type { DecreeError } from '../errors.ts'
 import type { Ending } from '../session/channel.ts'
 import type { Connection } from '../session/connection.ts'
 import type { Stream } from '../session/stream.ts'
@@ -39,10 +39,7 @@ export function createServerPicker(connection: Pick<Connection, 'routes'>) {
       const { all } = connection.routes
       if (!all.every((one) => rejections.has(one))) return undefined
       rejections.clear()
-      if (error.code !== 'version_mismatch') return error
-      const names = all.map(({ address }) => address).join(', ')
-      const message = `watches require Decree 0.2.0; none of these servers supports them: ${names}`
-      return new DecreeError('version_mismatch', message, { cause: error })
+      return error
     },
   }
 }

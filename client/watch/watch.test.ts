@@ -650,7 +650,7 @@ describe('the node that serves the watches', () => {
     expect(seen).toEqual(['8 k=1'])
   })
 
-  test('is replaced if it is too old to support watches', async () => {
+  test('is replaced if it is incompatible', async () => {
     const nodes = await nodesAt('a:1', 'b:1')
     const { seen } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -663,7 +663,7 @@ describe('the node that serves the watches', () => {
     expect(seen).toEqual(['6 k=1'])
   })
 
-  test('cannot be found if all nodes are too old, which fails the watch', async () => {
+  test('cannot be found if all nodes are incompatible, which fails the watch', async () => {
     const nodes = await nodesAt('a:1', 'b:1', 'c:1')
     const { ended } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -676,10 +676,7 @@ describe('the node that serves the watches', () => {
       }
     }
     const error = await failure(ended)
-    expect([error.code, error.message]).toEqual([
-      'version_mismatch',
-      'watches require Decree 0.2.0; none of these servers supports them: a:1, b:1, c:1',
-    ])
+    expect(error.code).toBe('version_mismatch')
     expect(nodes.calls.length).toBe(6)
     // A new watch tries the servers again, since they may have been upgraded.
     collect(nodes.db.watch('k', { after: 1 }))

@@ -30,14 +30,14 @@ test('the cost grows with the printed text only', () => {
 const KEY = 'key k("k", id: string): {n: int};'
 
 test.each([
-  [KEY, 'log(get k("a"), null);', 'counts'],
-  ['program log(n: int) { put "n" n; }', 'log(1);', undefined],
-  ['key log("log", id: int): int;', 'put log(1) 2;', 'declaredKeys'],
-  [`${KEY} unique index log of k(n);`, 'return get log(1);', 'indexes'],
-  ['', 'log = "k"; put log(2) - 1;', undefined],
-])('%s %s needs the feature %s', (declarations, body, syntax) => {
+  [KEY, 'log(get k("a"), null);'],
+  ['program log(n: int) { put "n" n; }', 'log(1);'],
+  ['key log("log", id: int): int;', 'put log(1) 2;'],
+  [`${KEY} unique index log of k(n);`, 'return get log(1);'],
+  ['', 'log = "k"; put log(2) - 1;'],
+])('%s %s is valid', (declarations, body) => {
   const module = compileModule(`module m; ${declarations} export program p() { ${body} }`)
-  expect(module).toMatchObject({ syntax, notes: [], findings: [] })
+  expect(module).toMatchObject({ notes: [], findings: [] })
 })
 
 test('log has no result, and a key of that name is not a statement', () => {

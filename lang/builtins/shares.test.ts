@@ -62,10 +62,10 @@ test('invalid weights and rounding modes are rejected', () => {
   expect([...errors]).toMatchObject([{ message: expect.stringContaining('"half_up"') }])
 })
 
-test("a module's own program and variable keep their names, and need no upgrade", () => {
+test("a module's own program and variable keep their names", () => {
   const text = `module m; program mulDiv(try: int, catch: int): int { return try * catch; }
     export program f() { allocate = mulDiv(6, 7); const = allocate; return const; }`
-  expect([new Memory().run(text).value, compileModule(text).syntax]).toEqual([42n, undefined])
+  expect(new Memory().run(text).value).toBe(42n)
 })
 
 test.each(['allocate', 'mulDiv'])('a variable named %s can still be the key of a put', (name) => {

@@ -93,23 +93,23 @@ test("explain's estimate includes the real cost", () => {
 })
 
 test.each([
-  ['time(date(0))', '', undefined, 0n],
-  ['time(date(0, "UTC"))', '', 'calendars', 0n],
-  ['time(date(0), "UTC")', '', 'calendars', 0n],
-  ['addDays(0, 1)', '', 'calendars', 86_400_000n],
-  ['addMonths(0, 0)', '', 'calendars', 0n],
-  ['addMonths(1, 2)', 'program addMonths(a: int, b: int): int { return a + b; }', undefined, 3n],
-  ['date(1, 2)', 'program date(a: int, b: int): int { return a + b; }', undefined, 3n],
-  ['get addDays(1) ?? 4', 'key addDays("a", id: int): int;', 'declaredKeys', 4n],
-  ['g("k")', 'program g(addDays: string): int { put addDays(1) - 1; return 5; }', undefined, 5n],
-])('a module that returns %s and declares "%s" needs the feature %s', (expression, more, syntax, value) => {
+  ['time(date(0))', '', 0n],
+  ['time(date(0, "UTC"))', '', 0n],
+  ['time(date(0), "UTC")', '', 0n],
+  ['addDays(0, 1)', '', 86_400_000n],
+  ['addMonths(0, 0)', '', 0n],
+  ['addMonths(1, 2)', 'program addMonths(a: int, b: int): int { return a + b; }', 3n],
+  ['date(1, 2)', 'program date(a: int, b: int): int { return a + b; }', 3n],
+  ['get addDays(1) ?? 4', 'key addDays("a", id: int): int;', 4n],
+  ['g("k")', 'program g(addDays: string): int { put addDays(1) - 1; return 5; }', 5n],
+])('a module that returns %s and declares "%s" is valid', (expression, more, value) => {
   const text = `module m; ${more} export program f(): int { return ${expression}; }`
-  expect(compileModule(text)).toMatchObject({ syntax, notes: [], findings: [] })
+  expect(compileModule(text)).toMatchObject({ notes: [], findings: [] })
   expect(run(text).value).toBe(value)
 })
 
 test('the type checker reports swapped arguments', () => {
-  expect(compileModule('module m; export program f(): int { return addDays(0, "UTC", 1); }').errors.size).toBe(2)
+  expect(compileModule('module m; export program f(): int { return addDays(0, "UTC", 1); }').errors.length).toBe(2)
 })
 
 const moduleReturning = (expression: string, more = '') =>
@@ -123,11 +123,11 @@ test.each([
   ['date(n, zone ?? "PST")', 'no time zone'],
   ['time("2026-02-30")', 'not a valid time'],
   ['time("2026-02-03 10:00")', 'not in a format'],
-])('the checker reports %s, but the module remains deployable', (expression, sentence) => {
+])('the checker reports %s', (expression, sentence) => {
   for (const comment of ['', '// decree-ignore(never-equal)']) {
     const { findings, errors } = moduleReturning(expression, comment)
     expect(findings).toMatchObject([{ rule: 'calendar-argument', message: expect.stringContaining(sentence) }])
-    expect(errors.size).toBe(0)
+    expect(errors).toEqual(findings)
   }
 })
 

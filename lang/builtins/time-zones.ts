@@ -11,8 +11,12 @@ export const DAY_MS = 86_400_000
 
 let isAnyZoneUsed = false
 
-/** Whether a program has used a zone other than UTC in this process. */
+/** Whether this process has run a program with a zone other than UTC, or compiled a module's program that names a zone. */
 export const hasUsedTimeZones = (): boolean => isAnyZoneUsed
+
+export function expectTimeZones(): void {
+  isAnyZoneUsed = true
+}
 
 /** Checks the optional argument `zone`. The default is UTC. */
 export function zoneOf(given: Value | undefined, call: BuiltinCall): Zone {

@@ -1,5 +1,7 @@
 import type { CallExpression, Comparison, Expression, Get, Scan, Variable } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
+import { expectTimeZones } from '../builtins/time-zones.ts'
+import { hasZone } from '../builtins/weights.ts'
 import { TokenError } from '../errors.ts'
 import { calledIndex } from '../indexes/definition.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
@@ -230,6 +232,8 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
 function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate {
   const builtin = builtins.get(name)
   if (builtin === undefined) throw new Error(`the checker accepted the unknown function ${name}`)
+  // Nodes compile a module when it is deployed, so they can warn about their rules before its first call.
+  if (scope.indexes !== undefined && hasZone(name, args.length)) expectTimeZones()
   const compile = INSPECTING_FUNCTIONS.has(name) ? compileBorrowed : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
   const isChecked = name === 'entry' && mayBeDeclared(args[0], scope)

@@ -5,7 +5,7 @@ import type { Value } from '../value.ts'
 import { languageError } from './blame.ts'
 import type { Check } from './lint/rule.ts'
 import { Source } from './lint/source.ts'
-import type { Release, Rule } from './rules.ts'
+import type { Rule } from './rules.ts'
 import { Suppressions } from './suppressions.ts'
 
 /** A warning about valid code that is probably a mistake. It does not change what the program does. */
@@ -15,8 +15,6 @@ export interface Note {
   readonly position: Position
   /** Absent from a note that is produced at run time. */
   readonly rule?: Rule
-  /** Present if earlier releases did not report the note. */
-  readonly since?: Release
   /** Set if an index did not apply to a write. */
   readonly isIndexGap?: boolean | undefined
 }
@@ -32,10 +30,9 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
     .filter(source.findings)
     .toSorted((a, b) => a.at - b.at)
     .slice(0, NOTES_MAX)
-  return first.flatMap((finding) => {
-    const { at, rule, sentence } = finding
+  return first.flatMap(({ at, rule, sentence }) => {
     const { message, position } = languageError(new TokenError('syntax_error', sentence, at), text, false)
-    return position === undefined ? [] : [{ message, position, rule, ...suppressions.dateOf(finding) }]
+    return position === undefined ? [] : [{ message, position, rule }]
   })
 }
 

@@ -1,17 +1,7 @@
-/** The releases that have checked modules, oldest first. See "Rules and releases" in docs/internals/language.md. */
-export const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const
-
-export type Release = (typeof RELEASES)[number]
-
-export const LATEST: Release = '0.9.0'
-
-export function isBefore(release: Release, other: Release): boolean {
-  return RELEASES.indexOf(release) < RELEASES.indexOf(other)
-}
-
 /**
  * A warning is a guess: the code may well be correct. Users write these names in comments, so a name must never change.
- * docs/reference/modules.md describes each rule.
+ * docs/reference/modules.md describes each rule. An error prevents a deployment, so a new rule is a warning for at least
+ * one release. `since` is the release that added the rule.
  */
 export const RULES = {
   'no-effect': { severity: 'error', since: '0.2.0' },

@@ -2,7 +2,7 @@ import { scan } from '../parse/scan.ts'
 import { statementStarts } from '../parse/statements.ts'
 import { FILE_MARKER, hasLineEnd } from '../source.ts'
 import { abbreviate } from './abbreviate.ts'
-import { type Finding, type Release, RULES, type Rule } from './rules.ts'
+import { type Finding, RULES, type Rule } from './rules.ts'
 import { suggestion } from './suggestion.ts'
 
 const MARKER = 'decree-ignore'
@@ -61,7 +61,7 @@ export class Suppressions {
     }
   }
 
-  /** Before 0.5.0, any text could follow the marker. A list that is not valid therefore suppresses every rule. */
+  /** A list that is not valid suppresses every rule, as does a comment without a list. */
   #rulesIn(list: string | undefined, at: number): readonly Rule[] {
     const names = list?.split(',').map((name) => name.trim()) ?? ALL
     const unknown = names.find((name) => !Object.hasOwn(RULES, name))
@@ -74,11 +74,6 @@ export class Suppressions {
   /** Drops the findings that a comment suppresses. */
   filter<T extends Finding>(findings: readonly T[]): readonly T[] {
     return findings.filter(({ at, rule }) => !this.#rules.get(this.#starts[at] ?? -1)?.has(rule))
-  }
-
-  /** Before 0.5.0, a comment suppressed every rule, whatever it named. A finding that it leaves therefore dates from 0.5.0. */
-  dateOf({ at }: Finding): { readonly since: Release } | undefined {
-    return this.#rules.has(this.#starts[at] ?? -1) ? { since: '0.5.0' } : undefined
   }
 
   /**

@@ -1,7 +1,7 @@
 import { parseExactKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { featureOf, hasLayout, parseDefinition, recordPrefix } from './definition.ts'
+import { hasLayout, parseDefinition, recordPrefix } from './definition.ts'
 import { type Derived, deriveEntries, type Index } from './entries.ts'
 
 /** The hidden key of the catalog, and the prefix of all keys that belong to indexes. It is short because they are many. */
@@ -70,11 +70,6 @@ export class Catalog {
   /** Returns the value for `CATALOG_KEY`, which is null if there are no indexes. */
   static encode(indexes: readonly StoredIndex[]): Value {
     return indexes.length === 0 ? null : JSON.stringify(indexes, ['id', 'name', 'state', 'text'])
-  }
-
-  /** The feature that every node needs before this index is added. Releases up to 0.6.0 read only 256 indexes. */
-  featureToAdd(text: string): ReturnType<typeof featureOf> | 'calendars' {
-    return this.all.length >= 256 ? 'calendars' : featureOf(text)
   }
 
   /** Finds an index by the text of its definition. */

@@ -61,27 +61,6 @@ export function parseDefinition(text: string): IndexDefinition {
 
 const NOTHING = {}
 
-/** The feature that introduced each field of a definition, newest first. */
-const FIELD_FEATURES = {
-  sum: 'counts',
-  count: 'counts',
-  isUnique: 'indexes',
-  columns: 'indexes',
-  layout: 'indexes',
-} as const satisfies Record<keyof IndexDefinition, string>
-
-/** The feature that every node needs before an index is added (see `FEATURES`). `text` need not be valid. */
-export function featureOf(text: string): (typeof FIELD_FEATURES)[keyof IndexDefinition] {
-  try {
-    const definition = parseDefinition(text)
-    const fields = Object.keys(FIELD_FEATURES) as (keyof IndexDefinition)[]
-    return FIELD_FEATURES[fields.find((field) => definition[field] !== undefined) ?? 'layout']
-  } catch {
-    // The leader rejects an invalid definition, whatever the members' levels.
-    return 'indexes'
-  }
-}
-
 /** Returns the prefix of all keys in an index, or the only key if all parts are fixed. */
 export function recordPrefix({ layout }: IndexDefinition): string {
   const variable = layout.findIndex((part) => typeof part === 'string' || part.length > 1)

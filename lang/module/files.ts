@@ -1,4 +1,4 @@
-// A module in several files is compiled and stored as one text. Earlier releases accept that text, because everything
+// A module in several files is compiled and stored as one text. The text is an ordinary module, because everything
 // that joining adds is a comment.
 import { LanguageError, SourceTextError } from '../errors.ts'
 import { HEADER_TOKENS, headerOf } from '../parse/header.ts'

@@ -14,36 +14,36 @@ program saveAll(batch: {tasks: [Task]}) { for t in batch.tasks { save(t); } }
 program idOf(any: {id: string}): string { return any.id; }
 program rename(t: Task): Task { return merge(t, {title: "a"}); }`
 
-/** Returns each finding as `rule release`, followed by `!` if it prevents a deployment. */
 function summarize(text: string): string {
-  const { findings, errors } = compileModule(text)
-  return findings.map((each) => `${each.rule} ${each.since}${errors.has(each) ? '!' : ''}`).join(', ')
+  return compileModule(text)
+    .findings.map(({ rule }) => rule)
+    .join(', ')
 }
 
 const LOOP = (change: string) => `for k in keys(m) { put "k" m[k] * 2; ${change} }`
 
 it.each([
-  ['return -from;', 'type-mismatch 0.3.0!'],
-  ['put task(to) merge(t, {assignee: to});', 'extra-field 0.4.0!'],
-  ['save(merge(t, {assignee: to}));', 'extra-field 0.5.0'],
-  ['save(merge(get task(to) ?? {id: to, title: ""}, {owner: to}));', 'extra-field 0.5.0'],
-  ['x = merge(merge(t, {owner: to}), {title: to}); x.id = to; saveAll({tasks: [x]});', 'extra-field 0.5.0'],
-  ['x = t; if to == "" { x = merge(unset(t, "assigneeId"), {owner: to}); } save(x);', 'extra-field 0.5.0'],
-  ['put "log" merge(t, {assignee: to});', 'similar-field 0.5.0'],
-  ['return merge(t, {titel: to});', 'similar-field 0.5.0'],
+  ['return -from;', 'type-mismatch'],
+  ['put task(to) merge(t, {assignee: to});', 'extra-field'],
+  ['save(merge(t, {assignee: to}));', 'extra-field'],
+  ['save(merge(get task(to) ?? {id: to, title: ""}, {owner: to}));', 'extra-field'],
+  ['x = merge(merge(t, {owner: to}), {title: to}); x.id = to; saveAll({tasks: [x]});', 'extra-field'],
+  ['x = t; if to == "" { x = merge(unset(t, "assigneeId"), {owner: to}); } save(x);', 'extra-field'],
+  ['put "log" merge(t, {assignee: to});', 'similar-field'],
+  ['return merge(t, {titel: to});', 'similar-field'],
   ['return merge(t, {assignee: {name: to}, owner: to});', ''],
   ['return idOf(merge(t, {title: to}));', ''],
   ['save(unset(merge(t, {owner: to}), "owner"));', ''],
-  ['return exists like(to, from);', 'argument-order 0.4.0'],
-  ['leaseId = to; return exists leaseId;', 'partial-key 0.4.0'],
-  ['return scan release() from key(from) to key(to);', 'text-range 0.5.0'],
-  ['delete scan release() to "1.2";', 'text-range 0.5.0'],
-  ['return scan event() from key(from, "a", to);', 'text-range 0.5.0'],
+  ['return exists like(to, from);', 'argument-order'],
+  ['leaseId = to; return exists leaseId;', 'partial-key'],
+  ['return scan release() from key(from) to key(to);', 'text-range'],
+  ['delete scan release() to "1.2";', 'text-range'],
+  ['return scan event() from key(from, "a", to);', 'text-range'],
   ['return [scan release() from key("m"), scan release(to) from key(1), scan task() from key(to)];', ''],
   ['return [scan event() from key(from), scan event(to) from key(from)];', ''],
-  [LOOP('m = unset(m, to);'), 'type-mismatch 0.5.0'],
-  [LOOP('if k == to { m = {}; }'), 'type-mismatch 0.5.0'],
-  [`for j in keys(m) { ${LOOP('m = unset(m, j);')} }`, 'type-mismatch 0.5.0'],
+  [LOOP('m = unset(m, to);'), 'type-mismatch'],
+  [LOOP('if k == to { m = {}; }'), 'type-mismatch'],
+  [`for j in keys(m) { ${LOOP('m = unset(m, j);')} }`, 'type-mismatch'],
   [LOOP('m = unset(m, k);'), ''],
   [LOOP('m[k] += 1; m[to] = 1; m = set(m, to, 1); m = merge(m, {a: 1});'), ''],
   [LOOP('if k == to { m = unset(m, from); break; }'), ''],
@@ -53,19 +53,15 @@ it.each([
   expect(summarize(`${PRELUDE} ${signature} { ${body} }`)).toBe(expected)
 })
 
-it.each([
-  ['', 'type-mismatch 0.3.0, type-mismatch 0.4.0'],
-  ['type T = int;', 'type-mismatch 0.3.0!, type-mismatch 0.4.0'],
-])('dates the findings of one rule and line separately, in a module with %j', (types, expected) => {
-  expect(summarize(`module m; ${types} program f() { return [-"a", len(caller())]; }`)).toBe(expected)
+it('every error prevents a deployment, however old the syntax of the module', () => {
+  const { findings, errors } = compileModule('module m; program f() { return [-"a", len(caller())]; }')
+  expect(errors).toMatchObject([{ rule: 'type-mismatch', since: '0.3.0' }, { rule: 'type-mismatch' }])
+  expect(findings).toEqual(errors)
 })
 
-it.each([
-  ['put task(id) 1; // decree-ignore(duration-unit)', 'type-mismatch 0.5.0'],
-  ['put "k" id ttl 30; // decree-ignore(type-mismatch)', 'duration-unit 0.5.0'],
-])('still deploys %s, because the comment suppressed all rules in 0.4.0', (line, expected) => {
-  const text = `${PRELUDE} export program f(id: string) {\n${line}\n}`
-  expect([summarize(text), compileModule(text).notes]).toEqual([expected, []])
+it('a comment suppresses only the rules that it names', () => {
+  const text = `${PRELUDE} export program f(id: string) {\nput task(id) 1; // decree-ignore(duration-unit)\n}`
+  expect(compileModule(text).errors).toMatchObject([{ rule: 'type-mismatch' }])
 })
 
 it.each([
@@ -77,7 +73,7 @@ it.each([
   ['"etcd", "config", id: int', false],
   ['org: string, "lock", id: string', false],
 ])('finds whether the parts %s are reserved', (parts, isReserved) => {
-  expect(summarize(`module m; key k(${parts}): int; program f() {}`)).toBe(isReserved ? 'reserved-prefix 0.5.0' : '')
+  expect(summarize(`module m; key k(${parts}): int; program f() {}`)).toBe(isReserved ? 'reserved-prefix' : '')
 })
 
 const manual = (page: string) => readFileSync(new URL(`../../docs/reference/${page}.md`, import.meta.url), 'utf8')
@@ -87,7 +83,7 @@ it('knows every reserved prefix in the manual', () => {
   const found = Array.from(table.matchAll(/^\| `(.*?)`/gm), ([, prefix]) =>
     summarize(`module m; key k(${JSON.stringify(`${prefix}x`.split('/')).slice(1, -1)}): int; program f() {}`),
   )
-  expect(new Set(found)).toEqual(new Set(['reserved-prefix 0.5.0']))
+  expect(new Set(found)).toEqual(new Set(['reserved-prefix']))
 })
 
 it('has the rules that the manual lists', () => {

@@ -2,13 +2,11 @@ import type { Declaration, DeclaredIndex, DeclaredKey, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
-import { LATEST, RULES } from '../diagnostics/rules.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseIncrementally } from '../parse/incremental.ts'
 import { treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
-import { comparePositions } from '../source.ts'
 import type { TypeObserver } from '../types/operations.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
@@ -19,7 +17,6 @@ import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
 import { HEADER, ModuleSource, type TokenRange } from './source.ts'
-import { type SyntaxLevel, syntaxLevelOf } from './syntax-level.ts'
 
 /** A checked module, as plain data. */
 export interface Module extends Findings {
@@ -30,7 +27,6 @@ export interface Module extends Findings {
   readonly notes: readonly Note[]
   /** The warnings that only `check`, `dev` and the editor show. They are not among `findings`. */
   readonly growthWarnings: readonly ModuleFinding[]
-  readonly syntax: SyntaxLevel['feature']
   readonly constants: readonly { readonly name: string; readonly doc: string; readonly value: ConstantValue }[]
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
@@ -71,22 +67,12 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
     for (const { facts } of programs) bind(facts, literals)
     const exported = checkExports(module, programs)
     const lints = programs.flatMap(({ facts }) => facts.lints)
-    const notes = notesOf(text, lints, literals)
-    const level = syntaxLevelOf(module, source)
-    // An editor shows all errors alike, so it can skip the checks that date them.
-    const first = isEditing ? LATEST : level.release
-    const { findings, ...checked } = findingsOf(module, first, programs, source, literals, observe)
-    const newer = notes.flatMap(({ rule, since, ...note }) =>
-      rule && since ? { ...note, ...RULES[rule], rule, since } : [],
-    )
     return {
       name: tree.name,
       doc: source.docBefore(tree.at),
-      notes: notes.filter(({ since }) => since === undefined),
-      findings: [...findings, ...newer].sort((a, b) => comparePositions(a.position, b.position)),
-      ...checked,
+      notes: notesOf(text, lints, literals),
+      ...findingsOf(module, programs, source, literals, observe),
       growthWarnings: growthWarningsOf(programs, source, literals),
-      syntax: level.feature,
       constants: Array.from(module.constants.values(), (constant) => ({
         name: constant.name,
         doc: source.docBefore(constant.at),

@@ -49,8 +49,6 @@ export class ResolvedModule {
   readonly programs: readonly Declaration[]
   /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
-  /** Whether a union begins with `|`. */
-  hasLeadingBar = false
   /** The constants that each program uses, by its token index. */
   readonly #usedConstants = new Map<number, ReadonlySet<ConstDeclaration>>()
   readonly #literals: readonly Value[]
@@ -193,7 +191,6 @@ export class ResolvedModule {
       case 'named':
         return this.#reference(node, depth)
       case 'union': {
-        if (node.hasLeadingBar) this.hasLeadingBar = true
         const members = node.members.map((literal) => ({ name: this.#text(literal), at: literal.at }))
         checkDistinct(members, 'string')
         return { kind: 'union', values: members.map(({ name }) => name) }

@@ -59,16 +59,6 @@ test.each([
 })
 
 test.each([
-  ['return get "a" ?? abort "x";', '', 'counts'],
-  ['a = 1; return {a};', '', 'counts'],
-  ['return first([]);', '', 'counts'],
-  ['', 'type A = User & {};', 'counts'],
-  ['return first();', 'program first(): int { return 1; }', 'declaredKeys'],
-])('%s %s needs the feature %s', (body, more, syntax) => {
-  expect(compileModule(moduleOf(body, '()', more)).syntax).toBe(syntax)
-})
-
-test.each([
   ['return first(scan user() limit 1)?.[1].name;', []],
   ['return first((page user() limit 1).items).name;', ['type-mismatch']],
   ['return (scan user() limit 1)?.[0];', ['empty-list']],
@@ -85,7 +75,7 @@ test('a whole key as a part does not prevent a deployment', () => {
   const { findings, errors } = compileModule(
     moduleOf('put note(user(1)) 1;', '()', 'key note("note", about: string): int;'),
   )
-  expect([findings.map(({ rule }) => rule), errors.size]).toEqual([['partial-key'], 0])
+  expect([findings.map(({ rule }) => rule), errors.length]).toEqual([['partial-key'], 0])
 })
 
 test('format keeps the short forms', () => {

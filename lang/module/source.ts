@@ -51,11 +51,6 @@ export class ModuleSource implements ScanListener {
     return this.#docs[token]?.join('\n') ?? ''
   }
 
-  /** Whether a number is written like `1_000`. */
-  get hasDigitSeparator(): boolean {
-    return this.#tokens.some((_, token) => /^\d.*_/.test(this.textOf(token)))
-  }
-
   textOf(token: number): string {
     const { start = 0, end = 0 } = this.#tokens[token] ?? {}
     return this.#text.slice(start, end)

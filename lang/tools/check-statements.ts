@@ -11,7 +11,7 @@ import { prepareProgram, type SelectedModule } from './selected-module.ts'
 /** The type checker's errors that cannot cause a wrong write. */
 const HARMLESS: readonly Rule[] = ['unused-variable', 'always-null', 'leaked-field']
 
-/** The rules of 0.2.0 are the lints, which are only notes without a module too. */
+/** The earliest rules are the lints, which are only notes without a module too. */
 function preventsWrites(rule: Rule): boolean {
   return RULES[rule].severity === 'error' && RULES[rule].since !== '0.2.0' && !HARMLESS.includes(rule)
 }

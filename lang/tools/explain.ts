@@ -10,7 +10,6 @@ import { calledName } from '../module/names.ts'
 import { ResolvedModule } from '../module/resolve.ts'
 import { formatSignature } from '../module/signature.ts'
 import { ModuleSource } from '../module/source.ts'
-import { syntaxLevelOf } from '../module/syntax-level.ts'
 import { parseIncrementally } from '../parse/incremental.ts'
 import { treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
@@ -106,7 +105,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
   const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
-  const { findings, errors } = findingsOf(module, syntaxLevelOf(module, source).release, checked, source, literals)
+  const { findings } = findingsOf(module, checked, source, literals)
   const costs = new ModuleCosts(checked, literals)
   const indexesOf = (entries: readonly CheckedProgram[]) => {
     const read = entries.flatMap((entry) => withCallees(entry)).flatMap(({ facts }) => [...facts.readIndexes])
@@ -125,7 +124,7 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source:
     ...indexesOf(exported),
     notes: [
       ...notesOf(text, lints, literals),
-      ...findings.map((note) => ({ ...note, isError: errors.has(note) })),
+      ...findings.map((note) => ({ ...note, isError: note.severity === 'error' })),
     ].sort((a, b) => comparePositions(a.position, b.position)),
     ...measure(text, scanned, 'module'),
   }

@@ -42,7 +42,7 @@ export class ExpressionLayouts {
   }
 
   key(key: Expression): Layout {
-    // If the key is a function call, keep any parentheses that the source has around it. Older servers require them.
+    // If the key is a function call, keep any parentheses that the source has around it.
     if (key.type === 'call') return this.#key(key, this.#lexemes.tokenText(key.at - 1) !== '(')
     return this.#key(key, key.type === 'variable' || key.type === 'parameter' || key.type === 'template')
   }

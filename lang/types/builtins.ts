@@ -134,10 +134,10 @@ function dependentResult(
       return operations.withElement(first, second, third, at)
     case 'unset': {
       const open = relations.mapCases(first, (one) => [
-        { ...one, declared: undefined, origin: originOf(one, operations) },
+        { ...one, declared: undefined, origin: one.declared ?? one.origin },
       ])
       const rest = operations.withElement(open, second, ABSENT, at)
-      const isPartial = !relations.isBefore('0.6.0') && first.every(isDeclared)
+      const isPartial = first.every(isDeclared)
       return isPartial ? rest.map((one) => (one.fields ? { ...one, isPartial } : one)) : rest
     }
     case 'merge':
@@ -160,13 +160,9 @@ function merged(a: Case, b: Case, at: number, operations: Operations): Inferred 
     if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
     fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }
-  return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER), originOf(a, operations) ?? originOf(b, operations))
+  return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER), a.declared ?? a.origin ?? b.declared ?? b.origin)
 }
 
 function isDeclared({ declared, isPartial }: Case): boolean {
   return declared !== undefined || isPartial === true
-}
-
-function originOf({ declared, origin }: Case, { relations }: Operations): Case['origin'] {
-  return relations.isBefore('0.5.0') ? undefined : (declared ?? origin)
 }

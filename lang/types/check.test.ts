@@ -112,14 +112,11 @@ it.each([
   [': [{taxes: [Tax]}] { return [user]; }', 'also receives the result[…].hash'],
   [': Tax? { if given == null { return null; } }', 'no path returns Tax'],
   [': int? { best = null; return best; }', 'can only return null'],
-])('warns about %s, and rejects it only in a module with keys', (rest, finding) => {
+])('rejects %s', (rest, finding) => {
   const text = `module m; type Tax = {percent: float}; export program f(given: Tax?, user: {hash: string, taxes: [Tax]}) ${rest}`
   const { findings, errors } = compileModule(text)
   expect(findings).toMatchObject([{ message: expect.stringContaining(finding) }])
-  expect(errors.size).toBe(0)
-  // A module with keys needs 0.4.0, so its findings are not compared with earlier releases.
-  const undated = findings.map((each) => ({ ...each, since: expect.any(String) }))
-  expect([...compileModule(`${text} key other("other"): int;`).errors]).toEqual(undated)
+  expect(errors).toEqual(findings)
 })
 
 it.each(['return null;', 'abort 0;', 'if exists "k" { return 1; }', 'x = get "k"; return x;'])(

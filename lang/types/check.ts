@@ -1,6 +1,6 @@
 import type { Assignment, Block, Declaration, EndStatement, Expression, For, If, Put, Statement, Try } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { type Finding, LATEST } from '../diagnostics/rules.ts'
+import type { Finding } from '../diagnostics/rules.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -37,17 +37,16 @@ import { type Changes, NO_CHANGES, Scope } from './scope.ts'
 import { checkSimilarFields } from './similar-fields.ts'
 
 /**
- * Finds the type mistakes in a module's programs, in source order, as the given release would. See "The type checker" in
+ * Finds the type mistakes in a module's programs, in source order. See "The type checker" in
  * docs/internals/language.md. Adds the names of the declared keys that a `put` writes to `writtenKeys`.
  */
 export function checkTypes(
   programs: readonly CheckedProgram[],
   literals: readonly Value[],
   observe?: TypeObserver,
-  release = LATEST,
   writtenKeys = new Set<string>(),
 ): readonly Finding[] {
-  const relations = new Relations(release)
+  const relations = new Relations()
   const keys = [...(programs[0]?.keys.values() ?? [])]
   const layouts = new Layouts(keys, relations)
   const order = keys.length > 0 ? new PartOrder(programs, relations) : undefined
@@ -64,7 +63,7 @@ export function checkTypes(
       order.check(program, operations)
       identifiers.collect(program, expressions, operations)
     }
-    if (!relations.isBefore('0.5.0')) checkSimilarFields(program, expressions, operations)
+    checkSimilarFields(program, expressions, operations)
     findings.push(...operations.findings.values())
     for (const name of operations.writtenKeys) writtenKeys.add(name)
     return summary
@@ -272,7 +271,7 @@ class ProgramCheck {
           at,
           `${at === end ? 'the program can end here without a return' : 'this returns nothing'}, but the result must be ${nameOf(result)}`,
         )
-      const leaked = isExported && !this.#relations.isBefore('0.4.0') && this.#relations.leakedField(given, result)
+      const leaked = isExported && this.#relations.leakedField(given, result)
       if (leaked)
         this.#operations.report(
           value?.at ?? at,
@@ -322,12 +321,7 @@ class ProgramCheck {
     const last = steps.at(-1)
     const isUntested = operator !== '=' && steps.length === 1 && place !== undefined && scope.get(place.key) === ANY
     // A variable as the index often holds a field name of another record, so only an index such as `row.name` counts.
-    const mayAddField =
-      !relations.isBefore('0.4.0') &&
-      isUntested &&
-      last?.type === 'index' &&
-      last.index.type === 'path' &&
-      keys[0] === STRING
+    const mayAddField = isUntested && last?.type === 'index' && last.index.type === 'path' && keys[0] === STRING
     scope.set(
       name,
       this.#asDeclared(node, mayAddField && whole !== ANY ? whole.map((one) => ({ ...one, hazard: at })) : whole),
@@ -364,9 +358,7 @@ class ProgramCheck {
     if (problem === undefined && whole !== ANY) return withKeysOf(whole, this.#relations.restrict(type, whole))
     const fallback = value.type === 'logic' ? value.operands.at(-1) : undefined
     const hasDefault =
-      fallback !== undefined &&
-      fallback.type !== 'get' &&
-      (this.#relations.isBefore('0.4.0') || !caseOf(this.#expressions.typeOf(fallback), 'null'))
+      fallback !== undefined && fallback.type !== 'get' && !caseOf(this.#expressions.typeOf(fallback), 'null')
     return hasDefault || steps.length > 0 || operator !== '=' ? without(type, 'null') : type
   }
 
@@ -405,7 +397,7 @@ class ProgramCheck {
     const carried = this.#carried(loop)
     const { facts } = this.#expressions
     const iterated = this.#expressions.iterated(loop.each)
-    const isTracked = !this.#relations.isBefore('0.5.0') && caseOf(this.#expressions.typeOf(iterated), 'map')
+    const isTracked = caseOf(this.#expressions.typeOf(iterated), 'map')
     const map = isTracked ? facts.placeOf(iterated) : undefined
     const unvisited = map && { ...map, key: `[loop ${loop.at}]`, path: [...map.path, ''] }
     facts.narrow(unvisited, NOT_NULL, scope)

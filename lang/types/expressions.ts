@@ -212,7 +212,7 @@ export class Expressions {
         this.#operations.element(fromDeclared(record), this.#types.get(key) ?? ANY, at)
     const problem = reported === this.#operations.findings.size ? this.#relations.misfit(type, declared) : undefined
     if (problem !== undefined) this.#operations.report(node.at, subject + problem)
-    if (reported < this.#operations.findings.size || (!key && this.#relations.isBefore('0.5.0'))) return
+    if (reported < this.#operations.findings.size) return
     const extra = key ? this.#relations.extraField(type, declared) : this.#relations.addedField(type, declared)
     const holder = key ? `the key ${key} holds` : `${subject} is`
     if (extra)
@@ -296,7 +296,7 @@ export class Expressions {
 
   /** Adds null to the type of a read, unless the program has ruled it out. */
   #orNull(node: Expression, type: Inferred, scope: Scope): Inferred {
-    if (type === ANY || this.#relations.isBefore('0.4.0')) return ANY
+    if (type === ANY) return ANY
     const place = this.#presenceOf(node)
     return place && scope.get(place.key) !== ANY ? type : this.#relations.join(type, NULL)
   }
@@ -396,7 +396,7 @@ export class Expressions {
         ? callBuiltin(builtin, { ...node, position: this.position(node.args[1]) }, args, this.#operations)
         : ANY
       if (node.name === 'entry') return this.#orNull(node, this.#storedAt(args[0] ?? ANY, entryOf), scope)
-      return node.name === 'caller' && !this.#relations.isBefore('0.4.0') ? this.#orNull(node, result, scope) : result
+      return node.name === 'caller' ? this.#orNull(node, result, scope) : result
     }
     const { declaration, guarantees, result, writes, reason } = callee
     const learned = node.args.map((arg, index): Changes => {
@@ -468,11 +468,10 @@ export class Expressions {
         skipped = NULL
       }
       // A missing test for null is reported only at the first use.
-      if (caseOf(type, 'null') && type.length > 1 && !this.#relations.isBefore('0.4.0'))
-        this.facts.narrow(place, NOT_NULL, scope)
+      if (caseOf(type, 'null') && type.length > 1) this.facts.narrow(place, NOT_NULL, scope)
       type = this.#operations.element(
         type,
-        this.keyOf(step, skipped === NULL && !this.#relations.isBefore('0.6.0') ? scope.branch() : scope),
+        this.keyOf(step, skipped === NULL ? scope.branch() : scope),
         step.at,
         step.type === 'index' ? this.position(step.index) : undefined,
       )

@@ -75,8 +75,7 @@ export class Facts {
 
   /** Forgets the facts about the store that a write can make false. */
   written(statement: Write, scope: Scope): void {
-    if (!this.#relations.isBefore('0.4.0'))
-      for (const name of new Set(['put', statement])) this.assigned(name, [], ANY, scope)
+    for (const name of new Set(['put', statement])) this.assigned(name, [], ANY, scope)
   }
 
   readonly inside = (place: Place | undefined, step: Step): Place | undefined => {

@@ -52,7 +52,7 @@ export class Operations {
   report(at: number, sentence: string, rule: Rule = 'type-mismatch'): Inferred {
     const earlier = this.findings.get(at)
     const isFree = !earlier || (RULES[earlier.rule].severity === 'warning' && RULES[rule].severity === 'error')
-    if (isFree && !this.relations.isBefore(RULES[rule].since)) this.findings.set(at, { at, rule, sentence })
+    if (isFree) this.findings.set(at, { at, rule, sentence })
     return NEVER
   }
 
@@ -85,8 +85,7 @@ export class Operations {
       const result = this.relations.mapCases(a, (one) =>
         this.relations.mapCases(b, (other) => this.#apply(operator, one, other, at)),
       )
-      if (caseOf(result, 'int')?.hazard !== at || !caseOf(result, 'float') || this.relations.isBefore('0.4.0'))
-        return result
+      if (caseOf(result, 'int')?.hazard !== at || !caseOf(result, 'float')) return result
       this.report(at, 'a float here may still be an int, and a division of ints drops the fraction; write float(a) / b')
       return FLOAT
     }

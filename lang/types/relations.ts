@@ -1,6 +1,5 @@
 import type { Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
-import { isBefore, type Release } from '../diagnostics/rules.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -31,16 +30,6 @@ export class Relations {
   readonly #joins = memoize((a: Case) => memoize((b: Case) => this.#joinCases(a, b)))
   readonly #misfits = memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type)))
   readonly #widened = memoize((one: Case) => memoize((given: Case) => this.#caseWithInts(one, given)))
-  readonly #release: Release
-
-  constructor(release: Release) {
-    this.#release = release
-  }
-
-  /** Whether the checker is imitating a release before this one. */
-  isBefore(release: Release): boolean {
-    return isBefore(this.#release, release)
-  }
 
   spend(steps: number): void {
     this.#steps += steps
@@ -102,7 +91,7 @@ export class Relations {
   /** Adds the ints that `given` has where `type` has floats. They remain ints until a run-time check converts them. */
   withInts(type: Inferred, given: Inferred): Inferred {
     this.spend(1)
-    if (this.isBefore('0.4.0') || type === given) return type
+    if (type === given) return type
     const int = caseOf(given, 'int')
     if (int && caseOf(type, 'float')) return this.join(type, [int])
     const cases = type.map((one) => (one.of ? this.#widened(one)(caseOf(given, one.kind) ?? one) : one))
@@ -169,10 +158,7 @@ export class Relations {
 
   /** The type of a list's elements or a map's values. A record's undeclared fields are assumed to be absent. */
   readonly parts = memoize(({ declared, fields, of = NEVER }: Case) =>
-    without(
-      this.joinAll([declared && fields?.size && !this.isBefore('0.4.0') ? NEVER : of, ...(fields?.values() ?? [])]),
-      'absent',
-    ),
+    without(this.joinAll([declared && fields?.size ? NEVER : of, ...(fields?.values() ?? [])]), 'absent'),
   )
 
   /** Keeps the kinds and values that `allowed` also has. */

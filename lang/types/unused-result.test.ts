@@ -17,7 +17,7 @@ test.each([
     program save(a: A) { put "a" a; }
     program helper(a: A) { ${body} }
     export program f(a: A) { helper(a); }`)
-  expect([findings.map(({ rule }) => rule), errors.size]).toEqual([isReported ? ['unused-result'] : [], 0])
+  expect([findings.map(({ rule }) => rule), errors.length]).toEqual([isReported ? ['unused-result'] : [], 0])
 })
 
 test.each([

@@ -61,7 +61,7 @@ export class Tokens {
           ['hash', hash],
           ['name', name],
           ['read', read],
-          // The ids are a field of the first token, where versions up to 0.3.0 ignore them.
+          // The stored value is a list of tokens, so the ids are a field of the first one.
           ...(index === 0 && this.requestIds.length > 0 ? [['requests', this.requestIds.map(BigInt)] as const] : []),
           ...(isSuspended ? [['suspended', timeOrNull(expiresMs) ?? 0n] as const] : []),
           ['write', write],
@@ -70,10 +70,7 @@ export class Tokens {
   }
 }
 
-/**
- * A suspended token is stored as expired, so that versions up to 0.8.0 reject it too. Its field `suspended` contains the
- * real expiry time, or 0.
- */
+/** A suspended token is stored as expired. Its field `suspended` contains the real expiry time, or 0. */
 const SUSPENDED_EXPIRY = 1n
 
 function timeOrNull(ms: number | null): bigint | null {

@@ -82,14 +82,9 @@ export function submitTo(handler: ApiHandler, request: Request, respond: Respond
   if (handler.history === undefined) return askRevision(respond)
   const confirm = (confirmed: Respond): void => {
     if (kind.query.revision > 0) return askRevision(confirmed)
-    // The leader first deletes any overdue keys in the ranges. Versions 0.3.0 and 0.4.0 read an empty page instead,
-    // and earlier versions reject the request.
+    // The leader first deletes any overdue keys in the ranges.
     const query = { ...kind.query, needsHistory: true, limit: 0, count: false }
-    const responded: Respond = (response, encoded) =>
-      response.type === 'failed' && response.code === 'protocol_error'
-        ? askRevision(confirmed)
-        : confirmed(response, encoded)
-    submitOrForward(handler, { ...request, kind: { type: 'rows', query } }, responded, passOn)
+    submitOrForward(handler, { ...request, kind: { type: 'rows', query } }, confirmed, passOn)
   }
   serveRows(handler.history, handler.gatekeeper ?? null, request, kind.query, { confirm, respond })
 }

@@ -15,10 +15,10 @@ import { encodeResponse } from './responses.ts'
 /** Executes the runs of live queries. `submit` must forward them to the leader. */
 export type LiveRunner = Pick<ApiHandler, 'submit' | 'nowMs'>
 
-/** Every version rejects a write in such a session. A token's runs share it, so they get the turns of one client. */
+/** The leader rejects a write in such a session. A token's runs share it, so they get the turns of one client. */
 const SESSION = sessionName('reads', 1)
 const NOT_READ_ONLY = failed('invalid_argument', 'a live query must be a program that cannot write')
-/** Leaders up to 0.5.0 return no read set. */
+/** The leader returns no read set to a node that it cannot verify. */
 const UNKNOWN_READS: ReadSet = { keys: [], ranges: [], isVolatile: true }
 const PARAMETER_BYTES = 100
 

@@ -9,8 +9,8 @@ import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
+import { kindOfText } from '../exec/program-text.ts'
 import { type ErrorCode, type Failure, failed, type Request } from '../exec/requests.ts'
-import { kindOfText } from '../released/program-text.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
@@ -100,7 +100,6 @@ function readProgram(reader: WireReader, end: number): RequestBody {
   let omitsReads = false
   let warnsOfLimits: boolean | undefined
   let managesLeases = false
-  let query: Uint8Array | null = null
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
@@ -115,14 +114,12 @@ function readProgram(reader: WireReader, end: number): RequestBody {
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
     else if (tag === ProgramTag.warnsOfLimits) warnsOfLimits = reader.bool()
     else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
-    else if (tag === ProgramTag.rows) query = reader.bytes()
+    else if (tag === ProgramTag.rows) throw new BadRequest('version_mismatch', 'this client is too old; upgrade it.')
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
   const text = textAt === null ? '' : stringAt(reader, textAt)
-  if (query === null) return { kind: kindOfText(text, parameters, omitsReads, warnsOfLimits), managesLeases }
-  if (text !== '') throw protocolViolation('a program with a query must have an empty text.')
-  return { kind: { type: 'rows', query: { ...readQuery(query), needsHistory: true } } }
+  return { kind: kindOfText(text, parameters, omitsReads, warnsOfLimits), managesLeases }
 }
 
 function readQuery(bytes: Uint8Array): RowsQuery {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { Idempotent, type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
+import { Idempotent, type KeyRange, Program, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { callerWith, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { failed, type Request, type Respond } from '../exec/requests.ts'
@@ -11,10 +11,10 @@ import { serveRows } from './rows.ts'
 const REQUEST = { caller: callerWith('token'), deadlineMs: 1_000 } as Request
 const QUERY = { revision: 0, limit: 1, reverse: false, keysOnly: false, count: false, local: false }
 
-function read(ranges: readonly Partial<KeyRange>[], text = '') {
+function read(ranges: readonly Partial<KeyRange>[]) {
   const rows = { ...QUERY, ranges: ranges.map((range) => ({ prefix: '', from: '', to: '', ...range })) }
-  const bytes = Program.encode({ text, parameters: [], rows }).finish()
-  return readBody('program', new WireReader(bytes), bytes.length).kind
+  const bytes = RowsQuery.encode(rows).finish()
+  return readBody('rows', new WireReader(bytes), bytes.length).kind
 }
 
 test('ranges may be adjacent, and empty ranges may appear in any position', () => {
@@ -31,8 +31,9 @@ test.each([
   expect(() => read(ranges)).toThrow(message)
 })
 
-test('a query cannot be combined with a program', () => {
-  expect(() => read([{}], 'return 1;')).toThrow('empty text')
+test('a query in the place of a program is rejected, instead of running as an empty program', () => {
+  const bytes = Program.encode({ text: '', parameters: [], rows: { ...QUERY, ranges: [] } }).finish()
+  expect(() => readBody('program', new WireReader(bytes), bytes.length)).toThrow('this client is too old; upgrade it')
 })
 
 test('a query is rejected if its token is revoked while it waits', async () => {
@@ -82,15 +83,4 @@ test('a read of the current state does not wait for the history', async () => {
   const request: Request = { ...REQUEST, kind: { type: 'rows', query: { ...QUERY, ranges: [] } } }
   submitTo({ history, submit } as unknown as ApiHandler, request, vi.fn())
   expect(submit.mock.calls[0]?.[0]).toBe(request)
-})
-
-test('a count asks for the revision with an empty program if the leader is too old for queries', async () => {
-  const { history } = await TestNode.open()
-  const submit = vi.fn((_: Request, respond: Respond) => respond(failed('protocol_error', 'unknown type')))
-  const query = { ...QUERY, count: true, ranges: [] }
-  submitTo({ history, submit } as unknown as ApiHandler, { ...REQUEST, kind: { type: 'rows', query } }, vi.fn())
-  expect(submit.mock.calls.map(([{ kind }]) => kind)).toMatchObject([
-    { type: 'rows', query: { needsHistory: true, limit: 0, count: false } },
-    { type: 'program', text: '' },
-  ])
 })

@@ -1,5 +1,5 @@
 import type { CacheStats } from '../../lang/index.ts'
-import type { StatusResponse, ProcessStatus as WireProcess } from '../../proto/gen/decree/v1/store.ts'
+import type { ProcessStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { Holder } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { Member, NodeId } from '../core/index.ts'
@@ -89,62 +89,6 @@ export interface PeerStatus {
   readonly syncMs?: number
 }
 
-/** Statistics, resource limits and settings of a node's process. */
-export interface ProcessStatus {
-  /** Latency of durable log writes over the last minute; null if the data is kept in memory. */
-  readonly syncs: { readonly count: number; readonly medianMs: number; readonly longestMs: number } | null
-  /** Number of client connections. */
-  readonly clients: number
-  /** Maximum number of client connections, derived from the open file limit. May be infinite. */
-  readonly clientsMax: number
-  /** Maximum number of file descriptors that the process may have open at once. May be infinite. */
-  readonly filesMax: number
-  /** Number of file descriptors reserved for the node's own use and for its connections to other nodes. */
-  readonly filesReserved: number
-  /** Memory still available to the process. */
-  readonly freeMemoryBytes: number
-  /** The size that the machine or container lets the process reach. */
-  readonly memoryMaxBytes: number
-  readonly settings: SettingsStatus
-  /** Null if TLS is disabled. */
-  readonly tls: TlsStatus | null
-  /** Set if the node's files were deleted while this process was running. Otherwise null. */
-  readonly deletedFiles: DeletedFiles | null
-}
-
-/** Reports that the files in the data directory were deleted while the node was running. */
-export interface DeletedFiles {
-  /** When the node noticed that its files had been deleted, in ms since 1970. */
-  readonly timeMs: number
-  /** Whether the node has recreated the files. */
-  readonly saved: boolean
-  /**
-   * The error that prevented the node from recreating its data files. Empty if the node succeeded or has not tried yet.
-   */
-  readonly why: string
-}
-
-export interface TlsStatus {
-  /** Whether the node accepts plaintext connections in addition to TLS connections. */
-  readonly optional: boolean
-  /** When the node's certificate expires, in ms since 1970. */
-  readonly expiresMs: number
-}
-
-/** A subset of the node's effective settings: those that affect other nodes or help with troubleshooting. */
-export interface SettingsStatus {
-  readonly nodeIps: readonly string[]
-  readonly join: boolean
-  readonly memory: boolean
-  readonly heartbeatMs: number
-  readonly suspectMs: number
-  /** The leader rotation interval, or 0 if rotation is disabled. */
-  readonly rotateMs: number
-  /** Whether a busy leader stays longer than `rotateMs`. */
-  readonly rotateAuto: boolean
-  readonly leader: 'any' | 'nearest'
-}
-
 /** A node's response to a status request. */
 export interface NodeStatus {
   /** The node's software version. */
@@ -228,19 +172,8 @@ export function encodeStatus({ areMembersSettled, state, ...status }: NodeStatus
     peers: status.peers.map(({ silentMs, ...peer }) => {
       return withoutNulls({ ...peer, silentMs: silentMs === null ? null : Math.round(silentMs) })
     }),
-    process: process === null ? undefined : encodeProcess(process),
+    process: process ?? undefined,
     held: { ...held, warning: held.warning ?? '', delay: held.delay === null ? undefined : withoutNulls(held.delay) },
-  }
-}
-
-function encodeProcess({ clientsMax, filesMax, settings, ...process }: ProcessStatus): WireProcess {
-  // On the wire, 0 means that there is no limit.
-  const finite = (max: number): number => (Number.isFinite(max) ? max : 0)
-  return {
-    ...withoutNulls(process),
-    clientsMax: finite(clientsMax),
-    filesMax: finite(filesMax),
-    settings: { ...settings, nodeIps: [...settings.nodeIps] },
   }
 }
 

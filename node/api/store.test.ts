@@ -163,15 +163,11 @@ describe('Status', () => {
     expect(await ask(false)).toMatchObject({ load: undefined })
   })
 
-  test('omits values that are unknown or unlimited', async () => {
-    const { process } = STATUS
-    if (process === null) throw new Error('the fixture describes no process')
+  test('omits values that are unknown', async () => {
     const peers = [{ address: '127.0.0.1:50052', silentMs: null, roundTripMs: null }]
-    const limitless = { ...process, syncs: null, clientsMax: Number.POSITIVE_INFINITY }
-    handler.status = async () => ({ ...STATUS, peers, process: limitless })
+    handler.status = async () => ({ ...STATUS, peers })
     expect(await ask(false)).toMatchObject({
       peers: [{ address: '127.0.0.1:50052', silentMs: undefined, roundTripMs: undefined }],
-      process: { syncs: undefined, clientsMax: 0, filesMax: 1_024 },
     })
     handler.status = async () => ({ ...STATUS, process: null })
     expect(await ask(false)).toMatchObject({ process: undefined })

@@ -15,12 +15,8 @@ export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
- * A marker key, written when a token is granted permission to call stored programs.
- *
- * Older releases would silently drop this permission. To prevent that, any decree, snapshot or backup that contains the
- * marker is written in a format that those releases reject.
- *
- * Releases up to 0.3.0 ignore the value, so it also records the latest removals of modules (see `removalsIn`).
+ * Written when a token is granted permission to call stored programs, which raises the formats to those of modules. Its
+ * value records the latest removals of modules (see `removalsIn`).
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

@@ -69,7 +69,7 @@ export class Admission {
    * (see `isRejected`). If there are already too many such connections, closes the socket immediately and returns false.
    */
   admit(socket: Socket): boolean {
-    // Libraries up to 0.8.0 keep reconnecting with a rejected token, and must not keep other clients out.
+    // A client that keeps reconnecting with a rejected token must not keep other clients out.
     for (const unwanted of this.#unwanted) {
       if (this.#clients.size < this.#clientsMax) break
       this.#clients.delete(unwanted)

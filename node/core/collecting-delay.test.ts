@@ -52,7 +52,7 @@ function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<Sta
     followers: new Map([B, C].map((id) => [id, { ...FOLLOWER, ...followers[id] }])),
     handoff: null,
   }
-  return { ...state, tick: NOW, durableComplete: 500, collectable: 400, collectors: new Set([B, C]), phase, ...more }
+  return { ...state, tick: NOW, durableComplete: 500, collectable: 400, phase, ...more }
 }
 
 const delay = (state: State) => collectingDelay(state, DEFAULT_OPTIONS)
@@ -72,16 +72,11 @@ describe('collectingDelay', () => {
     expect(delay(missed(absentTicks + 1))).toBeNull()
   })
 
-  it('has no time limit for a member that has never responded, because it may run an old version', () => {
-    const absentSince = new Map([[B, NOW - absentTicks - 5]])
-    const never = { [B]: { heardAt: 0, complete: -1 } }
-    expect(delay(leading(never, { collectable: 0, collectors: new Set([C]), absentSince }))).toEqual({
-      member: B,
-      why: 'away',
-      slots: null,
-      awayTicks: absentTicks + 5,
-      leftTicks: null,
-    })
+  it('gives up on a member that has never responded', () => {
+    const never = (ticks: number) =>
+      leading({ [B]: { heardAt: 0, complete: -1 } }, { collectable: 0, absentSince: new Map([[B, NOW - ticks]]) })
+    expect(delay(never(absentTicks - 5))).toMatchObject({ member: B, why: 'away', slots: null, leftTicks: 5 })
+    expect(delay(never(absentTicks + 5))).toBeNull()
   })
 
   it('reports the member that is furthest behind', () => {
@@ -91,16 +86,8 @@ describe('collectingDelay', () => {
     expect(delay(leading(away, { absentSince: new Map([[B, NOW - 100]]) }))).toMatchObject({ member: B, why: 'away' })
   })
 
-  it('reports an outdated member in preference to a lagging one', () => {
-    const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
-    expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // A positive `collectable` means that tombstone cleanup has started, which requires every member to support it. B
-    // therefore cannot be outdated, and C is reported instead.
-    expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
-  })
-
   it('ignores members that have not responded in this ballot, and is null on a follower', () => {
-    expect(delay(leading({ [B]: { complete: -1, round: 0 } }, { collectable: 0, collectors: new Set([C]) }))).toBeNull()
+    expect(delay(leading({ [B]: { complete: -1, round: 0 } }, { collectable: 0 }))).toBeNull()
     expect(delay(leading({ [C]: { complete: 0, lag: 500 } }, { phase: { type: 'follower' } }))).toBeNull()
   })
 })
@@ -111,7 +98,7 @@ it("a leader tracks a member's absence across ballots, even if the member has ne
     for (let n = 0; n < times; n += 1) {
       const { phase } = core.state
       if (phase.type === 'leading') {
-        const body = { type: 'heartbeatAck', complete: 0, applied: 0, collects: true, configVersion: 1 } as const
+        const body = { type: 'heartbeatAck', complete: 0, applied: 0, configVersion: 1 } as const
         receive(B, { ...body, ballot: phase.ballot, round: phase.round })
       }
       core.step({ type: 'tick' })

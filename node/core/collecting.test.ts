@@ -44,7 +44,7 @@ class Leader {
    *
    * Returns the last heartbeat's `collectable` slot. Members may drop tombstones up to that slot.
    */
-  advance(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
+  advance(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>): number {
     let collectable = -1
     for (let tick = 0; tick < ticks; tick += 1) {
       for (const { body } of this.#step({ type: 'tick' })) {
@@ -66,7 +66,6 @@ class Leader {
           round: this.#round,
           complete: slot,
           applied: 0,
-          collects,
           configVersion: 1,
         })
       }
@@ -96,14 +95,8 @@ test('the leader keeps tombstones for an absent member, but not forever', () => 
   expect(leader.advance(20, { B: 9 })).toBe(9)
 })
 
-test('no tombstones are dropped until every member has reported that it supports tombstone removal', () => {
+test('a member that has never responded holds back the tombstones only for a while', () => {
   const leader = new Leader()
   expect(leader.advance(2, { B: 9 })).toBe(0)
-  expect(leader.advance(100, { B: 9 })).toBe(0)
-  expect(leader.advance(3, { B: 9, C: 9 }, false)).toBe(0)
-  expect(leader.advance(3, { B: 9, C: 9 })).toBe(9)
-})
-
-test('once tombstones have been dropped, all members are known to support tombstone removal', () => {
-  expect(new Leader(3).advance(70, { B: 9 })).toBe(9)
+  expect(leader.advance(70, { B: 9 })).toBe(9)
 })

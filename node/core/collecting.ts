@@ -21,12 +21,6 @@ export function updateCollectable(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Do not start dropping tombstones until every member is known to support this feature. A member running an older
-    // release would miss deletions when catching up.
-    if (state.collectable === 0 && !state.collectors.has(id)) {
-      collectable = 0
-      continue
-    }
     if (since !== null && state.tick - since > options.absentTicks) continue
     const { complete } = follower
     collectable = Math.min(collectable, complete)
@@ -48,18 +42,15 @@ export function tickCollecting(step: Step): void {
 /** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /**
-   * The reason for the delay: the member is unreachable (`away`), is lagging (`behind`), or runs a release that does
-   * not support tombstone removal (`outdated`).
-   */
-  readonly why: 'away' | 'behind' | 'outdated'
+  /** The reason for the delay: the member is unreachable (`away`) or lagging (`behind`). */
+  readonly why: 'away' | 'behind'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null
   /** How long the member has been unreachable, in ticks; null if it is reachable. */
   readonly awayTicks: number | null
   /**
-   * Ticks left until the cluster gives up waiting for this member and drops the tombstones anyway. Null if it will wait
-   * indefinitely.
+   * Ticks left until the cluster gives up waiting for this member and drops the tombstones anyway. Null if the member
+   * is reachable.
    */
   readonly leftTicks: number | null
 }
@@ -73,8 +64,7 @@ export function collectingDelay(state: Readonly<State>, options: CoreOptions): C
   const delays = [...state.phase.followers].flatMap(
     ([id, follower]) => delayCausedBy(state, options, id, follower) ?? [],
   )
-  const lacking = ({ why, slots }: CollectingDelay): number =>
-    why === 'outdated' ? Number.POSITIVE_INFINITY : (slots ?? Number.MAX_SAFE_INTEGER)
+  const lacking = ({ slots }: CollectingDelay): number => slots ?? Number.MAX_SAFE_INTEGER
   return delays.reduce<CollectingDelay | null>(
     (most, delay) => (most === null || lacking(delay) > lacking(most) ? delay : most),
     null,
@@ -88,19 +78,14 @@ function delayCausedBy(
   follower: Follower,
 ): CollectingDelay | null {
   const { complete, lag } = follower
-  const isUnknown = state.collectable === 0 && !state.collectors.has(id)
   const slots = complete < 0 ? null : Math.max(0, state.durableComplete - complete)
   const since = awaySince(state, options, id, follower)
   if (since !== null) {
     const awayTicks = state.tick - since
-    // The member may be running an old release that needs every tombstone, so wait indefinitely.
-    if (isUnknown) return { member: id, why: 'away', slots, awayTicks, leftTicks: null }
     const leftTicks = options.absentTicks - awayTicks
     return leftTicks < 0 ? null : { member: id, why: 'away', slots, awayTicks, leftTicks }
   }
   // The member has not responded in this ballot yet.
   if (slots === null) return null
-  const present = { member: id, slots, awayTicks: null, leftTicks: null }
-  if (isUnknown) return { ...present, why: 'outdated' }
-  return lag > LAG_SLOTS_MAX ? { ...present, why: 'behind' } : null
+  return lag > LAG_SLOTS_MAX ? { member: id, why: 'behind', slots, awayTicks: null, leftTicks: null } : null
 }

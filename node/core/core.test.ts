@@ -137,9 +137,7 @@ describe('Core', () => {
       expect(accepts([effects])).toBe(0)
       for (const { to, body } of effects.send) {
         if (to !== B || body.type !== 'heartbeat') continue
-        core.step(
-          from(B, A, { ...body, type: 'heartbeatAck', complete: 0, applied: 0, collects: true, configVersion: 1 }),
-        )
+        core.step(from(B, A, { ...body, type: 'heartbeatAck', complete: 0, applied: 0, configVersion: 1 }))
       }
     }
     expect(core.role).toBe('leader')
@@ -206,7 +204,6 @@ function electedCore(config = CONFIG): Core {
       round: 1,
       complete: 0,
       applied: 0,
-      collects: true,
       configVersion: 1,
     }),
   )

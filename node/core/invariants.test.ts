@@ -69,7 +69,7 @@ function arbitraryBody(random: Random, from: NodeId, state: Readonly<State>): Me
     { type: 'missing', ballot, slot, complete },
     { type: 'refused', ballot, promised: ballot, acceptedSlot: slot, config },
     { type: 'heartbeat', ballot, chosen: slot, round, collectable: floor },
-    { type: 'heartbeatAck', ballot, round, complete, applied, collects: true, configVersion: config.version },
+    { type: 'heartbeatAck', ballot, round, complete, applied, configVersion: config.version },
     { type: 'config', config },
     { type: 'preVote', nonce, credentials: { acceptedSlot: slot, acceptedBallot: ballot, complete } },
     { type: 'preVoteReply', nonce, granted: true, promised: ballot },

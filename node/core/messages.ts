@@ -81,12 +81,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender can still catch up after its peers have dropped tombstones. False for Decree 0.1.0. */
-      readonly collects: boolean
-      /**
-       * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
-       * changes.
-       */
+      /** The sender's configuration version. */
       readonly configVersion: number
       /** Whether the sender has unrepaired damage. */
       readonly isDamaged?: boolean | undefined
@@ -129,7 +124,7 @@ export type MessageBody =
        * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
-      /** Further chunks may follow the first until the response has this size. Releases up to 0.3.0 ignore it. */
+      /** Further chunks may follow the first until the response has this size. */
       readonly seriesBytes?: number | undefined
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
@@ -149,7 +144,7 @@ export type MessageBody =
        */
       readonly floor: number
       readonly chunk: Uint8Array
-      /** The cursor at which this chunk starts. Releases up to 0.3.0 omit it, and start at the request's cursor. */
+      /** The cursor at which this chunk starts. Default: the request's cursor. */
       readonly behind?: string | undefined
       /** Whether the next chunk follows without a request. */
       readonly continues?: boolean | undefined

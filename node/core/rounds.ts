@@ -33,8 +33,7 @@ export function beginRound(step: Step, phase: Leading): void {
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
-  // Never send the initial configuration. Every member already has it, and some members may still run Decree 0.1.0,
-  // which supports neither `config` messages nor membership changes.
+  // Every member already has the initial configuration.
   if (config.version === 1) return
   for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) sendConfig(step, id)
 }
@@ -77,7 +76,6 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
     round,
     complete: state.durableComplete,
     applied: state.marks.applied,
-    collects: true,
     configVersion: state.config.version,
     isDamaged: state.isDamaged || undefined,
     isPreparing: state.isPreparing || undefined,
@@ -85,8 +83,7 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
 }
 
 export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbeatAck'>): void {
-  const { phase, collectors } = step.state
-  if (message.collects) collectors.add(from)
+  const { phase } = step.state
   if (phase.type !== 'leading' || compareBallots(phase.ballot, message.ballot) !== 0) return
   onContact(step, phase, from)
   const follower = phase.followers.get(from)

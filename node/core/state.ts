@@ -78,8 +78,6 @@ export interface State {
   collectable: number
   /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
   collectMax: number
-  /** Members whose software version is known to support tombstone removal. */
-  collectors: Set<NodeId>
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /**
@@ -222,10 +220,7 @@ export interface Follower {
    */
   votedFrom: number
   votedTo: number
-  /**
-   * The configuration version that the member reported in this ballot. The value is 0 if the member has not reported
-   * yet or runs Decree 0.1.0.
-   */
+  /** The configuration version that the member reported in this ballot, or 0 if it has not reported yet. */
   configVersion: number
   /**
    * The earliest tick at which an idle leader will send this member the latest decree again. A large decree takes a
@@ -307,7 +302,6 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     avoided: [],
     collectable: restored.marks.floor,
     collectMax: Number.POSITIVE_INFINITY,
-    collectors: new Set(),
     absentSince: new Map(),
     highestPeerFloor: restored.sync?.floor ?? 0,
     phase: { type: 'follower' },

@@ -238,7 +238,7 @@ function awaitNextChunk(step: Step, from: NodeId, { chunk, cursor, continues }: 
   const { state, options } = step
   // A new leader must send heartbeats between chunks, so it takes them one at a time.
   if (state.phase.type === 'leading') return sendSyncRequest(step, from, cursor, false, ONE_CHUNK)
-  // Releases up to 0.3.0 send no series.
+  // A chunk need not belong to a series.
   if (continues === undefined || state.sync === null) return sendSyncRequest(step, from, cursor, false)
   const since = state.sync.received?.since ?? state.tick
   const bytes = (state.sync.received?.bytes ?? 0) + chunk.length

@@ -14,11 +14,11 @@ function config(...ids: string[]): Config {
 
 /**
  * Creates the cluster clock of node `A`, whose local clock reads `T + ownMs`. `peers` maps each responding peer to its
- * clock's offset from `T`, or to null if the peer does not report its time.
+ * clock's offset from `T`.
  */
-function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): MajorityClock {
+function clockOf(ownMs: number, peers: Readonly<Record<string, number>>, members = [A, B, C]): MajorityClock {
   const clock = new MajorityClock(A, () => T + ownMs)
-  for (const [id, ms] of Object.entries(peers)) clock.recordSample(id, ms === null ? 0 : T + ms, 0, 0)
+  for (const [id, ms] of Object.entries(peers)) clock.recordSample(id, T + ms, 0, 0)
   clock.compareClocks(config(...members), 0)
   return clock
 }
@@ -31,7 +31,6 @@ test.each([
   ['a peer is far ahead', 0, { [B]: HOUR, [C]: 0 }, 0, 0],
   ['a peer is far ahead, and one node is down', 0, { [B]: HOUR }, 0, 0],
   ['the local clock is far ahead, and one node is down', HOUR, { [B]: 0 }, 0, HOUR],
-  ['the peers do not report their clocks', HOUR, { [B]: null, [C]: null }, HOUR, 0],
 ])('the cluster time is one that a majority of the clocks has reached: %s', (_, own, peers, time, ahead) => {
   const clock = clockOf(own, peers)
   expect(clock.read(0)).toBe(T + time)

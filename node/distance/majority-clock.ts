@@ -11,11 +11,8 @@ const SAMPLE_AGE_MS_MAX = 5_000
 const CLOCK_SKEW_MS_MAX = 1_000
 
 interface ClockSample {
-  /**
-   * The peer's wall clock minus our monotonic clock. This offset stays valid even if our own wall clock jumps. Null if
-   * the peer runs an older release that does not report its clock.
-   */
-  readonly baseMs: number | null
+  /** The peer's wall clock minus our monotonic clock. This offset stays valid even if our own wall clock jumps. */
+  readonly baseMs: number
   /** When the ping response arrived, on this node's monotonic clock. */
   readonly atMs: number
 }
@@ -50,13 +47,10 @@ export class MajorityClock {
     this.#wallClockMs = wallClockMs
   }
 
-  /**
-   * Records a peer's clock reading, taken from its ping response. `clockMs` is 0 if the peer runs an older release that
-   * does not report its clock.
-   */
+  /** Records a peer's clock reading, taken from its ping response. */
   recordSample(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
     if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
-    this.#samples.set(from, { baseMs: clockMs === 0 ? null : clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
+    this.#samples.set(from, { baseMs: clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
   }
 
   /**
@@ -69,7 +63,7 @@ export class MajorityClock {
       const sample = this.#samples.get(id)
       return id === this.#id || sample === undefined || nowMs - sample.atMs > SAMPLE_AGE_MS_MAX
         ? []
-        : [sample.baseMs === null ? 0 : sample.baseMs - ownMs]
+        : [sample.baseMs - ownMs]
     })
     // Find the highest timestamp that a majority of the clocks have reached, as an offset from this node's clock.
     const most = [0, ...others].sort((a, b) => b - a)[majority(config) - 1]
@@ -102,7 +96,7 @@ export class MajorityClock {
   advance(ms: number, nowMs: number): void {
     this.#advancedAtMs = nowMs
     for (const [id, { baseMs, atMs }] of this.#samples) {
-      this.#samples.set(id, { baseMs: baseMs === null ? null : baseMs + ms, atMs })
+      this.#samples.set(id, { baseMs: baseMs + ms, atMs })
     }
     if (this.#baseMs !== null) this.#baseMs += ms
     if (this.#firstMs !== null) this.#firstMs += ms

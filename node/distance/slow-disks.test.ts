@@ -45,11 +45,6 @@ it('a member is avoided until its disk has been fast for 30 seconds', () => {
   expect(run(1, 600, [1, 'silent'])).toEqual(['b'])
 })
 
-it('a member that runs 0.8.0 is a second choice, and is tried once a minute', () => {
-  expect(leader().run(5, 600, [undefined, 1])).toEqual(['c', 'c'])
-  expect(leader().run(100, 600, [undefined, undefined])).toEqual(['b', 'c'])
-})
-
 it('a leader whose disk recovered waits three seconds again when it becomes slow once more', () => {
   const { run } = leader()
   expect([run(2, 600, [1]), run(60, 1, [1]), run(3, 600, [1])]).toEqual([[], [], []])

@@ -214,7 +214,6 @@ export class Comparison {
     const { damage } = this.#options.merged
     for (const { at, row } of damaged) {
       damage.note(at)
-      // A member that runs 0.2.0 or earlier supplies copies only in this way.
       if (row !== undefined) damage.repairExactly(at, row)
     }
     const recheck = this.#recheck

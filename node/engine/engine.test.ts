@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { PREVIOUS_RELEASE, TOO_OLD } from '../../proto/wire/features.ts'
 import type { Config, MessageBody } from '../core/index.ts'
 import { NO_BALLOT } from '../core/types.ts'
 import { storageOf } from '../engine-storage.ts'
@@ -81,8 +82,10 @@ async function open(holdsStorage = () => true, comparisonTicks = 100) {
   return { engine, sent, clock, failures, disk }
 }
 
-const HEARTBEAT: PeerMessage = {
+const standing = { progress: 0, witnessed: 0, slot: 0, checksum: 0 }
+const HEARTBEAT: Extract<PeerMessage, { type: 'core' }> = {
   type: 'core',
+  standing,
   message: {
     cluster: 'c0ffee',
     from: 'b',
@@ -92,6 +95,7 @@ const HEARTBEAT: PeerMessage = {
 }
 const PING: PeerMessage = {
   type: 'ping',
+  standing,
   ping: { cluster: 'c0ffee', from: 'b', to: 'a', sentAtUs: 1, clockMs: 0, response: null },
 }
 
@@ -104,13 +108,48 @@ test('a founding member that was offline since its first start does not mistake 
   expect(sent.at(-1)).toMatchObject({ type: 'ping', ping: { servedMs: 100 } })
 })
 
+const pongAt = (level: number): PeerMessage => ({
+  type: 'ping',
+  standing,
+  ping: { cluster: 'c0ffee', from: 'b', to: 'a', sentAtUs: 0, clockMs: 1, response: [], level },
+})
+
+test.each([
+  ['reports a level below the previous release', pongAt(PREVIOUS_RELEASE.level - 1)],
+  ['sends no standing', { type: 'core', message: HEARTBEAT.message } as const],
+])('a peer that %s is only pinged, until it has been upgraded', async (_, message) => {
+  const { engine, sent, clock } = await open()
+  engine.receive(message)
+  sent.length = 0
+  engine.receive(HEARTBEAT)
+  engine.receive(PING)
+  expect([engine.leader, sent]).toEqual([null, []])
+  for (; clock.nowMs < 2_000; clock.nowMs += 10) engine.tick()
+  const sentTo = (id: string) =>
+    sent.flatMap((each) => {
+      const head = each.type === 'core' ? each.message : each.type === 'ping' ? each.ping : undefined
+      return head?.to === id ? each.type : []
+    })
+  expect([new Set(sentTo('b')), new Set(sentTo('c'))]).toEqual([new Set(['ping']), new Set(['ping', 'core'])])
+
+  const responses: unknown[] = []
+  const backing = { node: 'b', promised: { counter: 9, node: 'b' } }
+  const forwarded = { session: '', number: 1, acked: 0, deadlineMs: 9_000, kind: { type: 'open' }, backing } as const
+  engine.submit(forwarded, (response) => responses.push(response))
+  expect(responses).toMatchObject([{ code: 'version_mismatch', message: expect.stringContaining(TOO_OLD) }])
+
+  engine.receive(pongAt(PREVIOUS_RELEASE.level))
+  engine.receive(HEARTBEAT)
+  expect(engine.leader?.id).toBe('b')
+})
+
 test("a merge shares the next vote's sync, unless a message needs it or no vote follows", async () => {
   const { engine, sent, disk } = await open()
   const ballot = { counter: 9, node: 'b' }
   const body = encodePatch({ revision: 0, timeMs: 1, entries: new Map(), sessions: new Map() })
   const decree = { header: { config: CONFIG, collectable: 0, count: 0 }, body }
   const receive = (body: MessageBody) =>
-    engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
+    engine.receive({ type: 'core', standing, message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
   const accept = (slot: number) => receive({ type: 'accept', ballot, slot, origin: ballot, decree, votesToAll: false })
   const choose = (slot: number) => {
     accept(slot)
@@ -166,7 +205,7 @@ async function openLeader(comparisonTicks?: number) {
   const { engine, sent, clock } = await open(undefined, comparisonTicks)
   const bodies = () => sent.splice(0).flatMap((each) => (each.type === 'core' ? [each.message.body] : []))
   const reply = (body: MemberBody) =>
-    engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
+    engine.receive({ type: 'core', standing, message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
   for (let tick = 0; tick < 100 && engine.core?.role !== 'leader'; tick++) {
     engine.tick()
     for (const body of bodies()) {
@@ -250,7 +289,7 @@ test('after a fork, watches and administrative requests are rejected with that r
   const body = encodePatch({ revision: 0, timeMs: 1, entries: new Map(), sessions: new Map() })
   const decree = { header: { config: CONFIG, collectable: 0, count: 0 }, body }
   const message = { cluster: 'c0ffee', from: 'b', to: 'a', body: { type: 'chosen', slot: 1, decree } } as const
-  engine.receive({ type: 'core', message })
+  engine.receive({ type: 'core', message, standing })
   engine.receive({ type: 'core', message, standing: { progress: 0, witnessed: 0, slot: 1, checksum: 7 } })
   const why = 'the members disagree about slot 1, so this node has stopped serving.'
   expect(engine.watches.accept({} as never)).toBe(why)

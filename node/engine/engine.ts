@@ -1,6 +1,6 @@
 import type { ParseOutcome } from '../../lang/index.ts'
 import { epochIdFrom } from '../../proto/wire/epochs.ts'
-import { FEATURES } from '../../proto/wire/features.ts'
+import { TOO_OLD } from '../../proto/wire/features.ts'
 import type { Caller, Holder } from '../access/index.ts'
 import { failed } from '../codec/result.ts'
 import type { Backing, Config, Core, Message, NodeId } from '../core/index.ts'
@@ -164,18 +164,15 @@ export class Engine {
     )
     const onRespondError = (error: unknown): void => options.log.error({ err: error }, 'answering a request failed')
     this.forwarded = new ForwardedRequests(options.view, onRespondError)
-    const memberBelow = (level: number) =>
-      this.config === null ? null : this.#peerStatus.findMemberBelow(level, this.config, host.nowMs())
     this.#executor = new Executor(
       options.view,
       {
         // Our own clock may be wrong, so we fall back on it only if no decree provides a timestamp. Even a decree that
         // is accepted but not yet applied rules out the fallback, because the leader will re-propose that decree.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.core?.state.accepted === null),
-        memberBelow,
+        memberBelow: (level) => this.config && this.#peerStatus.findMemberBelow(level, this.config, host.nowMs()),
         observer: host.loadObserver,
-        // An older member would neither keep the epochs nor check them.
-        newEpochId: () => (memberBelow(FEATURES.epochs.level)?.isOutdated ? undefined : epochIdFrom(host.uuid())),
+        newEpochId: () => epochIdFrom(host.uuid()),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
@@ -336,16 +333,13 @@ export class Engine {
     if (core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     if (!this.#hasEnded && !this.isCopying) this.#guarded(() => this.#executor.warmUp(this.#host.nowMs()))
-    const { avoided, isOwnSlow } = this.#distances.disks
-    // Leaders up to 0.8.0 know nothing of slow disks, but a preparing member is their last choice.
-    const isReluctant = this.#host.isCompacting?.() === true || (isOwnSlow && core.role !== 'leader')
     // Each of these steps can end the engine.
     this.#replica?.step({
       type: 'tick',
       collectMax: this.#watching.collectMax(core.state),
       isDamaged: this.isDamaged,
-      isPreparing: this.#executor.warm.isPreparing || isReluctant,
-      avoided,
+      isPreparing: this.#executor.warm.isPreparing || this.#host.isCompacting?.() === true,
+      avoided: this.#distances.disks.avoided,
       busyMs: this.#executor.takeBusyMs(),
     })
     if (this.#replica !== null) this.#tickDistances(this.#replica)
@@ -391,6 +385,8 @@ export class Engine {
   submit(request: Request, respond: Respond): void {
     if (this.#life.type === 'forked')
       return respond({ ...failed('internal', forkText(this.#life.slot)), outcome: 'unknown' })
+    if (request.backing !== undefined && this.#peerStatus.isTooOld(request.backing.node))
+      return respond(failed('version_mismatch', `the node that received this request ${TOO_OLD}`))
     this.#wake()
     const response = this.#distances.timing.isOn
       ? this.#distances.timing.trackRequest(request, respond, this.#nowMs)
@@ -428,13 +424,29 @@ export class Engine {
 
   receive(message: PeerMessage): void {
     this.#guarded(() => {
-      if (message.type !== 'form' && message.standing !== undefined) {
-        this.#checkStanding(message.type === 'core' ? message.message : message.ping, message.standing)
-      }
+      if (message.type === 'form') return this.#receiveForm(message.form)
+      const head = message.type === 'core' ? message.message : message.ping
+      this.#checkRelease(head.from, message)
+      if (message.standing === undefined || this.#peerStatus.isTooOld(head.from)) return
+      this.#checkStanding(head, message.standing)
       if (message.type === 'core') this.#receive(message.message)
-      else if (message.type === 'ping') this.#receivePing(message.ping)
-      else this.#receiveForm(message.form)
+      else this.#receivePing(message.ping)
     })
+  }
+
+  /**
+   * Records the level that a message reveals. This node only pings a peer that is too old, and otherwise behaves as if the
+   * network between them had failed, which is always safe.
+   */
+  #checkRelease(from: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void {
+    // Messages without a standing predate the levels that protect data, so they must not count even before the first pong.
+    const level = message.standing === undefined ? 0 : message.type === 'ping' ? message.ping.level : undefined
+    const peer = level === undefined ? undefined : this.#addresses.of(from)
+    if (level === undefined || peer === undefined) return
+    const wasTooOld = this.#peerStatus.isTooOld(from)
+    this.#peerStatus.levels.set(from, level)
+    if (!wasTooOld && this.#peerStatus.isTooOld(from))
+      this.#options.log.error({ peer }, `ignoring a peer that ${TOO_OLD}`)
   }
 
   /** Stops this node if a peer's message proves that acknowledged state was lost. See `Continuity`. */
@@ -649,7 +661,8 @@ export class Engine {
   /** Sends a message if the receiver's address is known. */
   #post(to: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void {
     const address = this.#addresses.of(to)
-    if (address === undefined) return
+    const asksLevel = message.type === 'ping' && message.ping.response === null
+    if (address === undefined || (this.#peerStatus.isTooOld(to) && !asksLevel)) return
     const slot = this.#life.type === 'forked' ? this.#life.slot : (this.core?.state.marks.complete ?? 0)
     const standing = this.#continuity.standingFor(to, this.#durable.progress, slot)
     this.#host.send(address, Object.assign(message, { standing }))

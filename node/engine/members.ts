@@ -27,13 +27,6 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
   const { phase } = core.state
   if (phase.type !== 'leading' || phase.stage !== 'established') return reject('this node is not the leader yet.', true)
   const config = withoutUnsafeRemoval(core, phase.ruling)
-  const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
-  const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
-  if (old.length > 0) {
-    const names = formatAddresses(old)
-    const runs = old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0'
-    return reject(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
-  }
   if (phase.requested !== null) return reject('another change is about to begin.', true)
   const response =
     request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)

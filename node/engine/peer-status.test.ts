@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LATEST } from '../../proto/wire/features.ts'
+import { LEVEL, PREVIOUS_RELEASE } from '../../proto/wire/features.ts'
 import type { Config } from '../core/index.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 
@@ -18,27 +18,27 @@ function createExchange() {
   }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
   const exchange = new PeerStatusExchange('a', undefined, 1_000, sources as never)
-  const reportLevel = (from: string, level: number) =>
-    exchange.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, response: [], level })
+  const reportLevel = (from: string, level: number) => exchange.levels.set(from, level)
   return { exchange, reportLevel }
 }
 
 test('a feature can be used once every member is known to support it', () => {
   const { exchange, reportLevel } = createExchange()
-  expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
-  reportLevel('b', LATEST.level + 1)
-  reportLevel('c', 0)
-  expect(exchange.findMemberBelow(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
-  reportLevel('c', LATEST.level)
-  expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toBeNull()
-  expect(exchange.findMemberBelow(LATEST.level + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
+  expect(exchange.findMemberBelow(LEVEL, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
+  reportLevel('b', LEVEL + 1)
+  expect(exchange.findMemberBelow(PREVIOUS_RELEASE.level, CONFIG, 1_500)).toBeNull()
+  reportLevel('c', PREVIOUS_RELEASE.level)
+  expect(exchange.findMemberBelow(LEVEL, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
+  reportLevel('c', LEVEL)
+  expect(exchange.findMemberBelow(LEVEL, CONFIG, 1_500)).toBeNull()
+  expect(exchange.findMemberBelow(LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
   const joining = { ...CONFIG, change: { add: { id: 'd', address: 'd:1' }, remove: null, timeMs: 0 } }
-  expect(exchange.findMemberBelow(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
+  expect(exchange.findMemberBelow(LEVEL, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
 })
 
 test('a member that has not responded within two seconds of startup is reported as away', () => {
   const { exchange, reportLevel } = createExchange()
-  reportLevel('b', LATEST.level)
-  expect(exchange.findMemberBelow(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
-  expect(exchange.findMemberBelow(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
+  reportLevel('b', LEVEL)
+  expect(exchange.findMemberBelow(LEVEL, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
+  expect(exchange.findMemberBelow(LEVEL, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
 })

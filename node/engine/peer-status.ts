@@ -1,4 +1,4 @@
-import { LATEST } from '../../proto/wire/features.ts'
+import { LEVEL, PREVIOUS_RELEASE } from '../../proto/wire/features.ts'
 import { type Config, type Core, membersAndLearner, type NodeId } from '../core/index.ts'
 import type { LaggingMember } from '../exec/index.ts'
 import type { PeerReport, PingMessage } from '../peer/index.ts'
@@ -26,8 +26,8 @@ const PING_TIMEOUT_MS = 2_000
 
 /** Exchanges status information with the other members through ping responses. */
 export class PeerStatusExchange {
-  /** The feature level of each member's software. */
-  readonly #levels = new Map<NodeId, number>()
+  /** The level of each member's release. */
+  readonly levels = new Map<NodeId, number>()
   /** The version of each peer's time zone rules. */
   readonly zoneRules = new Map<NodeId, string>()
   readonly #localAdmin: string | undefined
@@ -39,7 +39,7 @@ export class PeerStatusExchange {
    * node started.
    */
   constructor(id: NodeId, localAdmin: string | undefined, startedMs: number, sources: Sources) {
-    this.#levels.set(id, LATEST.level)
+    this.levels.set(id, LEVEL)
     this.#localAdmin = localAdmin
     this.#startedMs = startedMs
     this.#sources = sources
@@ -52,7 +52,7 @@ export class PeerStatusExchange {
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching, zoneRules } = this.#sources
     return {
-      level: LATEST.level,
+      level: LEVEL,
       localAdmin: this.#localAdmin ?? '',
       zoneRules,
       syncMs: this.#sources.syncMs(),
@@ -64,31 +64,34 @@ export class PeerStatusExchange {
     }
   }
 
-  /** Handles a peer's ping response. A peer that runs an older version omits the fields that were added later. */
   onPong(response: PingMessage): void {
-    const { from, shortage = '', level = 0, localAdmin = '', watched, servedMs = 0, sentAtUs } = response
+    const { from, shortage = '', localAdmin = '', watched, servedMs = 0, sentAtUs } = response
     const { access, capacity, comparison, time, watching } = this.#sources
     capacity.recordPeerShortage(from, shortage || null)
     comparison.onPong(response)
     watching.onPong(from, watched === true)
-    this.#levels.set(from, level)
     this.zoneRules.set(from, response.zoneRules ?? '')
     access.recordPeerSecret(from, localAdmin)
     time.onPong(servedMs, sentAtUs / 1_000)
   }
 
+  /** Whether the peer has last reported a release before the previous one. */
+  isTooOld(peer: NodeId): boolean {
+    return (this.levels.get(peer) ?? LEVEL) < PREVIOUS_RELEASE.level
+  }
+
   /**
-   * Returns a member that is not known to support feature level `level`, or null if all members support it. Call this
-   * before using a feature, because a member shuts down when it encounters an unsupported feature.
+   * Returns a member that is not known to have reached `level`, or null if all members have.
    *
    * The result has `isAway` set if the member is considered offline (see `PING_TIMEOUT_MS`). The caller may then choose
    * to use the feature anyway, rather than wait indefinitely.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
+    if (level <= PREVIOUS_RELEASE.level) return null
     const members = membersAndLearner(config)
-    const outdated = members.find(({ id }) => (this.#levels.get(id) ?? level) < level)
+    const outdated = members.find(({ id }) => (this.levels.get(id) ?? level) < level)
     if (outdated !== undefined) return { address: outdated.address, isOutdated: true }
-    const unknown = members.find(({ id }) => !this.#levels.has(id))
+    const unknown = members.find(({ id }) => !this.levels.has(id))
     if (unknown === undefined) return null
     return { address: unknown.address, isOutdated: false, isAway: nowMs - this.#startedMs > PING_TIMEOUT_MS }
   }

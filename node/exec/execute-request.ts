@@ -5,7 +5,7 @@ import { assert } from '../core/assert.ts'
 import { DamagedRowError } from '../store/index.ts'
 import { checkNotRestoring } from './admin/restore.ts'
 import { authorizeCaller } from './admission/access.ts'
-import { checkEntryFeatures } from './admission/features.ts'
+import { checkOwners } from './admission/features.ts'
 import { overloadedFailure } from './admission/rejections.ts'
 import { increasesStoredSize, STORAGE_FULL_RETRY_MS } from './admission/storage-full.ts'
 import { type Attempt, DONE, FULL, respondUnrecorded } from './attempt.ts'
@@ -174,7 +174,7 @@ function write(
   const ran = runCall(leaderState, work, call, guard, context)
   const counted = withFailureCount(respond, work, ran, context.monitor)
   if (call.type === 'call' || program?.usesExpiry) {
-    const rejection = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
+    const rejection = checkOwners(ran.writes.values(), context.storesOwners)
     if (rejection !== null) return respondUnrecorded(leaderState, counted, rejection)
   }
   const keyGuard = call.type === 'program' ? guard : undefined
@@ -269,7 +269,7 @@ function runReadOnly(
   if (!call.isDryRun) return runCall(leaderState, work, call, guard, context)
   const { layers } = leaderState
   const ran = runCall(leaderState, work, call, guard && dryRunGuard(guard), context)
-  const rejection = checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow)
+  const rejection = checkOwners(ran.writes.values(), context.storesOwners)
   return runWithoutWrites(rejection ?? dryRunResult(ran, layers, guard))
 }
 

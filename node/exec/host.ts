@@ -30,12 +30,8 @@ export interface LaggingMember {
   readonly isAway?: boolean
 }
 
-/**
- * Returns null if the whole cluster supports the given feature level (see admission/features.ts). Otherwise returns one of:
- * - A member whose software may be too old.
- * - The name of a storage backend that does not support the level.
- */
-export type MemberBelow = (level: number) => LaggingMember | string | null
+/** Returns a member that may be below the given level (see `LEVEL`), or null if there is none. */
+export type MemberBelow = (level: number) => LaggingMember | null
 
 /** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
@@ -84,7 +80,7 @@ export interface ExecutorHost {
   logRedacted?(failure: RedactedFailure): void
   /** Logs how often a program has failed. */
   readonly logFailures?: LogFailure
-  /** Returns a random ID for an epoch, or undefined if the cluster cannot have epochs yet. */
+  /** Returns a random ID for an epoch. Without one, the leader begins no epoch. */
   newEpochId?(): string | undefined
   /** Called when a batch completes a restore. */
   onRestored?(): void
@@ -104,7 +100,8 @@ interface WriteContext {
    * space are rejected.
    */
   readonly shortage: string | null
-  readonly memberBelow: MemberBelow
+  /** Whether the store records a key's owner and creation revision. PostgreSQL's tables do not. */
+  readonly storesOwners: boolean
   /** Must be called every few milliseconds during long work. See `ExecutorHost.keepAlive`. */
   readonly keepAlive?: (() => void) | undefined
 }
@@ -136,6 +133,7 @@ export interface ExecutionContext extends WriteContext, Pick<AccessRules, 'isLoc
 
 /** What the leader needs to change tokens, change modules or restore a backup. */
 export interface ChangeContext extends WriteContext, AccessRules {
+  readonly memberBelow: MemberBelow
   readonly batchBytesMax: number
   /** See `WarmPrograms.stage`. */
   readonly stage?: (module: StoredModule) => boolean

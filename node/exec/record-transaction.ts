@@ -1,7 +1,6 @@
 import { isOfKind } from '../codec/session-name.ts'
 import { assert } from '../core/assert.ts'
 import { withAttributes } from '../store/index.ts'
-import { mayTrackCreation } from './admission/features.ts'
 import { type Attempt, DONE, FULL, respondUnrecorded } from './attempt.ts'
 import type { ExecutionContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
@@ -47,12 +46,11 @@ export function record(
   assert(writes.size === 0 || reported === revision, 'writes commit at the reported revision', { reported, revision })
   // Nothing below throws, so the batch never contains a partial transaction.
   building.revision = revision
-  const storesCreation = writes.size > 0 && mayTrackCreation(leaderState.layers.view, context.memberBelow)
   let written = 0
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
     leaderState.layers.put(
       key,
-      withAttributes({ revision, version, value }, expiresMs, storesCreation ? created : 0, owner),
+      withAttributes({ revision, version, value }, expiresMs, context.storesOwners ? created : 0, owner),
     )
     written += 1
     if (written % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()

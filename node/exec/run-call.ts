@@ -5,7 +5,6 @@ import type { Usage } from '../../proto/gen/decree/v1/store.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { LOST_CATALOG, needsLostCatalog } from './admin/manage-indexes.ts'
-import { mayDeferDeletes } from './admission/features.ts'
 import { type OverdueKeys, withoutOverdue } from './expiry/overdue-keys.ts'
 import { awaitingDeletions, blockingOnOwners } from './expiry/owner-deletion.ts'
 import type { ExecutionContext } from './host.ts'
@@ -111,7 +110,7 @@ function runOptions(
   context: ExecutionContext,
 ): RunOptions {
   const limits = caller?.limits
-  const mayDefer = canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow)
+  const mayDefer = canWrite && layers.owned !== undefined && context.storesOwners
   return {
     nowMs,
     guard,

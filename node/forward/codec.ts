@@ -25,9 +25,9 @@ import { decodeBallot, decodeNodeId } from '../codec/records.ts'
 import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import { writeEntry } from '../codec/value-writer.ts'
 import type { Backing } from '../core/index.ts'
+import { kindOfText, textOfKind } from '../exec/program-text.ts'
 import type { NamedCall, ProgramCall, Request, Response } from '../exec/requests.ts'
 import { decodeResultKind } from '../exec/sessions/result-encoding.ts'
-import { kindOfText, textOfKind } from '../released/program-text.ts'
 
 /** The version of the protocol for forwarding requests. */
 export const FORWARD_PROTOCOL_VERSION = 1
@@ -41,8 +41,7 @@ const ADDRESS_LENGTH_MAX = 64
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind, recordsReads } = request
-  // Sessionless reads are queued under a placeholder session id, called a lane. Send the lane in a separate field,
-  // because a leader running an older version would mistake it for a real session.
+  // Sessionless reads are queued under a placeholder session id, called a lane. The lane has a separate field.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0

@@ -6,7 +6,6 @@ import { reasonOf } from '../../proto/util/reason.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
 import { failed, headroomOf, type Request, type Respond, type Response } from '../exec/requests.ts'
-import { submitWithClaim } from '../released/claim.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
 
@@ -72,11 +71,7 @@ export class Forwarder implements RequestForwarder {
   }
 
   forward(request: Request, respond: Respond): void {
-    if (request.claim === undefined) this.#submit({ request, respond, hops: 0 })
-    else
-      submitWithClaim(request, request.claim, respond, (request, respond) =>
-        this.#submit({ request, respond, hops: 0 }),
-      )
+    this.#submit({ request, respond, hops: 0 })
   }
 
   /** Waits up to `CLOSE_MS_MAX` for pending responses, then closes all connections. */

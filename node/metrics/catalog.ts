@@ -139,8 +139,9 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   live_lag_seconds: gauge('Longest current wait of a live query for a new result.', ({ live }) => live.lagMs / 1_000),
   live_bytes: gauge('Memory that counts toward the limit for live queries.', ({ live }) => live.bytes),
   connections: gauge("Clients' connections.", ({ status }) => status.process?.clients ?? null),
-  connections_max: gauge('Maximum number of client connections under the limit on open files.', ({ status }) =>
-    finite(status.process?.clientsMax),
+  connections_max: gauge(
+    'Maximum number of client connections under the limit on open files.',
+    ({ status }) => status.process?.clientsMax || null,
   ),
   certificate_expiry_timestamp_seconds: gauge("When the node's TLS certificate expires.", ({ status }) => {
     const { tls = null } = status.process ?? {}
@@ -198,6 +199,6 @@ function flag(condition: boolean): 0 | 1 {
 }
 
 /** Returns the limit, or null if it is missing or infinite. */
-function finite(max: number | undefined): number | null {
-  return max !== undefined && Number.isFinite(max) ? max : null
+function finite(max: number): number | null {
+  return Number.isFinite(max) ? max : null
 }

@@ -77,7 +77,6 @@ const bodies: { [Type in MemberBody['type']]: fc.Arbitrary<Extract<MemberBody, {
     round: count,
     complete: count,
     applied: count,
-    collects: fc.boolean(),
     configVersion: count,
   }),
   config: fc.record({ type: fc.constant('config'), config }),

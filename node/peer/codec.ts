@@ -90,9 +90,6 @@ function encodePing(ping: PingMessage): WireBody {
     zoneRules: ping.zoneRules ?? '',
     syncMs: ping.syncMs,
     level,
-    // Versions that predate the `level` field read these two flags instead.
-    expires: level > 0,
-    tokens: level > 0,
   }
   return { $case: 'pong', value }
 }
@@ -113,8 +110,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     localAdmin: pong.localAdmin,
     zoneRules: pong.zoneRules.slice(0, PEER_TEXT_LENGTH_MAX),
     ...(Number.isFinite(pong.syncMs) && { syncMs: pong.syncMs }),
-    // Older nodes do not send `level`. If such a node supports access tokens, it is at feature level 1.
-    level: Math.max(pong.level, pong.tokens ? 1 : 0),
+    level: pong.level,
   }
 }
 
@@ -175,7 +171,7 @@ function encodeBody(body: MemberBody): WireBody {
     case 'heartbeat':
       return { $case: 'heartbeat', value: body }
     case 'heartbeatAck':
-      return { $case: 'heartbeatAck', value: body }
+      return { $case: 'heartbeatAck', value: { ...body, collects: true } }
     case 'config':
       return { $case: 'config', value: encodeConfig(body.config) }
     case 'preVote':
@@ -230,8 +226,10 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
     }
     case 'heartbeat':
       return { type: 'heartbeat', ...body.value, ballot: decodeBallot(body.value.ballot) }
-    case 'heartbeatAck':
-      return { type: 'heartbeatAck', ...body.value, ballot: decodeBallot(body.value.ballot) }
+    case 'heartbeatAck': {
+      const { collects: _, ballot, ...rest } = body.value
+      return { type: 'heartbeatAck', ...rest, ballot: decodeBallot(ballot) }
+    }
     case 'config':
       return { type: 'config', config: decodeConfig(body.value) }
     case 'preVote':

@@ -58,20 +58,11 @@ describe('a ping', () => {
     expect(decodePeerMessage(encodePeerMessage(original))).toEqual(original)
   })
 
-  it("carries the responder's feature level, including to and from older versions", () => {
+  it("carries the responder's level", () => {
     const { type, ping: response } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
     const original: PeerMessage = { type, ping: { ...response, level: 3 } }
     const wire = encodePeerMessage(original)
     expect(decodePeerMessage(wire)).toEqual(original)
-    // Old versions have no `level` field. They announce their features with two flags, so we must still send and
-    // understand those.
-    const { body } = wire
-    if (body?.$case !== 'pong') throw new Error('expected a pong')
-    expect(body.value).toMatchObject({ expires: true, tokens: true })
-    const from = (fields: { expires: boolean; tokens: boolean }) =>
-      decodePeerMessage({ ...wire, body: { $case: 'pong', value: { ...body.value, level: 0, ...fields } } })
-    expect(from({ expires: true, tokens: true })).toEqual({ type, ping: { ...response, level: 1 } })
-    expect(from({ expires: false, tokens: false })).toEqual({ type, ping: response })
   })
 
   it.each([

@@ -15,7 +15,7 @@ export interface FormMessage extends FormAnnouncement {
 /**
  * The status that a node reports in its ping responses (see `Pong`). An omitted field takes its protobuf default value.
  */
-export type PeerReport = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
+export type PeerReport = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs'>>>
 
 /** A ping request or response, used to measure the round-trip time to a peer. */
 export interface PingMessage extends PeerReport {
@@ -24,10 +24,7 @@ export interface PingMessage extends PeerReport {
   readonly to: NodeId
   /** The send time on the requester's monotonic clock. The response echoes this value. */
   readonly sentAtUs: number
-  /**
-   * The responder's wall-clock time, in ms since 1970. It is 0 in requests, and in responses from versions that do not
-   * send it.
-   */
+  /** The responder's wall-clock time, in ms since 1970. It is 0 in requests. */
   readonly clockMs: number
   /** The responder's round-trip times to its own peers. Null in a request. */
   readonly response: readonly { readonly node: NodeId; readonly ms: number }[] | null

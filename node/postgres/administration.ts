@@ -1,5 +1,4 @@
-import { markedSyntax } from '../../proto/wire/entries-format.ts'
-import { MODULE_LIMITS, type ModuleRequest, syntaxOf } from '../../proto/wire/modules.ts'
+import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
 import { type CompleteRestore, latestCompleteRestore } from '../codec/lineage.ts'
 import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -22,7 +21,6 @@ import { prefixUpperBound } from '../shared/sorted-keys.ts'
 import { decodePatch } from '../store/index.ts'
 import type { Task } from './batch.ts'
 import type { Connection } from './connection.ts'
-import { memberBelow } from './fetched-view.ts'
 import { entryOf, toBytes, toName } from './rows.ts'
 import { decodeSessionRow } from './session-rows.ts'
 
@@ -77,18 +75,12 @@ export function modulesTask(
   respond: Respond,
   warm: WarmPrograms,
 ): Task {
-  const addsIndex = request.type === 'index' && request.action === 'add'
   return {
     keys: [],
     session: sessionOfChange(request),
     // A scan looks one row ahead.
     pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
-    syntax: ({ layers }) =>
-      request.type === 'deploy'
-        ? syntaxOf(request)
-        : addsIndex
-          ? layers.indexes.featureToAdd(request.definition)
-          : undefined,
+    level: request.type === 'deploy' ? request.leveledModule?.level : undefined,
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, {
         ...contextOf(leaderState, outdated),
@@ -110,10 +102,9 @@ export function restoreTask(chunk: RestoreChunk & { readonly undo: boolean }, re
     // has not been fetched restarts the task, and a restart is unsafe at that point.
     keys: [...keys, RESTORED_ACCESS_KEY],
     restores: true,
-    syntax: () => markedSyntax(new Set(keys)),
-    change: (leaderState, outdated) => {
+    change: (leaderState) => {
       if (chunk.undo) undoRestore(leaderState, chunk, respond, contextOf(leaderState))
-      else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))
+      else restoreChunk(leaderState, chunk, respond, contextOf(leaderState))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `database error: ${why}.`, 'unknown')),
@@ -123,8 +114,8 @@ export function restoreTask(chunk: RestoreChunk & { readonly undo: boolean }, re
 function contextOf({ layers }: LeaderState, outdated?: string) {
   const { batchBytesMax } = DEFAULT_EXECUTOR_OPTIONS
   const timeMs = (): number => layers.building.timeMs
-  const below = outdated === undefined ? memberBelow : () => ({ address: outdated, isOutdated: true })
-  return { batchBytesMax, shortage: null, memberBelow: below, timeMs, isLocalAdmin: () => false }
+  const memberBelow = () => (outdated === undefined ? null : { address: outdated, isOutdated: true })
+  return { batchBytesMax, shortage: null, storesOwners: false, memberBelow, timeMs, isLocalAdmin: () => false }
 }
 
 function keysIn({ patch }: RestoreChunk): readonly string[] {

@@ -1,7 +1,7 @@
 import type { Catalog } from '../../lang/indexes/catalog.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { isModuleKey, markedSyntax } from '../../proto/wire/entries-format.ts'
-import type { SyntaxFeature } from '../../proto/wire/features.ts'
+import { PREVIOUS_RELEASE } from '../../proto/wire/features.ts'
 import type { Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
@@ -21,8 +21,9 @@ import {
   type Work,
 } from '../exec/shared.ts'
 import type { PatchEntry } from '../store/index.ts'
+import { findOutdated } from './connection.ts'
 import { isAmbiguous } from './failures.ts'
-import { FetchedView, type FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
+import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 import { Fetcher } from './fetcher.ts'
 import type { OrderedConnection, Plan } from './ordering.ts'
 import { addIndexReads, expectedProgram, initialFetchSet, predictReads, RepeatableIds } from './predict-reads.ts'
@@ -59,8 +60,8 @@ export interface Task {
   readonly restores?: boolean
   /** The number of rows that the task scans at most, if that is known. */
   readonly pageRows?: number | undefined
-  /** The feature that the task needs. `change` receives the name of a process that lacks it, if any. */
-  readonly syntax?: (leaderState: LeaderState) => SyntaxFeature | undefined
+  /** The level that the task needs. `change` receives the name of a process that is below it, if any. */
+  readonly level?: number | undefined
   /**
    * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
    * must therefore finish all reads before it changes anything.
@@ -289,10 +290,8 @@ class Batch {
   }
 
   async #runTask(leaderState: LeaderState, task: Task, deleted: Set<string>): Promise<void> {
-    const syntax = await this.#fetching(() => task.syntax?.(leaderState))
-    const outdated = syntax && this.#connection.statements.findOutdated(syntax)
-    const [row] = outdated ? await this.#connection.run(outdated) : []
-    const outdatedName = row && `The client of PostgreSQL's process ${row.pid}`
+    const { level = 0 } = task
+    const outdatedName = level > PREVIOUS_RELEASE.level ? await findOutdated(this.#connection, level) : undefined
     // A restore must find the entries that it has written, including those that have expired. And the build
     // of an index must not work through a whole backlog, so it indexes the remaining expired records like any others.
     const prepare = () =>
@@ -352,7 +351,7 @@ class Batch {
       uuid: () => this.#ids.next(),
       onDiscarded: (key) => this.#orderBy(key),
       shortage: null,
-      memberBelow,
+      storesOwners: false,
       isStorageSlow: () => false,
       isBackedBy: () => false,
       isLocalAdmin: () => false,

@@ -55,6 +55,13 @@ const IN_FAILED_TRANSACTION = '25P02'
 /** A pipelined connection to the server: statements are sent without waiting for earlier results. */
 export type Connection = ReturnType<typeof wrapClient>
 
+/** Names a process of Decree that uses the same database and is below `level`, if the database reveals one. */
+export async function findOutdated({ run, statements }: Connection, level: number): Promise<string | undefined> {
+  const query = statements.findOutdated(level)
+  const [row] = query === null ? [] : await run(query)
+  return row && `the client of PostgreSQL's process ${row.pid}`
+}
+
 /** Wraps a `client` that is already connected. `acceptsWrites` is false if the server is currently read-only. */
 export function wrapClient(
   client: Client,

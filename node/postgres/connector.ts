@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { LATEST } from '../../proto/wire/features.ts'
+import { LATEST, PREVIOUS_RELEASE, TOO_OLD } from '../../proto/wire/features.ts'
 import { addressIn } from './address.ts'
-import { type Connection, type ServerState, wrapClient } from './connection.ts'
+import { type Connection, findOutdated, type ServerState, wrapClient } from './connection.ts'
 import { detectEngine, type Engine } from './dialect.ts'
 import { createClient, loadClient, rejectionToConnect } from './driver.ts'
 import {
@@ -176,6 +176,9 @@ export class Connector {
       : new TransactionIdOrdering(connection, this.horizons)
     if (striped) this.horizons.blockRevisions = STRIPED_REVISIONS
     await Promise.all(statements.settings.map((setting) => connection.run(setting)))
+    const outdated = this.#store === null ? await findOutdated(connection, PREVIOUS_RELEASE.level) : undefined
+    if (outdated !== undefined)
+      throw new PostgresRejection('version_mismatch', `${outdated} in ${this.address} ${TOO_OLD}.`)
     const store = await this.#ensureTables(connection, statements)
     await this.#rejectIfDistributed(connection)
     if (this.#store === null) {
@@ -212,7 +215,7 @@ export class Connector {
     this.#options.warn?.(`${this.address} orders the keys by their hashes, so every scan reads all keys. ${remedy}.`)
   }
 
-  /** Makes CockroachDB collect the old versions of rows that every batch rewrites. Also repairs a store of 0.4.0. */
+  /** Makes CockroachDB collect the old versions of rows that every batch rewrites. */
   async #shortenRowHistory({ run, statements: { dialect, parts } }: Connection): Promise<void> {
     const shorten = async (table: string): Promise<void> => {
       const [zone] = await run(`SHOW ZONE CONFIGURATION FOR TABLE ${table}`)

@@ -1,7 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/value-operations.ts'
-import { FEATURES } from '../../proto/wire/features.ts'
 import { type Entry, type ReadView, type RecordCounts, type Session, StoreError } from '../store/index.ts'
 
 /** What a batch must read from the database. */
@@ -42,16 +41,6 @@ interface Page {
 
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
-/**
- * Returns null if this backend supports the given feature level (see `FEATURES`). Otherwise returns the backend's name,
- * for use in an error message. Our tables do not store a key's owner or
- * creation revision.
- */
-export function memberBelow(level: number): string | null {
-  const isMissing = Object.values(FEATURES).some((feature) => feature.level === level && feature.postgres === null)
-  return isMissing ? 'a cluster that keeps its data in PostgreSQL' : null
-}
-
 /** Holds the data that a database transaction has fetched so far, and lets the executor read that data. */
 export class FetchedView implements ReadView {
   /** The data that programs have tried to read but that has not been fetched yet. `takeWanted` resets it. */
@@ -63,10 +52,6 @@ export class FetchedView implements ReadView {
   readonly #pages = new Map<string, Page[]>()
   /** The fetched keys that expire, each with its expiry time. */
   readonly #expiring: (readonly [key: string, timeMs: number])[] = []
-  /**
-   * The executor does not check that other servers support these features. Storing the first module locks older servers
-   * out of the database (see `Statements.useFormatOf`), whereas newer syntax needs the check (see `Task.syntax`).
-   */
   readonly features: ReadView['features'] = new Set(['expiry', 'modules'] as const)
   readonly rowCounts = NOTHING_HELD
   revision = 0

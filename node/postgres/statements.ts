@@ -1,5 +1,5 @@
 import { hash, randomUUID } from 'node:crypto'
-import { FEATURES, LATEST, type SyntaxFeature } from '../../proto/wire/features.ts'
+import { FEATURES, LEVEL, type SyntaxFeature } from '../../proto/wire/features.ts'
 import { BEGIN_READ_ONLY, dialectOf, type Engine } from './dialect.ts'
 
 /** A statement that is prepared once for each connection. */
@@ -26,7 +26,7 @@ export const STRIPED_PREFIX = 'striped '
 const FORMAT_SUFFIX = ', format '
 /**
  * Precedes the id of a store that has used the feature. It locks out connected servers that would not maintain indexes or
- * counters. Each later feature needs a prefix too, because a store that skips a format never gets that format's prefix.
+ * counters. Each later format has a prefix too, because a store that skips a format never gets that format's prefix.
  */
 const FEATURE_PREFIXES: Readonly<Record<string, string>> = {
   indexes: 'indexed ',
@@ -35,8 +35,8 @@ const FEATURE_PREFIXES: Readonly<Record<string, string>> = {
   savepoints: 'saved ',
 }
 
-/** Names our connections, so that `findOutdated` can recognize older versions. Version 0.2.0 uses the name `decree`. */
-export const APPLICATION_NAME = `decree level ${LATEST.level}`
+/** Names our connections, so that `findOutdated` can recognize their release. */
+export const APPLICATION_NAME = `decree level ${LEVEL}`
 
 function raiseFormat(meta: string, baseFormat: number, feature: SyntaxFeature | 'modules'): string {
   const format = baseFormat + FEATURES[feature].postgres
@@ -44,12 +44,11 @@ function raiseFormat(meta: string, baseFormat: number, feature: SyntaxFeature | 
   return `UPDATE ${meta} SET format = ${format}, store = ${store} WHERE id = 1 AND format < ${format}`
 }
 
-/** Selects a row if the feature's format would lock out a running process. */
-function findOutdated(meta: string, feature: SyntaxFeature): string {
-  const { level, postgres } = FEATURES[feature]
+/** Selects a process that is connected to this database, and is below `level`. The earliest releases name no level. */
+function findOutdated(level: number): string {
   const names = Array.from({ length: level }, (_, older) => `'decree level ${older}'`)
-  return `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${postgres}
-    AND datname = current_database() AND application_name IN ('decree', ${names.join(', ')}) LIMIT 1`
+  return `SELECT pid FROM pg_stat_activity
+    WHERE datname = current_database() AND application_name IN ('decree', ${names.join(', ')}) LIMIT 1`
 }
 
 /** The id of a store, from the column `meta.store`. */
@@ -145,7 +144,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     upgrade: [] as string[],
     meta: `SELECT format, store FROM ${meta}`,
     useFormatOf: (feature: SyntaxFeature | 'modules') => raiseFormat(meta, baseFormat, feature),
-    findOutdated: (feature: SyntaxFeature) => (isPostgres ? findOutdated(meta, feature) : null),
+    findOutdated: (level: number) => (isPostgres ? findOutdated(level) : null),
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,
     /** Returns the names of our tables that Citus manages. `partkey` is null unless a column distributes them. */

@@ -1,6 +1,6 @@
 import { randomInt, randomUUID } from 'node:crypto'
+import type { ProcessStatus } from '../../proto/gen/decree/v1/store.ts'
 import { later, setImmediate } from '../../proto/util/timers.ts'
-import { FEATURES } from '../../proto/wire/features.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,
@@ -9,7 +9,6 @@ import {
   type LoadStatus,
   type Membership,
   type NodeStatus,
-  type ProcessStatus,
   type RequestForwarder,
 } from '../api/index.ts'
 import { type CompleteRestore, readRestore } from '../codec/lineage.ts'
@@ -22,7 +21,7 @@ import type { Observer } from '../metrics/index.ts'
 import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
 import { after } from '../shared/event-loop.ts'
-import { type Store, unlessDamaged } from '../store/index.ts'
+import type { Store } from '../store/index.ts'
 import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
 import { LagMonitor, reportsChosen } from './lag.ts'
@@ -137,17 +136,7 @@ export class Node implements ApiHandler {
       fail: (why, error) => this.#fail(why, error),
     })
     const { restored, view, merged } = store
-    this.#zoneRules = new ZoneRules(
-      process.versions.tz,
-      (warning) => log.warn({}, warning),
-      // A later format implies the feature, so only its marker shows that a module needs it.
-      () =>
-        view.features.has('calendars') &&
-        unlessDamaged(
-          () => view.get(FEATURES.calendars.marker) !== undefined,
-          () => true,
-        ),
-    )
+    this.#zoneRules = new ZoneRules(process.versions.tz, (warning) => log.warn({}, warning))
     this.engine = new Engine(
       {
         ...options,

@@ -1,4 +1,4 @@
-import type { ProcessStatus } from '../api/index.ts'
+import type { ProcessStatus } from '../../proto/gen/decree/v1/store.ts'
 import { clientsMax, reservedDescriptors } from '../connections/index.ts'
 import { freeMemoryBytes, memoryMaxBytes } from '../runtime/process-memory.ts'
 import type { Settings } from '../settings/index.ts'
@@ -20,17 +20,18 @@ export function processStatus(
 ): Omit<ProcessStatus, 'deletedFiles'> {
   const isInMemory = dataDirectory === null && store === null && storage === undefined
   const frontendConnectionsMax = Number.isFinite(filesMax) ? clientsMax(addresses.length, filesMax) - connectionsMax : 0
+  const orZero = (max: number): number => (Number.isFinite(max) ? max : 0)
   return {
-    syncs: isInMemory ? null : syncs.summary,
+    syncs: isInMemory ? undefined : syncs.summary,
     clients,
-    clientsMax: connectionsMax,
-    filesMax,
+    clientsMax: orZero(connectionsMax),
+    filesMax: orZero(filesMax),
     filesReserved: reservedDescriptors(addresses.length) + frontendConnectionsMax,
     freeMemoryBytes: freeMemoryBytes(),
     memoryMaxBytes: memoryMaxBytes(),
-    tls: protection && { optional: protection.isOptional, expiresMs: protection.identity.expiresMs },
+    tls: protection ? { optional: protection.isOptional, expiresMs: protection.identity.expiresMs } : undefined,
     settings: {
-      nodeIps: addresses,
+      nodeIps: [...addresses],
       join: joins,
       memory: isInMemory,
       heartbeatMs: core.heartbeatTicks * TICK_MS,

@@ -1,9 +1,10 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import type { DeletedFiles } from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
 import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret, START_TOKEN_VARIABLE } from '../../proto/util/secret.ts'
-import { type DeletedFiles, serveNear } from '../api/index.ts'
+import { serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'
 import type { Metrics } from '../metrics/index.ts'
@@ -67,7 +68,7 @@ export class ServerRun {
   #stopping: Promise<void> | null = null
   /** The latest restart, for which `stop` must wait. */
   #restarting: Promise<void> | null = null
-  #deletedFiles: DeletedFiles | null = null
+  #deletedFiles: DeletedFiles | undefined
   readonly #carryOver = new CarryOver()
   /** Whether there is a leader to handle requests. Always true for a PostgreSQL gateway, which needs no leader. */
   #hasLeader = () => true

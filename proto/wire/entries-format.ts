@@ -1,6 +1,6 @@
 import { FEATURES, LATEST, SYNTAX_FEATURES, type SyntaxFeature } from './features.ts'
 
-/** Optional entry attributes, which older versions may not support. An attribute is absent if it is 0 or empty. */
+/** The optional attributes of an entry. An attribute is absent if it is 0 or empty. */
 interface EntryAttributes {
   readonly expiresMs?: number
   readonly created?: number
@@ -23,11 +23,11 @@ export function markedSyntax(keys: Pick<ReadonlySet<string>, 'has'>): SyntaxFeat
 
 /**
  * In place of a prefix, makes a watch include the hidden keys and report the time of each batch. It needs an
- * administrator's token. Older nodes reject it, so they cannot cause an incomplete backup.
+ * administrator's token.
  */
 export const ALL_ENTRIES = '\0'
 
-/** The prefix of a live query. Nodes up to 0.5.0 reject it, whereas they would ignore the program and start a watch. */
+/** In place of a prefix, marks a live query. */
 export const LIVE_PREFIX = '\0live'
 
 export function isModuleKey(key: string): boolean {

@@ -8,7 +8,7 @@ export const HEADERS = {
   forwardsRequests: 'decree-passes-on',
   /** Announces that the node will forward a request to the leader if the client asks for forwarding. */
   forwardsOnRequest: 'decree-can-pass-on',
-  /** Announces that the client may run read-only programs without opening a session. */
+  /** Tells the library of 0.9.0 that it may run read-only programs without opening a session. */
   freeReads: 'decree-reads-need-no-session',
 } as const
 

@@ -4,7 +4,7 @@ import type { StoredModule } from '../gen/decree/v1/store.ts'
 /** A run of line breaks, or a line with the indented lines that follow it, which is usually one declaration. */
 const PIECE = /\n{1,200}|[^\n]+(?:\n[ })][^\n]*)*/g
 
-/** Replaces the programs' texts with `packed`. Only nodes since 0.7.0 can read the result. */
+/** Replaces the programs' texts with `packed`. */
 export function packModule(module: StoredModule): StoredModule {
   const indexes = new Map<string, number>()
   const indexOf = (piece: string) => indexes.get(piece) ?? indexes.set(piece, indexes.size).size - 1

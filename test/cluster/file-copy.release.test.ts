@@ -6,7 +6,7 @@ import type { Database } from '../../client/index.ts'
 import { freeAddress, freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { closedLoop } from '../harness/callers/closed-loop.ts'
-import { unpackServer } from '../released/released.ts'
+import { unpackPreviousServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
 import { connect } from '../support/patience.ts'
@@ -25,14 +25,14 @@ const BEGUN = 'copying the data file'
 const COPIED = 'copied the data file'
 const SENDING = 'sending the data file'
 
-type Version = '0.4.0' | 'this build'
+type Version = 'the previous release' | 'this build'
 
 const textOf = (n: number) => `${n} `.padEnd(VALUE_BYTES, '.')
 
 async function startFilled(versions: readonly Version[], onOutput?: (node: string, text: string) => void) {
   const servers = await freeAddresses(versions.length)
   const cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }), onOutput)
-  const scripts = { '0.4.0': unpackServer('0.4.0', cluster.directory), 'this build': SERVER }
+  const scripts = { 'the previous release': unpackPreviousServer(cluster.directory), 'this build': SERVER }
   for (const [index, version] of versions.entries()) cluster.start(servers[index]!, { server: scripts[version] })
   return { cluster, servers, scripts }
 }
@@ -92,8 +92,8 @@ it(
 
 const KILLS: readonly (readonly [victim: 'source' | 'receiver', line: string, others: Version])[] = [
   ['source', BEGUN, 'this build'],
-  ['receiver', BEGUN, '0.4.0'],
-  ['source', BEGUN, '0.4.0'],
+  ['receiver', BEGUN, 'the previous release'],
+  ['source', BEGUN, 'the previous release'],
   ['receiver', COPIED, 'this build'],
 ]
 
@@ -151,8 +151,7 @@ it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(
     } finally {
       await relay.close()
     }
-    // Without another source for the file, the node falls back to rows.
-    expect(cluster.output(added).includes(COPIED)).toBe(victim === 'receiver' || others === 'this build')
+    expect(cluster.output(added)).toContain(COPIED)
     expect(existsSync(join(cluster.dataDirectory(added), 'received.tmp'))).toBe(false)
     expect(cluster.strays).toEqual([])
   },
@@ -160,10 +159,10 @@ it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(
 )
 
 it.each([
-  ['this build', '0.4.0'],
-  ['0.4.0', 'this build'],
+  ['this build', 'the previous release'],
+  ['the previous release', 'this build'],
 ] as const)(
-  'a node on %s copies rows from a member on %s',
+  'a node on %s copies the file from a member on %s',
   async (own, other) => {
     const { cluster, servers, scripts } = await startFilled([other])
     await using _ = cluster
@@ -171,7 +170,7 @@ it.each([
     const added = await freeAddress()
     cluster.start(added, { server: scripts[own], options: ['--join'] })
     await waitFor('equal data', () => commonState([...servers, added]), TEST_MS)
-    expect(cluster.output(added)).not.toContain(BEGUN)
+    expect(cluster.output(added)).toContain(COPIED)
     expect(await db.count('large/')).toBe(KEYS)
   },
   TEST_MS,

@@ -1,15 +1,12 @@
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { joinFiles } from '../../lang/module/files.ts'
-import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { unpackServer } from '../released/released.ts'
-import { ProcessCluster, withCluster } from '../support/cluster.ts'
+import { withCluster } from '../support/cluster.ts'
 import { largeModule } from '../support/large-module.ts'
-import { connect, PATIENT } from '../support/patience.ts'
+import { PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 
@@ -47,16 +44,4 @@ it('PostgreSQL runs the same module', async () => {
   await db.modules.deploy(SOURCE)
   expect(await charge(db, 99)).toMatchObject({ value: 1 })
   await expect(charge(db, 99, 0, 2n ** 63n - 1n)).rejects.toMatchObject({ position: { file: 'area99.decree' } })
-})
-
-it('0.6.0 runs a small directory, and asks for an upgrade before a large one', async () => {
-  const [address = ''] = await freeAddresses(1)
-  await using cluster = new ProcessCluster([address], () => ({ prefix: [], options: [] }))
-  mkdirSync(join(cluster.directory, 'old'))
-  cluster.start(address, { server: unpackServer('0.6.0', join(cluster.directory, 'old')) })
-  await using db = await connect(address)
-  const { modules } = administer({ servers: [address] })
-  await modules.deploy(joinFiles(largeModule(2)))
-  await expect(modules.deploy(joinFiles(largeModule(13)))).rejects.toThrow('upgrade all nodes first')
-  expect(await charge(db, 1)).toMatchObject({ value: 1 })
 })

@@ -1,17 +1,20 @@
 import { expect, it } from 'vitest'
+import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
+import { storedModule as compiled, deploymentOf } from '../../node/exec/testing/stored-module.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
-import { RELEASED, unpackServer } from '../released/released.ts'
-import { afterAdding, RENEWALS } from '../released/renewals.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { LEVEL, TOO_OLD } from '../../proto/wire/features.ts'
+import { importPreviousLibrary, unpackPreviousServer, unpackTooOldServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
 import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
 import { connect, PATIENT } from '../support/patience.ts'
-import { IS_SHORT } from '../support/rounds.ts'
-import { leaderOf } from '../support/status.ts'
+import { afterAdding, RENEWALS } from '../support/renewals.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** A TTL that outlasts the test. */
@@ -186,7 +189,7 @@ async function watchPositions(db: Database): Promise<Feature> {
     return batches
   }
   const first = (await follow(0, (await db.put('app/seen/before', 1)).revision)).at(-1)!.position
-  expect(first).toMatch(/^\d+@[0-9a-f]{64}$/)
+  expect(first).toMatch(/^\d+@[0-9a-f]{47}_[0-9a-f]{16}$/)
   let latest = first
   const use = async () => {
     const key = `app/seen/${keys.length}`
@@ -203,20 +206,18 @@ async function watchPositions(db: Database): Promise<Feature> {
   return { use, finish: use }
 }
 
-/** A module with `try` needs a newer disk format, so it must wait until the last node has been upgraded. */
-function caughtAborts({ modules }: Admin, servers: readonly string[], token: string, isMixed: () => boolean): Feature {
-  const source = 'module caught; export program run(): int { try { put "undone" 1; abort 1; } catch _ {} return 7; }'
-  return {
-    async use() {
-      if (isMixed()) await expect(modules.deploy(source)).rejects.toThrow('runs a version without try')
-    },
-    async finish() {
-      await modules.deploy(source)
-      await using db = await connect({ servers, token })
-      expect((await db.call('caught.run')).value).toBe(7)
-      expect(await db.has('undone')).toBe(false)
-    },
+/** Both libraries deploy new versions of a module, which each sends in another form. */
+function deployments(admins: readonly Admin[], servers: readonly string[], token: string): Feature {
+  let version = 0
+  const use = async () => {
+    await using db = await connect({ servers, token })
+    for (const { modules } of admins) {
+      const declaration = ['', 'type N = int;', 'key k("k"): int;'][++version % 3]
+      await modules.deploy(`module latest; ${declaration} export program number(): int { return ${version}; }`)
+      expect((await db.call('latest.number')).value).toBe(version)
+    }
   }
+  return { use, finish: use }
 }
 
 /** Writes new keys during and after `step`, and waits until the watch has reported them. */
@@ -257,79 +258,105 @@ async function waitForEqualData(admin: Admin, servers: readonly string[]): Promi
   })
 }
 
-it.each(RELEASED.slice(IS_SHORT ? -1 : RELEASED.indexOf('78228cdf')))(
-  'the features of release %s keep working during a rolling upgrade',
-  async (version) => {
-    const servers = await freeAddresses(3)
-    await using cluster = new ProcessCluster(servers, (node) => ({
-      prefix: [],
-      options: ['--rotate', 'off', '--suspect', '1s', '--etcd', etcdAddressOf(node)],
-    }))
-    const start = async (node: string, options = {}) => {
-      const { length } = cluster.output(node)
-      cluster.start(node, options)
-      const isServing = () => cluster.output(node).includes(`http://${etcdAddressOf(node)}`, length)
-      await Promise.race([cluster.died, waitFor(`the etcd port of ${node}`, isServing)])
+// `db` and `admin` use the previous release's library. The features' own connections use this build's.
+it('the previous release keeps working during a rolling upgrade', async () => {
+  const previous = await importPreviousLibrary()
+  const servers = await freeAddresses(3)
+  await using cluster = new ProcessCluster(servers, (node) => ({
+    prefix: [],
+    options: ['--rotate', 'off', '--suspect', '1s', '--etcd', etcdAddressOf(node)],
+  }))
+  const start = async (node: string, options = {}) => {
+    const { length } = cluster.output(node)
+    cluster.start(node, options)
+    const isServing = () => cluster.output(node).includes(`http://${etcdAddressOf(node)}`, length)
+    await Promise.race([cluster.died, waitFor(`the etcd port of ${node}`, isServing)])
+  }
+  const server = unpackPreviousServer(cluster.directory)
+  await Promise.all(servers.map((node) => start(node, { server })))
+  await leaderOf(servers)
+
+  const { secret } = await administer(servers).tokens.add({ name: 'ops', admin: true })
+  const admin = previous.administer({ servers, token: secret })
+  const current = administer({ servers, token: secret })
+  const { secret: token } = await admin.tokens.add({ name: 'app', read: ['app/'], write: ['app/'] })
+  await using db = await previous.connect({ servers, token, callTimeoutMs: PATIENT.timeoutMs })
+  const features = [
+    await restrictedToken(admin, servers),
+    await expiringKey(db),
+    await owner(db),
+    await etcdLease(db, servers, token),
+    await storedModule(current, servers),
+    await counters(admin, servers, secret),
+    await calendars(current, servers, secret),
+    await watchPositions(db),
+    deployments([admin, current], servers, secret),
+  ]
+
+  await withWatch(db, async (whileWriting) => {
+    const useWithLeader = async (node: string) => {
+      await whileWriting(waitFor(`${node} to lead`, () => admin.handOff({ to: node })))
+      await Promise.all(features.map((feature) => feature.use()))
     }
-    const server = unpackServer(version, cluster.directory)
-    await Promise.all(servers.map((node) => start(node, { server })))
-    await leaderOf(servers)
+    await useWithLeader(servers[0]!)
+    for (const [index, node] of servers.entries()) {
+      await waitFor(`${node} to be ready to stop`, async () => (await admin.readyToStop(node)).ready)
+      await whileWriting(cluster.kill(node, 'SIGTERM').then((status) => expect(status).toBe(0)))
+      await start(node)
+      // First the upgraded node leads, and then a node that still runs the old release.
+      for (const leader of servers.slice(index, index + 2)) await useWithLeader(leader)
+    }
+  })
 
-    const { secret } = await administer(servers).tokens.add({ name: 'ops', admin: true })
-    const admin = administer({ servers, token: secret })
-    // While 78228cdf leads, a token needs access to the keys that store leases.
-    const prefixes = version === '78228cdf' ? ['app/', 'etcd/lease/'] : ['app/']
-    const { secret: token } = await admin.tokens.add({ name: 'app', read: prefixes, write: prefixes })
-    await using db = await connect({ servers, token })
-    const isAtLeast = (first: typeof version) => RELEASED.indexOf(version) >= RELEASED.indexOf(first)
-    let upgraded = 0
-    const features = [
-      await restrictedToken(admin, servers),
-      await expiringKey(db),
-      await owner(db),
-      await etcdLease(db, servers, token),
-      ...(version === '78228cdf' ? [] : [await storedModule(admin, servers)]),
-      ...(isAtLeast('0.6.0') ? [await counters(admin, servers, secret)] : []),
-      ...(isAtLeast('0.7.0') ? [await calendars(admin, servers, secret)] : []),
-      ...(isAtLeast('0.8.0') ? [await watchPositions(db)] : []),
-      ...(version === '0.8.0' ? [caughtAborts(admin, servers, secret, () => upgraded < servers.length)] : []),
-    ]
+  for (const feature of features) await feature.finish()
+  await waitForEqualData(admin, servers)
+  expect(cluster.strays).toEqual([])
+}, 180_000)
 
-    await withWatch(db, async (whileWriting) => {
-      const useWithLeader = async (node: string) => {
-        await whileWriting(waitFor(`${node} to lead`, () => admin.handOff({ to: node })))
-        await Promise.all(features.map((feature) => feature.use()))
-      }
-      await useWithLeader(servers[0]!)
-      for (const [index, node] of servers.entries()) {
-        await waitFor(`${node} to be ready to stop`, async () => (await admin.readyToStop(node)).ready)
-        await whileWriting(cluster.kill(node, 'SIGTERM').then((status) => expect(status).toBe(0)))
-        await start(node)
-        upgraded += 1
-        // First the upgraded node leads, and then a node that still runs the old release.
-        for (const leader of servers.slice(index, index + 2)) await useWithLeader(leader)
-      }
-    })
+it('a module that needs the latest level waits for the last node of the previous release', async () => {
+  const servers = await freeAddresses(2)
+  const [upgraded = '', old = ''] = servers
+  await using cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  cluster.start(upgraded)
+  cluster.start(old, { server: unpackPreviousServer(cluster.directory) })
+  const request = deploymentOf(compiled('module m; export program f() {}'), [], LEVEL)
+  const deploy = () => sendToLeader({ servers, credentials: PLAIN_CREDENTIALS }, { type: 'deploy', ...request })
+  await waitFor(`${upgraded} to lead`, () => administer(servers).handOff({ to: upgraded }))
+  await expect(deploy()).rejects.toThrow(`${old} is too old for this module; upgrade all nodes first`)
+  await cluster.kill(old, 'SIGTERM')
+  cluster.start(old)
+  await waitFor('the deployment', deploy)
+}, 120_000)
 
-    for (const feature of features) await feature.finish()
-    await waitForEqualData(admin, servers)
-    expect(cluster.strays).toEqual([])
-  },
-  180_000,
-)
+it('a node from before the previous release is ignored until it is upgraded', async () => {
+  const servers = await freeAddresses(3)
+  const [old = '', ...others] = servers
+  await using cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
+  cluster.start(old, { server: unpackTooOldServer(cluster.directory) })
+  for (const node of others) cluster.start(node)
+  for (const node of others) await waitFor('the rejection', () => cluster.output(node).includes(TOO_OLD))
+  await using db = await connect({ servers: others })
+  const { revision } = await db.put('key', 1)
+  const admin = administer(servers)
+  const { findings } = await admin.doctor()
+  expect(findings.find(({ code }) => code === 'versions-differ')?.remedy).toContain('stop all nodes first')
+  expect((await statusOf(old)).revision).toBeLessThan(revision)
 
-// Release 0.3.0 sends and requests single chunks, and later releases use series of chunks.
-it.each([
-  ['0.3.0', 'this build'],
-  ['this build', '0.3.0'],
-] as const)(
-  'a node on %s catches up from nodes on %s with a snapshot of many chunks',
-  async (requester, source) => {
+  await cluster.kill(old, 'SIGTERM')
+  cluster.start(old)
+  await waitForEqualData(admin, servers)
+  expect(cluster.strays).toEqual([])
+}, 120_000)
+
+it.each(['this build', 'the previous release'] as const)(
+  'a node on %s catches up from nodes on the other release with a snapshot of many chunks',
+  async (requester) => {
     const servers = await freeAddresses(3)
     const [lagging = '', ...others] = servers
     await using cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
-    const scripts = { '0.3.0': unpackServer('0.3.0', cluster.directory), 'this build': SERVER }
-    const start = (node: string) => cluster.start(node, { server: scripts[node === lagging ? requester : source] })
+    const previous = unpackPreviousServer(cluster.directory)
+    const start = (node: string) =>
+      cluster.start(node, { server: (node === lagging) === (requester === 'this build') ? SERVER : previous })
     for (const node of servers) start(node)
     await leaderOf(servers)
     const admin = administer(servers)

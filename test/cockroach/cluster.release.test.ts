@@ -14,13 +14,13 @@ import { describeConformance } from '../postgres/conformance.ts'
 import { mirror } from '../postgres/mirror.ts'
 import { openStore } from '../postgres/open-store.ts'
 import { CHECKERS, databaseWorkloads } from '../postgres/workloads.ts'
-import { unpackServer } from '../released/released.ts'
-import { checkRenewalsAfterUpgrade, RELEASES_WITH_CALENDARS } from '../released/renewals.ts'
+import { unpackPreviousServer, unpackTooOldServer } from '../released/released.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CockroachCluster, cockroachUrl, SETTLE_MS_MAX } from '../support/cockroach-cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { Random } from '../support/random.ts'
 import { Relay } from '../support/relay.ts'
+import { afterAdding, RENEWALS } from '../support/renewals.ts'
 import { IS_SHORT, rounds, SEED } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { observe, PATIENT } from './observers.ts'
@@ -73,11 +73,11 @@ describe.each([
   describeSuite(() => servers.addresses)
 })
 
-test('the first index locks out a running server of 0.4.0', async () => {
+test('the first index locks out a running server that is too old', async () => {
   const [address = ''] = await freeAddresses(1)
   const store = cluster.url(0, 'upgraded')
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
-  old.start(address, { server: unpackServer('0.4.0', old.directory) })
+  old.start(address, { server: unpackTooOldServer(old.directory) })
   await using outdated = await connect({ servers: address, ...PATIENT })
   await outdated.put('user/o/a', user('a'), PATIENT)
   await using db = await connectPostgres(store, PATIENT)
@@ -86,9 +86,18 @@ test('the first index locks out a running server of 0.4.0', async () => {
   expect(await db.has('user/o/twin', PATIENT)).toBe(false)
 })
 
-test.each(RELEASES_WITH_CALENDARS)('a store of %s keeps its calendar module and its counters', (release) =>
-  checkRenewalsAfterUpgrade(release, cluster.url(0, `renewals_${release.replaceAll('.', '_')}`)),
-)
+test('this build and the previous release share a store', async () => {
+  const [address = ''] = await freeAddresses(1)
+  const store = cluster.url(0, 'renewals')
+  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
+  old.start(address, { server: unpackPreviousServer(old.directory) })
+  await using previous = await connect({ servers: address, ...PATIENT })
+  await previous.put('app/started', true, PATIENT)
+  await using db = await connectPostgres(store, PATIENT)
+  await db.modules.deploy(RENEWALS, PATIENT)
+  for (const [index, each] of [previous, db].entries())
+    expect((await each.call('renewals.add', { id: index + 1 }, PATIENT)).value).toEqual(afterAdding(index + 1))
+})
 
 test('a slow writer commits, although a fast one keeps changing what it reads', async () => {
   await using fast = await connectPostgres(cluster.url(0), PATIENT)

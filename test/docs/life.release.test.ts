@@ -5,10 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { RELEASED, unpackServer } from '../released/released.ts'
+import { unpackPreviousServer } from '../released/released.ts'
 import { runCommand, SERVER } from '../support/commands.ts'
 import { connect } from '../support/patience.ts'
-import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { pages } from './blocks.ts'
 import { commandsOf, withCompiledScripts } from './shell.ts'
@@ -90,44 +89,39 @@ async function runShell(command: string): Promise<string> {
   return stdout.trim()
 }
 
-// Short runs leave the latest release to test/cluster/upgrade.test.ts.
-it.each(IS_SHORT ? (['0.1.0', '0.2.0-dev'] as const) : RELEASED)(
-  'a cluster on release %s keeps serving during a rolling upgrade',
-  async (version) => {
-    const command = documentedCommand('docs/reference/command-lines.md', 'npm run server -- --my-ip 127.0.0.2')
-    const commandFor = (node: string) => command.replace('--my-ip 127.0.0.2', `--my-ip 127.0.0.${node}`)
-    const released = unpackServer(version, directory)
-    await Promise.all(['1', '2', '3'].map((node) => start(node, commandFor(node).replace(SERVER, released))))
+it('a cluster on the previous release keeps serving during a rolling upgrade', async () => {
+  const command = documentedCommand('docs/reference/command-lines.md', 'npm run server -- --my-ip 127.0.0.2')
+  const commandFor = (node: string) => command.replace('--my-ip 127.0.0.2', `--my-ip 127.0.0.${node}`)
+  const released = unpackPreviousServer(directory)
+  await Promise.all(['1', '2', '3'].map((node) => start(node, commandFor(node).replace(SERVER, released))))
 
-    // The library's default timeout must be enough throughout the upgrade.
-    await using db = await connect({ servers: ['1', '2', '3'].map((node) => network + node), callTimeoutMs: 5_000 })
-    const values = new Map(Array.from({ length: 200 }, (_, n) => [`users/${n}`, { n, name: 'é'.repeat(n), at: n / 8 }]))
-    for (const [key, value] of values) await db.put(key, value)
-    const status = documentedCommand('docs/operating/status-and-logs.md', ' status')
-    let calls = 0
-    let isUpgraded = false
-    const call = async () => {
-      for (; !isUpgraded; calls += 1) await db.run('put "calls" (get "calls" ?? 0) + 1;')
+  // The library's default timeout must be enough throughout the upgrade.
+  await using db = await connect({ servers: ['1', '2', '3'].map((node) => network + node), callTimeoutMs: 5_000 })
+  const values = new Map(Array.from({ length: 200 }, (_, n) => [`users/${n}`, { n, name: 'é'.repeat(n), at: n / 8 }]))
+  for (const [key, value] of values) await db.put(key, value)
+  const status = documentedCommand('docs/operating/status-and-logs.md', ' status')
+  let calls = 0
+  let isUpgraded = false
+  const call = async () => {
+    for (; !isUpgraded; calls += 1) await db.run('put "calls" (get "calls" ?? 0) + 1;')
+  }
+  const upgrade = async () => {
+    for (const node of ['1', '2', '3']) {
+      const readyToStop = status.replace(/status$/, `ready-to-stop 10.0.0.${node}`)
+      await waitFor('ready-to-stop', () => runShell(readyToStop).then(Boolean, () => false))
+      await stop(node, 'SIGTERM')
+      const callsBefore = calls
+      await waitFor('calls to succeed while the node is down', () => calls > callsBefore)
+      await start(node, commandFor(node))
     }
-    const upgrade = async () => {
-      for (const node of ['1', '2', '3']) {
-        const readyToStop = status.replace(/status$/, `ready-to-stop 10.0.0.${node}`)
-        await waitFor('ready-to-stop', () => runShell(readyToStop).then(Boolean, () => false))
-        await stop(node, 'SIGTERM')
-        const callsBefore = calls
-        await waitFor('calls to succeed while the node is down', () => calls > callsBefore)
-        await start(node, commandFor(node))
-      }
-      isUpgraded = true
-    }
-    await Promise.all([call(), upgrade()])
+    isUpgraded = true
+  }
+  await Promise.all([call(), upgrade()])
 
-    expect(await db.get('calls')).toBe(calls)
-    for (const [key, value] of values) expect(await db.get(key)).toEqual(value)
-    await waitFor('three nodes', () => runShell(status).then((text) => /3 of 3 nodes are up/.test(text)))
-  },
-  180_000,
-)
+  expect(await db.get('calls')).toBe(calls)
+  for (const [key, value] of values) expect(await db.get(key)).toEqual(value)
+  await waitFor('three nodes', () => runShell(status).then((text) => /3 of 3 nodes are up/.test(text)))
+}, 180_000)
 
 it("the commands in the manual take an operator through a cluster's whole lifecycle", async () => {
   const tls = 'docs/operating/tls.md'

@@ -417,7 +417,7 @@ function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   if (body.type === 'heartbeat') return { ...message, body: { ...body, collectable: 0 } }
   if (body.type === 'heartbeatAck') {
     const complete = needsFollowerProgress(bounds) ? body.complete : 0
-    return { ...message, body: { ...body, complete, collects: false } }
+    return { ...message, body: { ...body, complete } }
   }
   return message
 }

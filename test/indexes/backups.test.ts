@@ -14,10 +14,9 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
 import { lifecycleOf } from '../../lang/keys.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { unpackServer } from '../released/released.ts'
+import { unpackData } from '../released/released.ts'
 import { startWriter } from '../support/backup-writer.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { SERVER } from '../support/commands.ts'
 import { HOLDS, reserveAndExpire, verifyHolds } from '../support/holds.ts'
 import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
@@ -108,14 +107,12 @@ it('a point in time can lie within a build, or within the deletion of an owner',
   await deleting.check({ ...READY, 'ages.byAge': 'ready' })
 })
 
-it.each([
-  ['this build', false],
-  ['0.6.0', true],
-] as const)('the change files of %s restore the totals of records that expired together', async (release, isFaulty) => {
+/** Returns a continuous backup in which holds expire. The saved one, by 0.6.0, has the same history. */
+async function recordHolds(): Promise<string> {
   await using source = new ProcessCluster(await freeAddresses(1), () => ({ prefix: [], options: [] }))
   const [address = ''] = source.addresses
   const directory = newDirectory()
-  source.start(address, { server: release === '0.6.0' ? unpackServer(release, source.directory) : SERVER })
+  source.start(address)
   await using db = await connect({ servers: address })
   await administer(address).modules.deploy(HOLDS)
   // The entry of the first show's lasting record is only in the full backup.
@@ -124,6 +121,14 @@ it.each([
   await writer.next()
   for (const show of [1, 2]) await reserveAndExpire(db, show)
   await writer.stop()
+  return directory
+}
+
+it.each([
+  ['this build', false],
+  ['0.6.0', true],
+] as const)('the change files of %s restore the totals of records that expired together', async (_, isFaulty) => {
+  const directory = isFaulty ? unpackData('holds') : await recordHolds()
 
   let repeatsKey = false
   const revisions: number[] = []

@@ -147,5 +147,5 @@ it.each([
   ['index i of member(email) count();', []],
 ])('check reports for "%s": %j', (index, rules) => {
   const { findings, errors } = compileModule(`${plain} ${index}`)
-  expect([findings.map(({ rule }) => rule), errors.size]).toEqual([rules, 0])
+  expect([findings.map(({ rule }) => rule), errors.length]).toEqual([rules, 0])
 })

@@ -30,7 +30,7 @@ it.each([
   await expect(db.run(moduleOf(body))).rejects.toThrow('built by key(…) elsewhere')
   expect(await db.count('visit/')).toBe(3)
   const { findings, errors } = compileModule(moduleOf(body))
-  expect([findings.map(({ rule }) => rule), errors.size]).toEqual([isReported ? ['index-bound'] : [], 0])
+  expect([findings.map(({ rule }) => rule), errors.length]).toEqual([isReported ? ['index-bound'] : [], 0])
 })
 
 it.each([

@@ -1,8 +1,8 @@
 import { Client } from 'pg'
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { connectPostgres } from '../../client/postgres.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { unpackServer } from '../released/released.ts'
+import { unpackTooOldServer } from '../released/released.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
@@ -157,42 +157,12 @@ it('the sweeper takes fewer keys after it has failed to delete their entries in 
   expect(server.query('SELECT is_called FROM swept.failures').trim()).toBe('t')
 })
 
-it('a running server of 0.4.0 prevents a deployment, and cannot start after it', async () => {
-  const [address = ''] = await freeAddresses(1)
-  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store: server.url() }))
-  const release = { server: unpackServer('0.4.0', old.directory) }
-  old.start(address, release)
-  const client = await connect({ servers: address })
-  onTestFinished(() => client.close())
-  await client.put('user/o/a', user('a'), PATIENT)
-  await using db = await connectPostgres(server.url())
-  await expect(db.modules.deploy(SHOP)).rejects.toThrow(/runs a version without indexes and page; upgrade all nodes/)
-  expect(await db.modules.listIndexes()).toEqual([])
-  await old.kill(address)
-  await waitFor('the deployment', () => db.modules.deploy(SHOP))
-  old.start(address, release)
-  await expect(old.died).rejects.toThrow(/exit status 1.*format/s)
-})
-
-it('a running server of 0.8.0 prevents the deployment of a module with try', async () => {
-  const [address = ''] = await freeAddresses(1)
-  const url = server.url('savepoints')
-  server.query('CREATE DATABASE savepoints')
-  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store: url }))
-  old.start(address, { server: unpackServer('0.8.0', old.directory) })
-  await using outdated = await connect({ servers: address })
-  await outdated.put('a', 1, PATIENT)
-  await using db = await connectPostgres(url)
-  const source = 'module m; export program f() { try { abort 1; } catch _ {} }'
-  await expect(db.modules.deploy(source)).rejects.toThrow('runs a version without try')
-})
-
-it('the first index locks out a running server of 0.4.0 that cannot be recognized, as behind a pooler', async () => {
+it('the first index locks out a server that is too old but cannot be recognized, as behind a pooler', async () => {
   const [address = ''] = await freeAddresses(1)
   server.query('CREATE DATABASE pooled')
   const store = `${server.url('pooled')}&application_name=pooler`
   await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
-  old.start(address, { server: unpackServer('0.4.0', old.directory) })
+  old.start(address, { server: unpackTooOldServer(old.directory) })
   await using outdated = await connect({ servers: address })
   await outdated.put('user/o/a', user('a'), PATIENT)
   await using db = await connectPostgres(server.url('pooled'))
@@ -209,21 +179,4 @@ it('counters cost an update one more round trip, and an insert none', async () =
   expect(await countRoundTrips(() => db.put('task/new', { labels: tags(20), points: 1 }))).toBe(2)
   expect(await countRoundTrips(() => db.put('task/new', { labels: ['other'], points: 2 }))).toBe(3)
   expect(await countRoundTrips(() => db.call('tally.summary'))).toBe(3)
-})
-
-it.each(['recognized', 'pooled'])('a %s server of 0.5.0 cannot write past a counter', async (how) => {
-  const [address = ''] = await freeAddresses(1)
-  const url = server.url(`counted_${how}`)
-  server.query(`CREATE DATABASE counted_${how}`)
-  const store = how === 'pooled' ? `${url}&application_name=pooler` : url
-  await using old = new ProcessCluster([address], () => ({ prefix: [], options: [], store }))
-  await using db = await connectPostgres(url)
-  await db.modules.deploy(SHOP)
-  old.start(address, { server: unpackServer('0.5.0', old.directory) })
-  await using outdated = await connect({ servers: address })
-  await outdated.load(tasks(1), PATIENT)
-  await expect(db.modules.deploy(TALLY).then(() => outdated.delete('task/0'))).rejects.toThrow(
-    how === 'pooled' ? 'now contains a different store' : 'runs a version without counts',
-  )
-  expect(await db.has('task/0')).toBe(true)
 })

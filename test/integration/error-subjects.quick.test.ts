@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { openLocal } from '../../client/local.ts'
-import { legacySubject } from '../../client/released/errors.ts'
 import { compile } from '../../lang/index.ts'
 import { failureOf } from '../../node/exec/programs/run-program.ts'
 import { decodeResult, encodeResult } from '../../node/exec/sessions/result-encoding.ts'
@@ -19,10 +18,9 @@ test('an error names the limit or the parameter that the server rejected', async
   await expect(db.run(MODULE, { count: 1, other: 'x' })).rejects.not.toHaveProperty('subject')
 })
 
-test('a recorded failure keeps its subject, and the phrase that released clients match', async () => {
+test('a recorded failure keeps its subject', async () => {
   const failure = await Promise.resolve(`return ${'('.repeat(500)}1${')'.repeat(500)}`)
     .then(compile)
     .then(() => expect.unreachable(), failureOf)
   expect(decodeResult(encodeResult(failure, 4_096).kept)).toMatchObject({ subject: 'nestingMax' })
-  expect(legacySubject(failure.code, failure.message)).toBe('nestingMax')
 })

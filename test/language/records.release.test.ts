@@ -9,7 +9,6 @@ import {
   type LanguageError,
   limits,
   type Program,
-  type ProgramView,
   type RunResult,
   type Value,
   valueBytes,
@@ -24,15 +23,10 @@ import { caseOf } from './examples.ts'
 import { runNaively } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 
-/** A program of 0.5.0, which reports its cost through a callback. */
-interface ReleasedProgram {
-  run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: { onCost(units: number): void }): RunResult
-}
-
-let released: { compile(text: string): ReleasedProgram; toEncoded: typeof toEncoded }
+let released: { compile: typeof compile; toEncoded: typeof toEncoded }
 beforeAll(async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-interpreter-'))
-  released = await import(unpackInterpreter('0.5.0', directory))
+  released = await import(unpackInterpreter(directory))
   return () => rmSync(directory, { recursive: true })
 })
 
@@ -134,23 +128,13 @@ function run(program: Program, values: readonly Value[]): { result?: RunResult; 
   return outcome.result === null ? { error: outcome.error as LanguageError, cost } : { result: outcome.result, cost }
 }
 
-function runReleased(program: ReleasedProgram, values: readonly Value[]): ReturnType<typeof run> {
-  const { state, parameters } = dataOf(values)
-  let cost = 0
-  try {
-    return { result: program.run(viewOf(state), parameters, { onCost: (units) => (cost = units) }), cost }
-  } catch (error) {
-    return { error: error as LanguageError, cost }
-  }
-}
-
 const outputsOf = ({ value, writes }: RunResult) => [
   value,
   ...[...writes.keys()].sort().flatMap((key) => [key, writes.get(key)!.value]),
 ]
 const hex = (value: Value) => Buffer.from(encodeValue(value)).toString('hex')
 
-test('programs on encoded records agree with the second interpreter, and cost no more than in 0.5.0', () => {
+test('programs on encoded records agree with the second interpreter, and cost no more than in the previous release', () => {
   const counts = { runs: 0, failed: 0, copied: 0 }
   for (let seed = 1; seed <= rounds(1_000, 80); seed += 1) {
     const random = new Random(seed)
@@ -162,7 +146,7 @@ test('programs on encoded records agree with the second interpreter, and cost no
       const values = [randomRow(random), randomRow(random), randomRow(random)]
       const naive = runNaively({ ...tree, ...dataOf(values) })
       const { result, error, cost } = run(program, values.map(toEncoded))
-      const before = runReleased(old, values.map(released.toEncoded))
+      const before = run(old, values.map(released.toEncoded))
       const context = `seed ${seed}, turn ${turn}: ${text}`
       expect(error?.message, context).toBe(before.error?.message)
       counts.runs += 1

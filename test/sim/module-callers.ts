@@ -4,8 +4,9 @@ import type { Value } from '../../lang/index.ts'
 import { callerWith, Tokens } from '../../node/access/index.ts'
 import { type Request, type Response, sessionOfClaim, withScopedSession } from '../../node/exec/index.ts'
 import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
+import { deploymentOf } from '../../node/exec/testing/stored-module.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { deploymentOf } from '../../proto/wire/modules.ts'
+import { LEVEL, PREVIOUS_RELEASE } from '../../proto/wire/features.ts'
 import { packModule } from '../../proto/wire/packed-module.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
@@ -286,8 +287,11 @@ function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, ru
 }
 
 function requestOf(module: StoredModule) {
-  const syntax = module.packed ? 'calendars' : isTyped(module.source) ? 'types' : undefined
-  return { type: 'deploy', ...deploymentOf(module, syntax, []) } as const
+  // A typed module asks for the latest level, as new syntax would, so that the leader must wait for the members' reports.
+  return {
+    type: 'deploy',
+    ...deploymentOf(module, [], isTyped(module.source) ? LEVEL : PREVIOUS_RELEASE.level),
+  } as const
 }
 
 function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule {

@@ -169,10 +169,7 @@ export async function restoreFile(
 
 /** Adds the remedy to an error about an entry that the reader or the leader has rejected, so that a retry cannot help. */
 function explainInvalidEntry(error: unknown): unknown {
-  if (!(error instanceof DecreeError)) return error
-  // Servers up to 0.5.0 send no subject.
-  if (error.subject !== BACKUP_ENTRY_SUBJECT && !error.message.startsWith('these entries cannot be restored'))
-    return error
+  if (!(error instanceof DecreeError) || error.subject !== BACKUP_ENTRY_SUBJECT) return error
   const remedy = 'The cluster rejects all programs until you run `decree-client restore --undo`.'
   return new DecreeError(error.code, `${error.message.replace(/\.$/, '')}. ${remedy}`, { cause: error })
 }

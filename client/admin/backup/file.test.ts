@@ -16,6 +16,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupPiece, BackupState, RestoreRequest } from '../../../proto/gen/decree/v1/store.ts'
+import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { DecreeError } from '../../errors.ts'
 import { encodeValue, float, type Input } from '../../value.ts'
 import { restoreFile, writeBackup } from './backup.ts'
@@ -206,7 +207,9 @@ describe('a backup file', () => {
   test('needs an undo if an invalid entry stops its restore after the first chunk', async () => {
     const valid = Array.from({ length: 30_000 }, (_, n) => A.replace('"a"', `"a${100_000 + n}"`))
     const accept = async ({ from, patch }: RestoreRequest) => from + Patch.decode(patch).entries.length
-    let rejection = new DecreeError('invalid_argument', 'these entries cannot be restored: "a" has no value.')
+    let rejection = new DecreeError('invalid_argument', 'these entries cannot be restored: "a" has no value.', {
+      subject: BACKUP_ENTRY_SUBJECT,
+    })
     const rejectLater = (request: RestoreRequest) => (request.from === 0 ? accept(request) : Promise.reject(rejection))
     forge([HEAD, ...valid, A])
     await expect(restoreFile(file, {}, accept)).rejects.toThrow(/line 30002 has a key .*backup\. The .*restore --undo/)

@@ -61,8 +61,8 @@ export class Overlay {
       await base.close()
       throw error
     }
-    // The hash identifies the state, so that an interrupted restore resumes only with the same one. A client of 0.6.0
-    // sends the state without corrections, in which the entries can have other positions.
+    // The hash identifies the state, so that an interrupted restore resumes only with the same one. Corrections can
+    // change the entries' positions.
     const { revision, timeMs, epoch, aheadMs } = reached
     const identity = `${epoch ?? base.head.cluster} ${revision}${isCorrected ? ' corrected' : ''}`
     return {

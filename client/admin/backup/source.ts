@@ -105,8 +105,7 @@ async function* receiveFrom(
       )
     }
     const { code, details } = correctMissingRoute(error as ServiceError)
-    const isOld = code === codes.UNIMPLEMENTED
-    const why = isOld ? 'it runs Decree 0.1.0, which has no backups; upgrade it first' : describeConnectError(details)
+    const why = describeConnectError(details)
     const reason = code === codes.PERMISSION_DENIED ? 'not_allowed' : 'unreachable'
     throw new DecreeError(reason, `${address} failed to send the backup: ${why}`, { cause: error })
   } finally {

@@ -4,7 +4,7 @@ import { readSeries } from '../backup/freshness.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
 import { assessHealth, authoritativeStatus } from '../health.ts'
 import { fetchStatusAwaitingLeader, routeToLeader } from '../leader-client.ts'
-import { listIndexesIfSupported } from '../modules/indexes.ts'
+import { listIndexes } from '../modules/indexes.ts'
 import { sendToLeader } from '../modules/transports.ts'
 import { nodeOf, silenceOf, slowSyncMsOf } from '../presence.ts'
 import * as callers from './callers.ts'
@@ -74,7 +74,7 @@ export async function examine(
   return { ...examinationOf(servers, findingsOf(await viewOf(servers))), ...lag }
 }
 
-/** Whether a running member has not responded in time. Peers up to 0.8.0 cannot tell whether its disk is the cause. */
+/** Whether a running member has not responded in time, although its peers report no slow disk. */
 function hasUnexplainedTimeout(servers: readonly ServerStatus[]): boolean {
   return (authoritativeStatus(servers)?.members ?? []).some((member) => {
     const node = nodeOf(servers, member)
@@ -87,7 +87,7 @@ function hasUnexplainedTimeout(servers: readonly ServerStatus[]): boolean {
 async function readIndexes(access: ClusterAccess): Promise<View['indexes']> {
   const signal = AbortSignal.timeout(INDEXES_TIMEOUT_MS)
   try {
-    return await listIndexesIfSupported((request) => sendToLeader({ ...access, signal }, request), {})
+    return await listIndexes((request) => sendToLeader({ ...access, signal }, request), {})
   } catch (error) {
     if (error instanceof DecreeError) return undefined
     throw error

@@ -53,7 +53,6 @@ export const FINDINGS = {
   'node-ips-outdated': 'attention',
   'tombstones-kept': 'attention',
   'compaction-due': 'attention',
-  'not-checked': 'attention',
 } as const
 
 export type FindingCode = keyof typeof FINDINGS

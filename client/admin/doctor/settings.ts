@@ -1,6 +1,7 @@
 import type { SettingsStatus } from '../../../proto/gen/decree/v1/store.ts'
 import { msText } from '../../../proto/util/number-text.ts'
 import { areZoneRulesOutdated } from '../../../proto/util/zone-rules.ts'
+import { PREVIOUS_RELEASE } from '../../../proto/wire/features.ts'
 import { clientLine, serverLine } from '../command-lines.ts'
 import { listText } from '../words.ts'
 import { addressesOf, groupAddresses, type Rule, runningMembers, slowDisksOf } from './view.ts'
@@ -9,29 +10,25 @@ import { addressesOf, groupAddresses, type Rule, runningMembers, slowDisksOf } f
  * The settings that should be the same on all nodes. `textOf` formats a node's value, or returns undefined if the
  * setting has no effect on that node.
  */
-const SHARED_SETTINGS: readonly (readonly [
-  flag: string,
-  textOf: (settings: SettingsStatus, all: readonly SettingsStatus[]) => string | undefined,
-])[] = [
-  ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
-  ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
-  ['--leader', ({ leader }) => leader],
-  ['--rotate', describeRotation],
-]
+const SHARED_SETTINGS: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] =
+  [
+    ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
+    ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
+    ['--leader', ({ leader }) => leader],
+    ['--rotate', describeRotation],
+  ]
 
-function describeRotation({ leader, rotateMs, rotateAuto }: SettingsStatus, all: readonly SettingsStatus[]) {
+function describeRotation({ leader, rotateMs, rotateAuto }: SettingsStatus) {
   // `--leader nearest` disables rotation.
   if (leader === 'nearest') return undefined
-  // Versions up to 0.7.0 report `auto` as 5 s, so only the intervals can be compared during an upgrade.
-  if (rotateAuto && all.every((each) => each.rotateAuto !== undefined)) return 'auto'
+  if (rotateAuto) return 'auto'
   return rotateMs === 0 ? 'off' : `${rotateMs}ms`
 }
 
 export const differingSettings: Rule = (view) => {
   const nodes = runningMembers(view)
-  const all = nodes.flatMap(({ process }) => process?.settings ?? [])
   const differing = SHARED_SETTINGS.flatMap(([flag, textOf]) => {
-    const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings, all))
+    const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings))
     return values.size < 2 ? [] : [{ flag, values }]
   })
   if (differing.length === 0) return []
@@ -120,12 +117,18 @@ export const differentVersions: Rule = (view) => {
   const versions = groupAddresses(nodes, ({ version }) => version)
   if (versions.size < 2) return []
   const descriptions = Array.from(versions, ([version, where]) => `${version} on ${listText(where)}`)
+  const previous = PREVIOUS_RELEASE.version
+  const hasOld = [...versions.keys()].some((version) => version.localeCompare(previous, 'en', { numeric: true }) < 0)
   return {
     code: 'versions-differ',
     nodes: nodes.map(({ address }) => address),
     observed: `The nodes run different versions: ${descriptions.join(', and ')}.`,
-    effect: 'The versions are compatible, but new features may be unavailable until all nodes run the same version.',
-    remedy: 'Upgrade the older nodes, one at a time.',
+    effect: hasOld
+      ? `Nodes after ${previous} ignore the nodes before ${previous}, as if those were down.`
+      : 'The versions are compatible, but new features may be unavailable until all nodes run the same version.',
+    remedy: hasOld
+      ? 'Upgrade one release at a time, or stop all nodes first. See docs/upgrading.md.'
+      : 'Upgrade the older nodes, one at a time.',
   }
 }
 
@@ -145,20 +148,5 @@ export const doubtfulZoneRules: Rule = ({ servers }) => {
       ? 'A local time can depend on the node that runs the program. For example, a daily job can run twice.'
       : 'Local times are wrong in the zones whose rules have changed since then.',
     remedy: 'Run the same, current release of Node.js on all nodes. See docs/operating/deployment.md#time-zone-rules.',
-  }
-}
-
-/** Reports nodes that cannot be fully checked, because they run an old release that omits some status fields. */
-export const uncheckedNodes: Rule = (view) => {
-  const nodes = runningMembers(view).flatMap(({ process, address }) => (process === undefined ? [address] : []))
-  if (nodes.length === 0) return []
-  return {
-    code: 'not-checked',
-    nodes,
-    observed:
-      `${listText(nodes)} ${nodes.length === 1 ? 'runs' : 'run'} an older release, which does not report ` +
-      'disk speed, memory, connections, settings or network status.',
-    effect: 'The corresponding checks were skipped. There may be problems that are not listed here.',
-    remedy: 'Upgrade the nodes, one at a time.',
   }
 }

@@ -27,9 +27,9 @@ export type MigrationState = {
   readonly keys: number
   readonly skipped: number
   readonly madePermanent: number
-  /** The current pass over the prefix. Version 0.3.0 only visits, and omits this field and the following ones. */
+  /** The current pass over the prefix. A migration that 0.3.0 began only visits, and lacks this field and the following ones. */
   readonly pass?: 'list' | 'visit' | 'count'
-  /** The last key that was listed or counted. It is separate from `after`, from which version 0.3.0 would resume. */
+  /** The last key that was listed or counted. */
   readonly cursor?: string | null
   /** The number of chunks in the list of keys, and the current chunk. Absent if there is no list. */
   readonly chunks?: number

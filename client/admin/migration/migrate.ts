@@ -10,7 +10,6 @@ import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../prog
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { createRequester } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
-import { requireFeature } from '../../released/probes.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
@@ -207,9 +206,8 @@ async function migrate(
 
   const { hash } = program
   const first = { prefix, hash, start: null, after: null, finished: false, keys: 0, skipped: 0, madePermanent: 0 }
-  // Check the prefix, the token and the servers' version before anything is written.
+  // Check the prefix and the token before anything is written.
   await evaluate(NEXT_KEY, { prefix, after: null })
-  await requireFeature('migrations', evaluate('module m; export program p() {}', {}))
   let found = program.canWrite ? await readState() : null
   // A run with a mistyped prefix has visited no keys, and must not block the corrected command.
   if (found === null || (isState(found) && found.keys === 0 && found.prefix !== prefix))

@@ -1,8 +1,7 @@
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
-import type { DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
-import { NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
+import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { NO_MODULE } from '../../../proto/wire/modules.ts'
 import { checkFlag, checkOptions, invalid, type OptionNames } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
@@ -14,7 +13,7 @@ import {
   describeUnused,
   INDEX_OPTIONS,
   type IndexOptions,
-  listIndexesIfSupported,
+  listIndexes,
   type StoredIndex,
   withIndexes,
 } from './indexes.ts'
@@ -72,7 +71,7 @@ export interface Deployment {
   readonly hash: string
   /** The module's hash before this deployment, or null if the module is new. Equal to `hash` if nothing changed. */
   readonly previousHash: string | null
-  /** The type errors that did not prevent the deployment. Absent if there are none. */
+  /** The type checker's warnings. Absent if there are none. */
   readonly warnings?: readonly Note[]
   /** The declarations that cannot read some existing records. Absent if there are none. */
   readonly unreadable?: readonly KeyVerification[]
@@ -106,7 +105,7 @@ export async function deployModule(context: ModuleContext, text: string, options
   if (missing !== undefined) warn(missing)
   // An earlier version or an interrupted deployment may have left indexes behind.
   const findUnused = async () =>
-    (await listIndexesIfSupported(send, options))
+    (await listIndexes(send, options))
       .filter((index) => index.modules.length === 0)
       .filter((index) => index.name.startsWith(`${name}.`) || current?.indexes.includes(index.id))
       .map(({ definition, ...index }) => index)
@@ -134,7 +133,7 @@ export async function deployModule(context: ModuleContext, text: string, options
   const request = { type: 'deploy', ...contents, ...conditions, requestId: newRequestId() } as const
   const explain = async (error: unknown) => {
     if (!(error instanceof DecreeError)) throw error
-    const explained = explainOldLeader(error, request)
+    const explained = error.message === NO_MODULE ? invalid(OLD_LEADER) : error
     if (!(error instanceof AdminRejection) || built.length === 0) throw explained
     throw invalid([explained.message, ...(await findUnused()).map(describeUnused)].join('\n'))
   }
@@ -185,9 +184,4 @@ function listNotes(notes: readonly Note[]): string {
   return escapeInvisible(notes.map(({ message }) => `\n  ${message}`).join(''))
 }
 
-function explainOldLeader(error: DecreeError, request: DeployModuleRequest): DecreeError {
-  if (error.message !== NO_MODULE) return error
-  return invalid(
-    `the leader runs a version without ${FEATURES[syntaxOf(request) ?? 'modules'].name}; upgrade all nodes first`,
-  )
-}
+const OLD_LEADER = 'the leader is too old for this module; upgrade all nodes first'

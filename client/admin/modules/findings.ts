@@ -12,7 +12,7 @@ import { cancellable } from '../cancellable.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { compile, deployedKeys } from './compile.ts'
 import { describedPrograms } from './description.ts'
-import { listIndexesIfSupported, type Send } from './indexes.ts'
+import { listIndexes, type Send } from './indexes.ts'
 import { OmissionCounter } from './omissions.ts'
 import { readModule } from './stored-module.ts'
 import { type KeyVerification, type VerifyOptions, verifyRecords } from './verify.ts'
@@ -53,7 +53,7 @@ export async function examineVersion(
   const changes =
     options.allowBreaking === true ? [] : breakingChanges(describedPrograms(current?.description ?? ''), next.programs)
   const previous = await deployedKeys(current?.source ?? '')
-  const stored = next.indexes.length === 0 ? [] : await listIndexesIfSupported(send, options)
+  const stored = next.indexes.length === 0 ? [] : await listIndexes(send, options)
   const inUse = stored.filter(({ id }) => current?.indexes.includes(id))
   // An index that a rollback has left behind needs no build, but is new to the programs.
   const added = next.indexes.filter((index) => !inUse.some(({ definition }) => definition === definitionOf(index)))

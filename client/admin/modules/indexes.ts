@@ -56,8 +56,6 @@ export interface IndexVerification {
   readonly faults: number
   /** The number of differences that a rebuild has removed. */
   readonly repaired: number
-  /** @deprecated Never set, because all duplicates are found. */
-  readonly isIncomplete?: true
   /** The first 10 faults, or the first 10,000 if the index is not ready. */
   readonly examples: readonly { readonly key: string; readonly problem: string }[]
 }
@@ -134,8 +132,7 @@ export class Indexes {
       const name = nameOf(index)
       const definition = definitionOf(index)
       if (before.get(definition)?.state === 'removing') await this.#remove(name, definition)
-      while ((await this.#request({ action: 'add', name, definition }).catch(explainOlderLeader)).faults > 0)
-        await this.#remove(name, definition)
+      while ((await this.#request({ action: 'add', name, definition })).faults > 0) await this.#remove(name, definition)
       const [obstacle] = (await this.#repeat('building', { action: 'build', name, definition })).examples
       if (obstacle === undefined) continue
       for (const added of missing.slice(0, done + 1)) await this.#remove(nameOf(added), definitionOf(added))
@@ -247,22 +244,9 @@ export class Indexes {
   }
 }
 
-/** A checked module has only valid definitions, but 0.5.0 does not know counters. */
-function explainOlderLeader(error: unknown): never {
-  if (!(error instanceof DecreeError && error.message.includes('the definition of the index is invalid'))) throw error
-  throw new DecreeError('version_mismatch', 'the leader runs a version without counts; upgrade all nodes first', {
-    cause: error,
-  })
-}
-
-/** Lists the indexes in one request. A leader that runs 0.4.0 or older has none. */
-export async function listIndexesIfSupported(send: Send, { timeoutMs, signal }: CallOptions) {
-  try {
-    return await new Indexes((request) => send({ type: 'index', ...request }, { timeoutMs, signal }), {}).list()
-  } catch (error) {
-    if (error instanceof DecreeError && error.code === 'version_mismatch') return []
-    throw error
-  }
+/** Lists the indexes in one request. */
+export function listIndexes(send: Send, { timeoutMs, signal }: CallOptions) {
+  return new Indexes((request) => send({ type: 'index', ...request }, { timeoutMs, signal }), {}).list()
 }
 
 export function describeUnused({ name, description, isUnique, state }: StoredIndex): string {

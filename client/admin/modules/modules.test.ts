@@ -74,13 +74,14 @@ test('a module survives the replacement of all members', async () => {
   expect((await (await cluster.connect()).call('m.f')).value).toBe(5)
 })
 
-test('type errors are warnings, unless the module uses the new type syntax', async () => {
+test('a type error prevents a deployment, but a warning does not', async () => {
   const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => emitWarning.mockRestore())
-  const source = `${version(2)}export program g(): int { return "x"; }`
+  const mistyped = `${version(2)}export program g(): int { return "x"; }`
   const found = [{ position: { line: 4 } }]
-  await expect(db.modules.deploy(`${source} type N = int;`, { force: true })).rejects.toMatchObject({ notes: found })
-  expect(await db.modules.deploy(source)).toMatchObject({ warnings: found })
+  await expect(db.modules.deploy(mistyped, { force: true })).rejects.toMatchObject({ notes: found })
+  const doubtful = `${version(2)}export program g() { try { get "k"; } catch _ {} }`
+  expect(await db.modules.deploy(doubtful)).toMatchObject({ warnings: found })
   expect(emitWarning).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('line 4'), expect.anything())
 })
 
@@ -124,21 +125,12 @@ const EMPTY_STORE: WithSession = async (options, act) => {
   return act(session).finally(() => session.close())
 }
 
-test('a leader that knows only the fields of version 0.2.0 does not receive a module with named types', async () => {
+test('a leader below the level of a module causes a request to upgrade', async () => {
   const modules = administerModules(async (request) => {
     if (request.type === 'deploy' && request.module === undefined) throw invalid('The request contains no module.')
     return { leader: '', why: '', temporary: false, modules: [] }
   }, EMPTY_STORE)
-  await expect(modules.deploy(`${version(1)} type N = int;`)).rejects.toThrow('upgrade all nodes first')
-})
-
-test('a leader of version 0.3.0 does not receive a module with declared keys', async () => {
-  const modules = administerModules(async (request) => {
-    if (request.type === 'deploy' && !request.module && !request.typedModule)
-      throw invalid('The request contains no module.')
-    return { leader: '', why: '', temporary: false, modules: [] }
-  }, EMPTY_STORE)
-  await expect(modules.deploy(`${version(1)} key other("other"): int;`)).rejects.toThrow('without declared keys')
+  await expect(modules.deploy(version(1))).rejects.toThrow('upgrade all nodes first')
 })
 
 test('allowBreaking and allowUnreadable each waive only their own check', async () => {

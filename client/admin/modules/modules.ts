@@ -13,14 +13,7 @@ import { compile, normalizeSource } from './compile.ts'
 import { type Deployment, type DeployOptions, deployModule } from './deploy.ts'
 import { describedPrograms } from './description.ts'
 import type { ModuleContext } from './findings.ts'
-import {
-  INDEX_OPTIONS,
-  type IndexOptions,
-  listIndexesIfSupported,
-  type Send,
-  type StoredIndex,
-  withIndexes,
-} from './indexes.ts'
+import { INDEX_OPTIONS, type IndexOptions, listIndexes, type Send, type StoredIndex, withIndexes } from './indexes.ts'
 import { OmissionCounter, withRecordCounts } from './omissions.ts'
 import { checkHash, readModule } from './stored-module.ts'
 import { TrialBuild } from './trial-build.ts'
@@ -38,8 +31,7 @@ export interface AdminModules {
    *
    * Throws the compiler's error if compilation fails. Throws `invalid_argument` in these cases:
    * - The compiler warns about probable mistakes.
-   * - The module uses declared keys, named types, unions, quoted fields or typed variables, and either has type errors or
-   *   a node is too old to run it.
+   * - The module has type errors, or a node is too old to run it.
    * - The module could break its callers or cannot read some stored records, and no option allows that.
    * - The stored records violate a new unique index, or exceed a limit of indexes. The new indexes are then removed.
    * - The deployment has `risks`, and `onRisks` does not accept them.
@@ -166,7 +158,7 @@ async function verifyModule(
         : 'rebuild cannot be combined with previous or prefix',
     )
   if (compared.length === 0) return verifyRecords(withSession, module.keys, previous?.keys, options)
-  const ready = (await listIndexesIfSupported(send, options)).filter(({ state }) => state === 'ready')
+  const ready = (await listIndexes(send, options)).filter(({ state }) => state === 'ready')
   const trial = new TrialBuild(
     compared.filter((index) => !ready.some((each) => each.definition === definitionOf(index))),
   )

@@ -1,8 +1,7 @@
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
-import { deploymentOf, MODULE_LIMITS } from '../../../proto/wire/modules.ts'
+import { PREVIOUS_RELEASE } from '../../../proto/wire/features.ts'
 import { packModule } from '../../../proto/wire/packed-module.ts'
 import { descriptionOf } from './description.ts'
 
@@ -10,19 +9,11 @@ import { descriptionOf } from './description.ts'
 export function storedFormOf(module: Module, source: string): { request: DeployModuleRequest; bytes: number } {
   const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))
   const description = descriptionOf(module)
-  const plain = { name: module.name, source, description, programs, indexes: [], hash: '', deployedMs: 0 }
+  const stored = packModule({ name: module.name, source, description, programs, indexes: [], hash: '', deployedMs: 0 })
   // The limits include the fields that the leader sets. An index's id takes at most two bytes, as 128 does.
   const added = { hash: '0'.repeat(64), deployedMs: Date.now(), indexes: module.indexes.map(() => 128) }
-  const sizeOf = (stored: StoredModule) => StoredModule.encode({ ...stored, ...added }).finish().byteLength
-  const { exportsMax, sourceBytesMax, storedBytesMax } = MODULE_LIMITS.unpacked
-  const isLarge =
-    programs.length > exportsMax || Buffer.byteLength(source) > sourceBytesMax || sizeOf(plain) > storedBytesMax
-  const stored = isLarge ? packModule(plain) : plain
-  const isOlder = FEATURES[module.syntax ?? 'base'].level < FEATURES.calendars.level
-  const request = deploymentOf(
-    stored,
-    isLarge && isOlder ? 'calendars' : module.syntax,
-    module.indexes.map(definitionOf),
-  )
-  return { request, bytes: sizeOf(stored) }
+  const bytes = StoredModule.encode({ ...stored, ...added }).finish().byteLength
+  // The previous release compiles all of today's syntax. A module with newer syntax must ask for `LEVEL` instead.
+  const leveledModule = { module: stored, level: PREVIOUS_RELEASE.level, indexes: module.indexes.map(definitionOf) }
+  return { request: { module: undefined, leveledModule }, bytes }
 }

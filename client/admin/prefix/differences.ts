@@ -37,10 +37,7 @@ export async function* comparePrefix(
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
-  const presentEntries = flattenChunks(
-    scanInSteps(programs, prefix, {}, { needsMetadata: true }),
-    ({ entries }) => entries,
-  )
+  const presentEntries = flattenChunks(scanInSteps(programs, prefix, {}), ({ entries }) => entries)
   for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {
     // Treat expired entries as absent. The cluster may still return them, because it deletes them after a delay.
     const saved = then && hasExpired(then) ? undefined : then

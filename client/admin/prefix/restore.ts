@@ -2,7 +2,6 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid } from '../../arguments.ts'
 import type { PartialChange } from '../../errors.ts'
 import { programOf, type Request, stateOf } from '../../program/requests.ts'
-import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
@@ -156,10 +155,9 @@ export async function restorePrefix(
   onProgress: (compared: number) => void = () => {},
   onWritten: (written: number) => void = () => {},
 ): Promise<PrefixRestore> {
-  const hasOwners = await supportsOwners(programs.request)
   const mustMatch = exact && !check
   const began = mustMatch ? await readRevisionOfWrites(programs.request) : undefined
-  const writer = new PrefixWriter(programs, { check, willExchange: mustMatch, hasOwners, onWritten })
+  const writer = new PrefixWriter(programs, { check, willExchange: mustMatch, onWritten })
   let compared = 0
   const compare = async function* () {
     for await (const key of comparePrefix(programs, backup, prefix)) {

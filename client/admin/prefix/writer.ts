@@ -15,8 +15,6 @@ export interface WriterOptions {
   readonly check: boolean
   /** Whether the caller will call `exchange`. */
   readonly willExchange: boolean
-  /** Whether the store supports owners. */
-  readonly hasOwners: boolean
   /** Receives the number of entries written so far. */
   readonly onWritten: (written: number) => void
 }
@@ -39,7 +37,7 @@ export class PrefixWriter {
   readonly #onWritten: WriterOptions['onWritten']
   #willExchange: boolean
 
-  constructor(requester: BulkRequester, { check, willExchange, hasOwners, onWritten }: WriterOptions) {
+  constructor(requester: BulkRequester, { check, willExchange, onWritten }: WriterOptions) {
     const { request, driver } = requester
     this.#requester = requester
     this.#onWritten = onWritten
@@ -48,11 +46,11 @@ export class PrefixWriter {
       this.#record(await writeUnowned(request, writes, this.#isPrecise))
     })
     this.ownedPuts = createWriteBatcher(driver, async (writes) => {
-      const blocked = hasOwners ? this.#record(await writeOwned(request, writes, check, this.#isPrecise)) : writes
+      const blocked = this.#record(await writeOwned(request, writes, check, this.#isPrecise))
       for (const { key, owner, revision } of blocked) this.ownerless.push({ key, owner, isMissing: revision === 0n })
     })
     this.deletions = createWriteBatcher(driver, async (writes) => {
-      this.undeleted.push(...this.#record(await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)))
+      this.undeleted.push(...this.#record(await deleteUnlessOwner(request, writes)))
     })
   }
 

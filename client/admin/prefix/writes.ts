@@ -4,7 +4,6 @@ import { inBatches, isProgramFailure, isRejected } from '../../program/batches.t
 import { type RowsText, withRows } from '../../program/deep-rows.ts'
 import { listOf, programOf, type Request, reasonWithoutPosition, violatesIndex } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
-import { requireTtlSupport } from '../../released/probes.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, listValue } from '../../wire/parts.ts'
 import { countedBytes } from '../../wire/size.ts'
@@ -89,12 +88,7 @@ return [written, blocked];
 const put = (ttl = '') => `put key value ${ttl}; written = written + 1;`
 const BLOCK = 'blocked = append(blocked, next);'
 
-const PLAIN = forEachUnchanged(put())
-/**
- * The program for batches that contain expiring entries. Older servers do not support `ttl`, so we use this program
- * only when necessary.
- */
-const EXPIRING = forEachUnchanged(`
+const UNOWNED = forEachUnchanged(`
   end = $ends[next];
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
 `)
@@ -107,9 +101,7 @@ const ownedWriteProgram = (statements: string) =>
 
 /** Writes entries that have no owner, skipping any that have expired. */
 export function writeUnowned(request: Request, writes: readonly Write[], isPrecise = true): Promise<Outcome> {
-  const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
-  const outcome = writeAll(writes, (batch) => run(request, expires ? EXPIRING : PLAIN, batch), isPrecise)
-  return expires ? requireTtlSupport(outcome) : outcome
+  return writeAll(writes, (batch) => run(request, UNOWNED, batch), isPrecise)
 }
 
 /**

@@ -19,10 +19,7 @@ const ROUND_MS = 800
 /** A node's state as of its last response. */
 export interface NodeSample {
   readonly server: ServerStatus
-  /**
-   * The node's activity between its last two responses. Null if the activity is unknown, for example because the node
-   * runs an older version.
-   */
+  /** The node's activity between its last two responses. Null if the activity is unknown. */
   readonly interval: Interval | null
   /** The response before the last one. */
   readonly before?: ServerStatus | undefined

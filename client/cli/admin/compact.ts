@@ -60,11 +60,7 @@ export function addCompactCommand(define: Define, streams: Streams): void {
       for (const member of chosen) {
         await compact(member).catch((error: unknown) => {
           if (!(error instanceof DecreeError) || nodes.length === chosen.length) throw error
-          const node = nodeOf(servers, member)
-          const why =
-            error.code === 'version_mismatch' && node?.reached
-              ? `${member.address} runs version ${node.status.version}, which cannot compact its data file. Upgrade it first`
-              : error.message.replace(/\.$/, '')
+          const why = error.message.replace(/\.$/, '')
           const { code, outcome, subject } = error
           const left = chosen.slice(nodes.length).map(({ address }) => address)
           const message = `${why}. Not compacted: ${listText(left)}.`

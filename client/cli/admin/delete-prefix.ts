@@ -3,7 +3,6 @@ import type { BulkRequester } from '../../admin/prefix/programs.ts'
 import { isTooLarge } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
 import { listOf, programOf, stateOf } from '../../program/requests.ts'
-import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
 
@@ -65,7 +64,7 @@ export async function countPrefix(
   let revision = 0n
   let example: string | undefined
   const largeOwners: string[] = []
-  const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
+  const text = pageProgram('result = owned(key);')
   // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
   // fetching the owned keys.
   const pages = pagesOf(driver, (page) => {
@@ -93,21 +92,13 @@ export async function countPrefix(
   return { entries, outside, largeOwners, example, revision }
 }
 
-// Deletes one page of keys, except for keys written after `$revision`. `result` holds two counts: the deletions inside
-// the prefix, and those outside it (always 0 here).
-
-const DELETE = pageProgram(`
-  result = [0, 0];
-  if revision key <= $revision { result = [1, 0]; delete key; }
-`)
-
 /**
- * Like `DELETE`, for clusters that support owners. Deleting an owner also deletes the keys that it owns, so we keep the
- * owner if any of those keys is newer than `$revision`.
+ * Deletes one page of keys, except for keys written after `$revision`, and for owners of such keys. `result` holds two
+ * counts: the deletions inside the prefix, and those of owned keys outside it.
  *
  * A key may already have been deleted with its owner earlier in the page. Such a key has revision 0 and is skipped.
  */
-const DELETE_WITH_OWNED = pageProgram(`
+const DELETE = pageProgram(`
   result = [0, 0];
   at = revision key;
   if at > 0 && at <= $revision && !contains($skipped, key) {
@@ -141,11 +132,9 @@ export async function deletePrefix(
   let entries = 0
   let outside = 0
   const revision = encodeValue(count.revision, 'revision')
-  const hasOwners = await supportsOwners(request)
-  const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }
-  const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, ...skipped }
-  const text = hasOwners ? DELETE_WITH_OWNED : DELETE
-  for await (const { rows } of pagesOf(driver, (page) => request(programOf(text, { ...parameters, ...page })))) {
+  const skipped = encodeValue(count.largeOwners, 'skipped')
+  const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, skipped }
+  for await (const { rows } of pagesOf(driver, (page) => request(programOf(DELETE, { ...parameters, ...page })))) {
     for (const { columns } of rows) {
       const [inside, others] = listOf(columns[0]).map(asInt)
       entries += Number(inside)

@@ -65,10 +65,7 @@ function row(server: ServerStatus, highest: number, joining: string | undefined,
   return { mark: markOf(role), cells: [address, id === joining ? 'joining' : role, ...facts.map(String), state] }
 }
 
-/**
- * Returns the table row for a node's storage statistics. Returns an empty list for older nodes, which do not report
- * these statistics.
- */
+/** Returns the table row for a node's storage statistics, if it reports any. */
 function storageRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.held === undefined) return []
   const { entries, tombstones, sessions, expiredSessions, usedBytes, fileBytes, memoryBytes } = server.status.held

@@ -249,8 +249,7 @@ function normalizeForComparison(
   return {
     ...entry,
     expiresMs: isSameExpiry ? copy.expiresMs : entry.expiresMs,
-    // Ignore the `created` field if the copy lacks it. The PostgreSQL backend does not store this field, and neither
-    // does a cluster in the middle of an upgrade.
+    // Ignore the `created` field if the copy lacks it. The PostgreSQL backend does not store this field.
     created: copy.created === 0 ? 0 : entry.created,
   }
 }

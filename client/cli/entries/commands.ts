@@ -5,7 +5,6 @@ import { withConnection } from '../../admin/diagnosis.ts'
 import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { createRequester, programOf, type Request, readKey, type StoredValue, stateOf } from '../../program/requests.ts'
-import { requireTtlSupport } from '../../released/probes.ts'
 import { encodeValue } from '../../value.ts'
 import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
 import { AT_OPTION, withBackup, YES_OPTION } from '../admin/recovery.ts'
@@ -150,7 +149,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
     const entry = { key: encodeValue(key, 'the key'), value }
     const response = await (ttl === undefined
       ? request(programOf('put $key $value;', entry))
-      : requireTtlSupport(request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') }))))
+      : request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') })))
     if (given.json) streams.stdout.write(`{"status":"done","revision":${stateOf(response).at}}\n`)
     else if (streams.stdout.isTTY) streams.stdout.write('OK\n')
     return 0

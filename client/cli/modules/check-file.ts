@@ -1,7 +1,6 @@
 import { dirname, join, sep } from 'node:path'
-import type { Release, Rule } from '../../../lang/diagnostics/rules.ts'
+import type { Rule } from '../../../lang/diagnostics/rules.ts'
 import { LanguageError } from '../../../lang/errors.ts'
-import type { ModuleFinding } from '../../../lang/module/findings.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import {
@@ -28,7 +27,7 @@ export interface Problem extends Position {
   /** The name by which a comment can suppress the problem. Absent if the file does not compile. */
   readonly rule?: Rule
   /** The release that introduced a finding of the type checker. */
-  readonly since?: Release
+  readonly since?: string
   /** The source line, with a caret underneath marking the column. */
   readonly excerpt?: string
 }
@@ -68,7 +67,7 @@ export async function compileFile(file: string, encoding?: string, isStrict = fa
     if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileCached(text)
     const problems = moduleProblems(file, text, module, isStrict)
-    return module.notes.length + module.errors.size > 0
+    return module.notes.length + module.errors.length > 0
       ? { problems }
       : { module: { ...module, source: text }, problems }
   } catch (error) {
@@ -77,21 +76,17 @@ export async function compileFile(file: string, encoding?: string, isStrict = fa
   }
 }
 
-/**
- * Returns the errors and warnings of a compiled module, in source order. An error that does not prevent a deployment
- * becomes a warning, unless `isStrict` is set. Growing reads are reported only if it is set.
- */
+/** Returns the errors and warnings of a compiled module, in source order. Growing reads are included only if `isStrict`. */
 export function moduleProblems(file: string, text: string, module: Module, isStrict: boolean): readonly Problem[] {
   const { notes, errors } = module
   const findings = isStrict ? [...module.findings, ...module.growthWarnings] : module.findings
-  const fails = (finding: ModuleFinding) => (isStrict ? finding.severity === 'error' : errors.has(finding))
   return [
-    ...locate(file, text, 'error', [...notes, ...findings.filter(fails)]),
+    ...locate(file, text, 'error', [...notes, ...errors]),
     ...locate(
       file,
       text,
       'warning',
-      findings.filter((finding) => !fails(finding)),
+      findings.filter(({ severity }) => severity === 'warning'),
     ),
   ].sort(comparePositions)
 }

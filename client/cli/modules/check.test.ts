@@ -114,28 +114,24 @@ test('types --out replaces neither a source file nor the output for another modu
   await expect(runClient(['types', '--out', join(directory, 'c.ts'), ...files])).rejects.toThrow('two modules')
 })
 
-test.each([
-  ['check', '', 'error', 1],
-  ['types', '', 'warning', 0],
-  ['types', 'type N = int;', 'error', 1],
-])('%s reports all type errors of a module with %j as %ss', async (command, types, severity, expected) => {
+test.each(['check', 'types'])('%s reports all type errors of a module', async (command) => {
   const file = save(
     'a.decree',
-    `module a; ${types}\nexport program f(): int { return "x"; }\nexport program g(): bool { return 1; }`,
+    `module a;\nexport program f(): int { return "x"; }\nexport program g(): bool { return 1; }`,
   )
   const { status, stdout } = await runClient([command, '--json', file])
-  expect(JSON.parse(stdout).problems).toMatchObject([2, 3].map((line) => ({ line, severity })))
-  expect(status).toBe(expected)
+  expect(JSON.parse(stdout).problems).toMatchObject([2, 3].map((line) => ({ line, severity: 'error' })))
+  expect(status).toBe(1)
 })
 
 test.each([
   ['a guess', 'return exists like(to, from);', 'warning: .* \\[argument-order\\]', 0],
-  ['an error that 0.4.0 lacks', '_x: Like = merge(old, {when: 1});', 'error: .* \\[extra-field\\]', 1],
-])('check names the rule of %s, which does not stop types', async (_, body, line, status) => {
+  ['an error', '_x: Like = merge(old, {when: 1});', 'error: .* \\[extra-field\\]', 1],
+])('check and types name the rule of %s', async (_, body, line, status) => {
   const keys = 'type Like = {n: int}; key like("like", from: string, to: string): Like;'
   const file = save('a.decree', `module a; ${keys} export program f(from: string, to: string, old: Like) { ${body} }`)
-  expect(await runClient(['check', file])).toMatchObject({ status, stderr: expect.stringMatching(line) })
-  expect(await runClient(['types', file])).toMatchObject({ status: 0, stderr: expect.stringContaining('warning') })
+  for (const command of ['check', 'types'])
+    expect(await runClient([command, file])).toMatchObject({ status, stderr: expect.stringMatching(line) })
 })
 
 test('check rejects two files that declare one module, but accepts one file under two paths', async () => {

@@ -120,10 +120,9 @@ export function addModuleCommands(define: Define, streams: Streams): void {
     .option('--yes', 'do not ask for confirmation')
 }
 
-/** An older leader has no indexes. A damaged module makes the list fail, but must remain removable. */
+/** A damaged module makes the list fail, but must remain removable. */
 function noneIfUnavailable(error: unknown): readonly never[] {
-  if (error instanceof DecreeError && (error.code === 'version_mismatch' || error.code === 'invalid_argument'))
-    return []
+  if (error instanceof DecreeError && error.code === 'invalid_argument') return []
   throw error
 }
 

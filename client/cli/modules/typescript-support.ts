@@ -95,7 +95,7 @@ export function safeIntsCode(prefix: string): string {
 }`
 }
 
-/** Supports the functions for declared keys. `$Key` is the library's `TypedKey` and `TypedPrefix`. */
+/** Supports the functions for declared keys. `$Key` is the library's `GeneratedKey` and `TypedPrefix`. */
 export const KEYS_CODE = `import { key as $key, keyPrefix as $keyPrefix } from 'decree'
 
 type $Key<T, Prefixed = T> = string & { readonly '~value': T; readonly '~prefixed': Prefixed }

@@ -8,7 +8,6 @@ import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
 import { programOf, stateOf } from '../../program/requests.ts'
-import { explainOldServer } from '../../released/probes.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
 import { type Feed, type FeedConsumer, openFeed } from '../../watch/feed.ts'
@@ -150,8 +149,7 @@ export class ChangeRecorder {
   }
 
   readonly end = (error: DecreeError): void => {
-    // Before 0.3.0, nodes reject the watch's prefix as malformed.
-    this.#step({ type: 'fail', error: explainOldServer(error, 'continuous backups', 'protocol_error') })
+    this.#step({ type: 'fail', error })
   }
 
   #step(event: RecorderEvent): void {

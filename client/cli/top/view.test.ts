@@ -75,17 +75,6 @@ describe('the view', () => {
     expect(lines.length).toBeLessThanOrEqual(rows)
   })
 
-  it('shows dashes for nodes on an older release, and no cluster rates if the leader is one of them', () => {
-    const older = healthy({ [A]: { held: undefined, process: undefined } })
-    const lines = view(
-      older.map((server) => ({ server, interval: server.address === A ? null : IDLE })),
-      WIDE,
-    )
-    expect(lines[1]).toBe('nodes on an older release do not report rates')
-    expect(lines[4]).toMatch(/^\* 10\.0\.0\.1:50051 {2}leader {4}- +- +- +- +0 +- +- +- +-$/)
-    expect(lines).toHaveLength(7)
-  })
-
   it('uses colours only if they are enabled', () => {
     const coloured = view(NODES, { ...WIDE, hasColours: true })
     expect(coloured[6]).toBe('\x1b[31m  10.0.0.3:50051  unreachable: connection refused\x1b[0m')

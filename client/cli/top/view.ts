@@ -20,7 +20,7 @@ interface Viewport {
 /** The table columns, most important first. Columns that do not fit the terminal are omitted. */
 const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk', 'data', 'memory', 'clients'] as const
 
-/** Placeholder for unknown values, such as the statistics of a node running an older version. */
+/** Placeholder for unknown values. */
 const UNKNOWN = '-'
 
 /**
@@ -55,9 +55,8 @@ export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColo
 }
 
 function totalText(all: Interval | null, nodes: readonly NodeSample[]): string {
-  const loads = nodes.flatMap(({ server }) => (server.reached ? [server.status.load] : []))
-  if (loads.length === 0) return ''
-  if (all === null) return loads.includes(undefined) ? 'nodes on an older release do not report rates' : 'measuring'
+  if (!nodes.some(({ server }) => server.reached)) return ''
+  if (all === null) return 'measuring'
   const { committed, aborted, failed } = all
   const [p50, p99] = [percentile(all, 0.5), percentile(all, 0.99)].map(latencyText)
   const total = `${rateText(committed + aborted + failed)} transactions/s, p50 ${p50}, p99 ${p99}`

@@ -137,11 +137,13 @@ describe('client watch', () => {
     expect(requests).toEqual([{ begin: [{ id: 1, prefix: '', after: 5 }], end: [] }])
   })
 
-  test('fails if the servers are too old, or the prefix is too long', async () => {
+  test('fails if the servers lack watches, or the prefix is too long', async () => {
     const server = await serve()
     const args = ['watch', 'k', '--server-ip', server.address]
-    const why = `watches require Decree 0.2.0; none of these servers supports them: ${server.address}`
-    expect(await run(args)).toEqual({ status: 1, stdout: '', stderr: `error: ${why}\n` })
+    const { stderr, ...failed } = await run(args)
+    expect(failed).toEqual({ status: 1, stdout: '' })
+    expect(stderr).toContain(server.address)
+    const why = stderr.slice('error: '.length, -1)
     const { status, stdout } = await run([...args, '--json'])
     const error = { status: 'error', code: 'version_mismatch', message: why, outcome: 'none' }
     expect([status, JSON.parse(stdout)]).toEqual([1, error])

@@ -47,8 +47,7 @@ export interface Secret {
   /** The name of the access token. */
   readonly name: string
   readonly secret: string
-  /** Absent if the node runs version 0.2.0 or earlier. */
-  readonly unmatchedGrants?: readonly string[]
+  readonly unmatchedGrants: readonly string[]
 }
 
 /**
@@ -66,7 +65,7 @@ export function SecretDialog() {
   return shown.value === null ? null : <CopyDialog {...shown.value} />
 }
 
-function CopyDialog({ name, secret, unmatchedGrants = [] }: Secret) {
+function CopyDialog({ name, secret, unmatchedGrants }: Secret) {
   const text = useRef<HTMLParagraphElement>(null)
   const [outcome, setOutcome] = useState('')
   useEffect(() => askBeforeClosing(() => true), [])

@@ -9,11 +9,9 @@ import type { ProgramRate } from '../../admin/top/interval.ts'
 export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 'leader' | 'up' | 'members'> {
   readonly nodes: readonly TopNode[]
   readonly programs: readonly ProgramRate[] | null
-  /** Absent if the node runs a version up to 0.6.0. */
-  readonly failures?: readonly ProgramFailure[]
-  /** These two are absent if the node runs a version up to 0.8.0. */
-  readonly callers?: readonly CallerTotals[] | null
-  readonly findings?: Examination['findings']
+  readonly failures: readonly ProgramFailure[]
+  readonly callers: readonly CallerTotals[] | null
+  readonly findings: Examination['findings']
 }
 
 /** Program throughput (per second) and latency (in ms). */

@@ -34,25 +34,10 @@ get $key;
 found = entry($key);
 return {version: found.version, revision: found.revision, expires: found.expires, owner: found.owner};
 `
-/** The fallback for servers without the `entry` function. */
-const READ_LEGACY = `
-if !exists $key { return null; }
-get $key;
-return {version: version $key, revision: revision $key, expires: expires $key};
-`
 
 /** Reads a key's value and metadata. Returns null if the key does not exist. */
 export async function readEntry(key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
-  try {
-    return await readWithProgram(READ, key, signal)
-  } catch (error) {
-    if (!(error instanceof Problem) || error.code !== 'unknown_name') throw error
-    return readWithProgram(READ_LEGACY, key, signal)
-  }
-}
-
-async function readWithProgram(program: string, key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
-  const response = await read(program, { key }, signal)
+  const response = await read(READ, { key }, signal)
   const found = response.get('value') ?? 'null'
   if (found === 'null') return null
   const members = membersOf(found)
@@ -88,8 +73,8 @@ export async function writeEntry(
   // the owner, which our access token might not be allowed to read.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const response = await run(REPLACE, key, revision, json)
-    if (response?.get('value') === 'true') return { revision: response.get('revision') ?? '' }
-    if (response !== null) return outcomeOfConflict(key, json)
+    if (response.get('value') === 'true') return { revision: response.get('revision') ?? '' }
+    return outcomeOfConflict(key, json)
   }
   if (lifecycleOf({ expiresMs, owner }) === 'ownerHidden') {
     throw new Error(
@@ -126,26 +111,17 @@ delete $key;
 return true;
 `
 
-/**
- * Runs `REPLACE` or `DELETE_UNLESS_OWNER`, and returns the fields of the JSON response. Returns null if the server is
- * too old to compile the program.
- */
+/** Runs `REPLACE` or `DELETE_UNLESS_OWNER`, and returns the fields of the JSON response. */
 async function run(
   program: string,
   key: string,
   revision: string,
   json?: string,
-): Promise<ReadonlyMap<string, string> | null> {
+): Promise<ReadonlyMap<string, string>> {
   const parameters = `"key":${JSON.stringify(key)},"revision":${revision}${json === undefined ? '' : `,"value":${json}`}`
   const body = `{"program":${JSON.stringify(program)},"parameters":{${parameters}}}`
-  try {
-    return membersOf(
-      await (await fetchApi(`v1/run?warnings=false&timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text(),
-    )
-  } catch (error) {
-    if (error instanceof Problem && ['unknown_name', 'syntax_error'].includes(error.code)) return null
-    throw error
-  }
+  const response = await fetchApi(`v1/run?warnings=false&timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })
+  return membersOf(await response.text())
 }
 
 /** The keys that would be deleted together with their owner. */
@@ -162,7 +138,7 @@ export interface OwnedKeys {
 export async function deleteEntry(key: string, revision: string): Promise<boolean | OwnedKeys> {
   try {
     const response = await run(DELETE_UNLESS_OWNER, key, revision)
-    return response === null ? await deleteWithOwnedKeys(key, revision) : JSON.parse(response.get('value') ?? 'false')
+    return JSON.parse(response.get('value') ?? 'false')
   } catch (error) {
     if (error instanceof Problem && error.code === 'limit_exceeded') return { count: null, examples: [] }
     throw error

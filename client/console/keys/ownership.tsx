@@ -1,6 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { lifecycleOf } from '../../../lang/keys.ts'
-import { isProblem } from '../api/ask.ts'
 import { readValue } from '../api/read.ts'
 import { Button } from '../ui/button.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
@@ -48,17 +47,10 @@ export function OwnedKeyLinks({ owner }: { readonly owner: string }) {
 /** Lists the keys that `owner` owns, stopping once at least `wanted` keys have been read. */
 async function* readOwned(owner: string, wanted: number): Steps<readonly string[]> {
   const limit = PAGE_KEYS + 1
-  try {
-    for (let keys: readonly string[] = []; ; yield keys) {
-      const after = keys.at(-1) ?? ''
-      const found = await readValue<string[]>('return owned($owner, $after, $limit);', { owner, after, limit })
-      keys = [...keys, ...found]
-      if (found.length < limit || keys.length >= wanted) return keys
-    }
-  } catch (error) {
-    // Fall back for older servers. Some cannot paginate `owned`, and some do not support key ownership at all.
-    if (isProblem(error, 'syntax_error')) return readValue<string[]>('return owned($owner);', { owner })
-    if (isProblem(error, 'unknown_name')) return []
-    throw error
+  for (let keys: readonly string[] = []; ; yield keys) {
+    const after = keys.at(-1) ?? ''
+    const found = await readValue<string[]>('return owned($owner, $after, $limit);', { owner, after, limit })
+    keys = [...keys, ...found]
+    if (found.length < limit || keys.length >= wanted) return keys
   }
 }

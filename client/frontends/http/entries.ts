@@ -7,7 +7,6 @@ import { formatValue, type Parsed } from '../../json/value.ts'
 import { indexGapsIn } from '../../program/notes.ts'
 import { listOf, unexpectedResponse } from '../../program/requests.ts'
 import { ttlFor } from '../../program/ttl.ts'
-import { requireTtlSupport } from '../../released/probes.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
@@ -193,7 +192,7 @@ async function writeEntry(
   if (value === null) throw invalid('the value must not be null. To delete the key, use DELETE.')
   const response = await (ttl === undefined
     ? runWrite(sessions, request, reply, 'put', { key, value })
-    : requireTtlSupport(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
+    : runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl }))
   const { revision, existed } = decodeWriteResult(response)
   const [warning] = indexGapsIn(response.value)
   return reply

@@ -54,7 +54,7 @@ export function addFolderRoutes(app: Api, sessions: SessionPool): void {
   app.get('/v1/console/rows', { schema: { hide: true, querystring: optionalFields(ROWS) } }, async (request, reply) => {
     const { filter, limit, cellLength, fieldsMax } = request.query
     const size = filter === '' ? limit : READS_MAX.rows
-    const { entries, last } = await readPage(sessions, request, reply, { size: () => size, needsMetadata: true })
+    const { entries, last } = await readPage(sessions, request, reply, { size: () => size })
     const matches = parseFilter(filter.trim())
     const rows: TableRow[] = []
     for (const [index, entry] of entries.entries()) {

@@ -2,7 +2,7 @@ import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { connectSession } from '../../connect.ts'
 import { encodeProgram } from '../../program/program.ts'
 import { closeAll, serve } from '../../testing/connections.ts'
-import { committed, type FakeServer, failed, programs, redirect } from '../../testing/fake-server.ts'
+import { type FakeServer, failed, programs } from '../../testing/fake-server.ts'
 import { executeOnce } from './once.ts'
 
 afterEach(closeAll)
@@ -28,17 +28,4 @@ test.each([
   )
   await expect(execute(text, server)).rejects.toMatchObject({ code: codes.at(-1), outcome })
   expect(server.opened).toBe(0)
-})
-
-test('a request returns to the local node if it fails over to a node that does not know ids', async () => {
-  let hasReachedOld = false
-  const old = await serve(
-    programs(({ reply }) => {
-      hasReachedOld = true
-      reply(failed('protocol_error', 'unknown type'))
-    }),
-  )
-  const local = await serve(programs(({ reply }) => reply(hasReachedOld ? committed({}) : redirect(old.address))))
-  local.forwardsRequests = true
-  expect(await execute('put "a" 1;', local, old)).toMatchObject({ $case: 'committed' })
 })

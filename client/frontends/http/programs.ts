@@ -1,7 +1,6 @@
 import { responseJson } from '../../json/response.ts'
 import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
-import { withoutReads } from '../../program/result.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall } from './calls.ts'
 import type { Api } from './schema-types.ts'
@@ -56,7 +55,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     // changing the option counts as a mismatch.
     const name = reads ? text : `without reads: ${text}`
     const response = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
-    return reply.type('application/json').send(responseJson(reads ? response : withoutReads(response)))
+    return reply.type('application/json').send(responseJson(response))
   })
 
   const calling = {
@@ -70,7 +69,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 
-  // Dry runs have separate routes, because an older node could ignore an option and commit.
+  // Dry runs have separate routes, so that a misplaced option cannot commit.
   const trying = {
     querystring: schema.querystring,
     response: responses({ 200: jsonResponse('The result, and the writes unless it aborted.', DRY_RUN_RESULT) }, [

@@ -38,7 +38,7 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
-  // This note prevents a deployment, and 0.5.0 had no functions with these names.
+  // This note prevents a deployment, so it leaves out the functions whose names are common as variables.
   const isFunction =
     builtins.has(name) && !['log', 'first', 'addDays', 'addMonths', 'mulDiv', 'allocate'].includes(name)
   if (!isFunction && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return

@@ -10,7 +10,6 @@ export function copyState(state: State): State {
     votesHeard: state.votesHeard === null ? null : new Set(state.votesHeard),
     recent: new Map(state.recent),
     waiting: [...state.waiting],
-    collectors: new Set(state.collectors),
     absentSince: new Map(state.absentSince),
     phase: copyPhase(state.phase),
     sync: state.sync === null ? null : { ...state.sync },

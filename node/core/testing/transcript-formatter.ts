@@ -53,9 +53,8 @@ export class TranscriptFormatter {
         return `heartbeat ${ballot(body.ballot)} round ${body.round}${body.chosen === 0 ? '' : ` chosen ${body.chosen}`}${body.collectable === 0 ? '' : ` collectable ${body.collectable}`}`
       case 'heartbeatAck': {
         const applied = body.applied === body.complete ? '' : ` applied ${body.applied}`
-        const old = body.collects && body.configVersion > 0 ? '' : ' of older software'
         const under = body.configVersion > 1 ? ` under configuration ${body.configVersion}` : ''
-        return `heartbeatAck ${ballot(body.ballot)} round ${body.round} complete ${body.complete}${applied}${old}${under}`
+        return `heartbeatAck ${ballot(body.ballot)} round ${body.round} complete ${body.complete}${applied}${under}`
       }
       case 'preVote': {
         const { acceptedSlot, acceptedBallot, complete } = body.credentials

@@ -1,16 +1,15 @@
 import { limits, orLost, type Value, type Written } from '../../../lang/index.ts'
 import { CATALOG_KEY, Catalog, prefixesOf, type StoredIndex } from '../../../lang/indexes/catalog.ts'
 import { encodeChecksums } from '../../../lang/indexes/checksums.ts'
-import { featureOf, parseDefinition } from '../../../lang/indexes/definition.ts'
+import { type IndexDefinition, parseDefinition } from '../../../lang/indexes/definition.ts'
 import { ENTRY_KEY_BYTES_MAX, type Index } from '../../../lang/indexes/entries.ts'
 import { valueBytes } from '../../../lang/size.ts'
 import { IndexReport, type IndexRequest } from '../../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
+import { MODULE_MARKER } from '../../../proto/wire/features.ts'
 import { isName } from '../../access/index.ts'
 import { decodeModule, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { checkFeature } from '../admission/features.ts'
 import type { ChangeContext } from '../host.ts'
 import { compareEntries, compareRecords, type Step, scanEntries } from '../indexes/index-steps.ts'
 import { IndexWrites } from '../indexes/index-writes.ts'
@@ -39,10 +38,7 @@ export function manageIndexes(layers: Layers, request: IndexRequest, context: Ch
   const { action, definition, after, repairs, groups } = request
   const limit = Math.min(Math.max(1, request.limit), STEP_ROWS_MAX)
   const index = layers.indexes.find(definition)
-  if (action === 'list')
-    return report({
-      indexes: listIndexes(layers).filter((each) => request.knowsCounts || featureOf(each.definition) !== 'counts'),
-    })
+  if (action === 'list') return report({ indexes: listIndexes(layers) })
   if (action === 'add') return add(layers, index, request, context)
   if (action === 'remove') return index === undefined ? report({}) : remove(layers, index, limit)
   if (index === undefined || index.state === 'removing') return invalid('another command has removed the index.')
@@ -74,7 +70,7 @@ function add(
   layers: Layers,
   known: Index | undefined,
   request: IndexRequest,
-  context: ChangeContext,
+  _context: ChangeContext,
 ): Change | Failure {
   const { name, definition: text } = request
   const { all } = layers.indexes
@@ -83,8 +79,9 @@ function add(
   if (known?.state === 'removing') return report({ faults: 1 })
   if (known !== undefined)
     return { ...report({}, known.name === name ? [] : [catalogWith(layers, { ...known, name })]), needsSpace: false }
+  let definition: IndexDefinition
   try {
-    parseDefinition(text)
+    definition = parseDefinition(text)
   } catch (error) {
     return invalid(`${reasonOf(error)}.`)
   }
@@ -97,17 +94,16 @@ function add(
     )
   let id = 1
   while (all.some((each) => each.id === id)) id += 1
-  const feature = layers.indexes.featureToAdd(text)
   // The rows of a lost catalog's index would be counted. The client removes them, and adds the index again.
   const hasLeftovers =
-    featureOf(text) === 'counts' &&
+    definition.count !== undefined &&
     Object.values(prefixesOf(id)).some((prefix) => !scanEntries(layers, prefix, '', 1).isLast)
   const writes: Writes = [
-    [FEATURES[feature].marker, true],
+    [MODULE_MARKER, true],
     catalogWith(layers, { id, name, text, state: hasLeftovers ? 'removing' : 'building' }),
     [progressKey(id), ''],
   ]
-  return checkFeature(feature, layers.view, context.memberBelow) ?? report({ faults: Number(hasLeftovers) }, writes)
+  return report({ faults: Number(hasLeftovers) }, writes)
 }
 
 /** The leader records the progress, so that only a complete pass can make an index ready. */

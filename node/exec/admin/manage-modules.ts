@@ -2,8 +2,8 @@ import { hash } from 'node:crypto'
 import { LOST, limits, orLost, type Value, valueBytes } from '../../../lang/index.ts'
 import { opened } from '../../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
-import { MODULE_LIMITS, type ModuleRequest, moduleIn, NO_MODULE, syntaxOf } from '../../../proto/wire/modules.ts'
+import { LEVEL, MODULE_MARKER } from '../../../proto/wire/features.ts'
+import { MODULE_LIMITS, type ModuleRequest, moduleIn, NO_MODULE } from '../../../proto/wire/modules.ts'
 import { type Caller, isName } from '../../access/index.ts'
 import {
   decodeModule,
@@ -17,7 +17,7 @@ import {
 import { encodeFullResult } from '../../codec/result.ts'
 import { sessionName } from '../../codec/session-name.ts'
 import { checkAdminAccess } from '../admission/access.ts'
-import { checkFeature } from '../admission/features.ts'
+import { checkLevel } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
 import { STORAGE_FULL_RETRY_MS } from '../admission/storage-full.ts'
 import type { ChangeContext } from '../host.ts'
@@ -79,7 +79,7 @@ export function manageModules(
   building.opened += 1
 }
 
-/** Returns the session that records the request's result for retries. Clients up to 0.6.0 send no id. */
+/** Returns the session that records the request's result for retries, if the request has an id. */
 export function sessionOfChange(request: ModuleRequest): string | undefined {
   const id = 'requestId' in request ? request.requestId : undefined
   return id === undefined ? undefined : sessionName('execute', `admin ${id}`)
@@ -111,11 +111,9 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
 function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeContext): Result | Change {
   const { leveledModule, expectedHash, unchangedSince } = request
   const module = moduleIn(request)
-  const syntax = syntaxOf(request)
-  if (module === undefined || (leveledModule !== undefined && syntax === undefined))
-    return failed('invalid_argument', NO_MODULE)
-  const isLarge = module.packed !== undefined || module.programs.length > MODULE_LIMITS.unpacked.exportsMax
-  const invalid = checkModule(module) ?? (isLarge ? checkLargeModule(layers, module, leveledModule?.level ?? 0) : null)
+  const level = leveledModule?.level ?? 0
+  if (module === undefined || level > LEVEL) return failed('invalid_argument', NO_MODULE)
+  const invalid = checkModule(module) ?? checkSummaries(layers, module)
   if (invalid !== null) return invalid
   const { name, source } = module
   const found = (leveledModule?.indexes ?? []).map((text) => layers.indexes.find(text))
@@ -134,15 +132,18 @@ function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeCon
     checkHash(name, current, expectedHash) ??
     checkLimit('the size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('the number of modules', count, MODULE_LIMITS.modulesMax) ??
-    checkFeature(syntax ?? 'modules', layers.view, context.memberBelow)
+    checkLevel(level, context.memberBelow)
   if (rejection !== null) return rejection
   if (request.ifPrepared === true && context.stage?.(stored) === false) return listing(layers, [])
   const [summaryKey, wholeKey] = keysOfModule(name)
   const summary = encodeModule(summaryOf(stored))
-  const marker = syntax === undefined ? [] : [[FEATURES[syntax].marker, true] as const]
   return {
     type: 'change',
-    writes: [[summaryKey, summary], [wholeKey, whole], ...marker],
+    writes: [
+      [summaryKey, summary],
+      [wholeKey, whole],
+      [MODULE_MARKER, true],
+    ],
     value: [summary],
     // A new version may be the fix for whatever has filled the store. It replaces the old one, so the growth is bounded.
     needsSpace: current === null,
@@ -203,9 +204,7 @@ function checkModule({ name, source, programs }: StoredModule): Failure | null {
   )
 }
 
-function checkLargeModule(layers: Layers, module: StoredModule, level: number): Failure | null {
-  if (level < FEATURES.calendars.level)
-    return failed('invalid_argument', `a large module needs the feature level ${FEATURES.calendars.level}.`)
+function checkSummaries(layers: Layers, module: StoredModule): Failure | null {
   let bytes = encodeModule(summaryOf(module)).byteLength
   for (const [key, { value }] of layers.scan(SUMMARY_PREFIX, ''))
     if (key !== SUMMARY_PREFIX + module.name) bytes += valueBytes(value)

@@ -1,7 +1,6 @@
 import { ACCESS_KEY, type Caller, isValid, type Rights, type Token, Tokens } from '../../access/index.ts'
 import { GRANTS_KEY } from '../../codec/modules.ts'
 import { checkAdminAccess } from '../admission/access.ts'
-import { checkFeature } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
 import type { ChangeContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
@@ -52,8 +51,6 @@ export function changeTokens(
   if ('code' in changed) return respondWhenChosen(changed)
   if (changed === all) return respondWhenChosen(tokenListResponse(tokens, layers.revision))
   const addsGrants = changed.some((token) => (token.call ?? []).length > 0 && !all.includes(token))
-  const unsupported = addsGrants ? checkFeature('modules', layers.view, context.memberBelow) : null
-  if (unsupported !== null) return respondWhenChosen(unsupported)
   const next = new Tokens(changed, applied.concat(requestId ?? []).slice(-REQUEST_IDS_MAX))
   const value = next.encode()
   const removals = addsGrants ? removalsIn(layers) : []
@@ -79,7 +76,7 @@ function tokenListResponse(tokens: Tokens | null, revision: number): Response {
 }
 
 function addToken(
-  { tokens, layers }: LeaderState,
+  { tokens }: LeaderState,
   token: Omit<Token, 'createdMs'>,
   context: Context,
 ): readonly Token[] | Failure {
@@ -104,7 +101,7 @@ function addToken(
       `${why}. So the first one must allow administration and never expire: use --admin without --expires.`,
     )
   }
-  return checkFeature('tokens', layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
+  return [{ ...token, createdMs }]
 }
 
 function replaceToken(

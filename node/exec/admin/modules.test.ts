@@ -2,18 +2,17 @@ import { hash } from 'node:crypto'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { limits, type Value } from '../../../lang/index.ts'
 import { SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
-import { deploymentOf, MODULE_LIMITS, type ModuleRequest } from '../../../proto/wire/modules.ts'
-import { packModule } from '../../../proto/wire/packed-module.ts'
+import { LEVEL, MODULE_MARKER } from '../../../proto/wire/features.ts'
+import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../../proto/wire/modules.ts'
 import { type Caller, callerWith, type Token } from '../../access/index.ts'
 import { modulesResponse } from '../../api/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../../codec/modules.ts'
 import { sessionName } from '../../codec/session-name.ts'
-import { kindOfText } from '../../released/program-text.ts'
 import { encodePatch, type PatchEntry } from '../../store/index.ts'
+import { kindOfText } from '../program-text.ts'
 import type { Request, Respond, Response } from '../requests.ts'
 import { createTestLeader, type TestLeader } from '../testing/lead.ts'
-import { storedModule } from '../testing/stored-module.ts'
+import { deploymentOf, storedModule } from '../testing/stored-module.ts'
 
 const ADMIN = callerWith('admin secret')
 const SERVICE = callerWith('service secret')
@@ -97,7 +96,7 @@ describe('deployment', () => {
     expect(await modulesOf({ type: 'list' })).toEqual([{ ...stored, source: '', programs }])
     await remove()
     expect(await modulesOf({ type: 'get', name: 'bank' })).toEqual([])
-    expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
+    expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY, MODULE_MARKER])
   })
 
   it('checks the expected hash, and accepts a retry', async () => {
@@ -129,16 +128,11 @@ describe('deployment', () => {
     expect(leader.view.features.has('modules')).toBe(false)
   })
 
-  it('accepts a packed module only with its level, and keeps the list of all programs small', async () => {
-    const send = (module: typeof BANK) => manage({ type: 'deploy', ...deploymentOf(module, 'calendars', []) })
+  it('keeps the list of all programs small', async () => {
     const programs = Array(limits.exportsMax).fill({ name: 'p'.repeat(64), canWrite: false, text: '' })
-    expect(await deploy(packModule(BANK))).toMatchObject({ code: 'invalid_argument' })
-    leader.outdatedBelow = FEATURES.calendars.level
-    expect(await send(packModule(BANK))).toMatchObject({ code: 'version_mismatch' })
-    leader.outdatedBelow += 1
-    for (let n = 0; n < 15; n += 1) expect(await send({ ...BANK, name: `m${n}`, programs })).toMatchObject(COMMITTED)
-    expect(await send({ ...BANK, programs })).toMatchObject({ code: 'limit_exceeded' })
-    expect(await send({ ...BANK, name: 'm0', programs, source: 'changed' })).toMatchObject(COMMITTED)
+    for (let n = 0; n < 52; n += 1) expect(await deploy({ ...BANK, name: `m${n}`, programs })).toMatchObject(COMMITTED)
+    expect(await deploy({ ...BANK, programs })).toMatchObject({ code: 'limit_exceeded' })
+    expect(await deploy({ ...BANK, name: 'm0', programs, source: 'changed' })).toMatchObject(COMMITTED)
   })
 
   it('limits the number of modules, but allows replacing one at the limit', async () => {
@@ -156,26 +150,24 @@ describe('deployment', () => {
     expect(await remove()).toMatchObject(COMMITTED)
   })
 
-  it.each([
-    ['types', 'typedModule'],
-    ['declaredKeys', 'keyedModule'],
-  ] as const)('deploys a module with %s only if all members support them', async (feature, field) => {
-    const stored = storedModule('module m; type N = int; export program f(): N { return 1; }')
-    const deployTyped = () => manage({ type: 'deploy', module: undefined, [field]: stored })
-    leader.outdatedBelow = FEATURES[feature].level
-    expect(await deploy()).toMatchObject(COMMITTED)
-    expect(await deployTyped()).toMatchObject({ code: 'version_mismatch' })
-    expect(leader.view.features.has(feature)).toBe(false)
+  it.each(['module', 'typedModule', 'keyedModule'])(
+    'writes the same marker for a module in the field %s',
+    async (field) => {
+      expect(await manage({ type: 'deploy', module: undefined, [field]: BANK })).toMatchObject(COMMITTED)
+      expect([...SYNTAX_MARKERS.keys()].filter((key) => leader.view.get(key) !== undefined)).toEqual([MODULE_MARKER])
+    },
+  )
+
+  it('deploys a module only once all members have reached its level', async () => {
+    const send = (level: number) => manage({ type: 'deploy', ...deploymentOf(BANK, [], level) })
+    leader.outdatedBelow = LEVEL
+    expect(await send(LEVEL)).toMatchObject({ code: 'version_mismatch' })
     leader.outdatedBelow = Number.POSITIVE_INFINITY
-    expect(await deployTyped()).toMatchObject(COMMITTED)
-    expect(leader.view.features.has(feature)).toBe(true)
+    expect(await send(LEVEL + 1)).toMatchObject({ message: NO_MODULE })
+    expect(await send(LEVEL)).toMatchObject(COMMITTED)
   })
 
-  it('requires all members to support modules and grants, and changes the format only on first use', async () => {
-    leader.outdatedBelow = FEATURES.modules.level
-    expect(await deploy()).toMatchObject({ code: 'version_mismatch' })
-    expect(await grant(['bank.*'])).toMatchObject({ code: 'version_mismatch' })
-    leader.outdatedBelow = Number.POSITIVE_INFINITY
+  it('changes the format only when a module or a grant is first stored', async () => {
     await grant([])
     await remove()
     await run('call bank.total', {}, ADMIN)
@@ -450,20 +442,7 @@ describe('a restore', () => {
     expect(await run('call bank.total')).toMatchObject({ code: 'overloaded' })
     expect(await deploy(nested(1))).toMatchObject({ code: 'overloaded' })
     await responseTo((respond) => leader.executor.administer({ type: 'undoRestore' }, respond, 0))
-    expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
-    expect(await restore()).toMatchObject(COMMITTED)
-  })
-
-  it('waits until all members support modules', async () => {
-    leader.outdatedBelow = FEATURES.modules.level
-    expect(await restore()).toMatchObject({ code: 'version_mismatch' })
-  })
-
-  it.each([...SYNTAX_MARKERS])('waits until all members support the marker %j', async (marker, feature) => {
-    backup = [[marker, { revision: 1, version: 0, value: true }]]
-    leader.outdatedBelow = FEATURES[feature].level
-    expect(await restore()).toMatchObject({ code: 'version_mismatch' })
-    leader.outdatedBelow = Number.POSITIVE_INFINITY
+    expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY, MODULE_MARKER])
     expect(await restore()).toMatchObject(COMMITTED)
   })
 

@@ -217,20 +217,6 @@ describe('restoring a backup', () => {
     expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
   })
 
-  it('rejects expiring entries while a member does not support expiry', () => {
-    const cluster = new LoneCluster().lead()
-    cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
-    const entries = new Map([['a', { revision: 1, version: 0, value: 'A', expiresMs: TIME_MS + 60_000 }]])
-    const lease = chunk(0, 1, {
-      entries: 1,
-      patch: encodePatch({ revision: 5, timeMs: TIME_MS, entries, sessions: new Map() }),
-    })
-    expect(submitChunk(cluster, lease)).toContain('127.0.0.3:50051 runs a version without keys that expire')
-    expect(cluster.view.get('a')).toBeUndefined()
-    cluster.lagging = null
-    expect(submitChunk(cluster, lease)).toBe(1)
-  })
-
   it('rejects another backup while a restore is in progress', () => {
     const cluster = new LoneCluster().lead()
     submitChunk(cluster, chunk(0, 2))

@@ -3,15 +3,14 @@ import { ENTRY_KEY_BYTES_MAX } from '../../../lang/indexes/entries.ts'
 import { keyProblem } from '../../../lang/keys.ts'
 import type { Value } from '../../../lang/value.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { isIndexKey, isModuleKey, markedSyntax, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
+import { isIndexKey, isModuleKey, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
 import { ACCESS_KEY, Tokens } from '../../access/index.ts'
 import { readUntrusted } from '../../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { withSubject } from '../../codec/result.ts'
 import { decodePatch, type Patch } from '../../store/index.ts'
-import { checkEntryFeatures, checkFeature, mayTrackCreation } from '../admission/features.ts'
+import { checkOwners } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
 import type { ChangeContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
@@ -30,7 +29,7 @@ export interface RestoreCommand {
 export interface RestoreChunk extends RestoreCommand {
   /** Identifies the backup by the checksum of its content. */
   readonly backup: string
-  /** The ID of the cluster that was backed up. Clients up to 0.5.0 omit it. */
+  /** The ID of the cluster that was backed up. */
   readonly cluster?: string | undefined
   /** Number of entries in the whole backup. */
   readonly entries: number
@@ -97,36 +96,27 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   const written = [...patch.entries.keys()].find(
     (key) => !mayPreexist(key) && (layers.get(key)?.value ?? null) !== null,
   )
-  // Do not overwrite a key that a program wrote during the restore. Such writes are possible if a previous leader ran
-  // an older version of Decree.
+  // A restore never overwrites a key.
   if (written !== undefined)
     return respondWhenChosen(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
   if (isLast && cluster) bytes += RECORD_BYTES + Buffer.byteLength(cluster)
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
-  const hasModules = [...patch.entries.keys()].some(isModuleKey)
-  const rejection =
-    (hasModules ? checkFeature(markedSyntax(patch.entries) ?? 'modules', layers.view, limits.memberBelow) : null) ??
-    checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
-    (patch.entries.has(ACCESS_KEY) ? checkFeature('tokens', layers.view, limits.memberBelow) : null)
+  const rejection = checkOwners(patch.entries.values(), limits.storesOwners)
   if (rejection !== null) return respondWhenChosen(rejection)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
     return respondWhenChosen(failed('limit_exceeded', `a chunk of ${bytes} bytes does not fit into a decree.`))
   }
   if (building.bytes + bytes > limits.batchBytesMax) return respondWhenChosen(BATCH_FULL)
-  if (current === null) {
-    const hasOldMember = limits.memberBelow(FEATURES.epochs.level) !== null
-    building.revision = revisionForRestore(building.revision, patch, limits.timeMs(), hasOldMember)
-  }
+  if (current === null) building.revision = revisionForRestore(building.revision, patch, limits.timeMs())
   // Assign a new revision to each chunk, so that a node's revision shows how much of the restore it has applied.
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
-  const storesCreation = mayTrackCreation(layers.view, limits.memberBelow)
   for (const [key, { created, ...entry }] of patch.entries) {
-    const kept = created === undefined || !storesCreation ? entry : { ...entry, created }
+    const kept = created === undefined || !limits.storesOwners ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
   // This batch cannot be split into the original transactions, because a backup contains only the last write to each
@@ -306,7 +296,6 @@ function succeeds(decode: () => unknown): boolean {
   }
 }
 
-/** Clients up to 0.5.0 recognize this failure by its first words. */
 function invalid(why: string): Failure {
   return withSubject(failed('invalid_argument', `these entries cannot be restored: ${why}.`), BACKUP_ENTRY_SUBJECT)
 }

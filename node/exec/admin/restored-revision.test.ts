@@ -6,7 +6,7 @@ const NOW_MS = Date.parse('2027-01-04T00:00Z')
 const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 const restore = (revision: number, timeMs: number, nowMs: number, own = 0) =>
-  revisionForRestore(own, { revision, timeMs }, nowMs, false)
+  revisionForRestore(own, { revision, timeMs }, nowMs)
 
 it('a later restore starts higher, whichever backup it reads', () => {
   const first = restore(100, NOW_MS - DAY_MS, NOW_MS)
@@ -24,9 +24,4 @@ it('a source that is ahead of the clock may have used a million revisions per se
 
 it.each([0, Date.parse('2099-01-01T00:00Z')])('the implausible time %i uses up few revisions', (nowMs) => {
   expect(restore(100, nowMs, nowMs)).toBe(100 + DAY_MS * 1_000)
-})
-
-it('a restore skips a day of revisions if an older member would not recognize it otherwise', () => {
-  const own = restore(100, NOW_MS, NOW_MS)
-  expect(revisionForRestore(own, { revision: 100, timeMs: NOW_MS }, NOW_MS, true)).toBe(own + DAY_MS * 1_000)
 })

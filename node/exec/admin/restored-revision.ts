@@ -9,14 +9,14 @@ import { FIRST_UNRECORDED } from '../sessions/read-only-callers.ts'
 const REVISIONS_PER_MS = 1_000
 /** The time at which the clock's revision is 0. It precedes the first release. */
 const ORIGIN_MS = 1_767_225_600_000
-/** The clock's revision reaches this value in 2040. Versions up to 0.8.0 reject a backup above it. */
+/** The clock's revision reaches this value in 2040. */
 const CLOCK_REVISION_MAX = FIRST_UNRECORDED / 2
 /**
  * The highest revision allowed in a backup. Revisions are also used as session numbers, and must never reach the range
  * reserved for read-only sessions, which starts at `FIRST_UNRECORDED`.
  */
 export const REVISION_MAX = 800_000_000_000_000
-/** A day's revisions: the margin for an estimate, and the gap by which versions up to 0.8.0 detect a restore. */
+/** A day's revisions: the margin for an estimate. */
 const MARGIN_REVISIONS = 86_400_000 * REVISIONS_PER_MS
 /** The maximum age that we assume for a backup, whose time can be wildly wrong. That of an unused cluster is in 1970. */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
@@ -26,10 +26,9 @@ export function revisionForRestore(
   ownRevision: number,
   backup: { readonly revision: number; readonly timeMs: number },
   nowMs: number,
-  hasOldMember: boolean,
 ): number {
   const clockRevision = revisionAt(nowMs)
-  const afterOwn = ownRevision + (hasOldMember ? MARGIN_REVISIONS : RESTORE_REVISIONS)
+  const afterOwn = ownRevision + RESTORE_REVISIONS
   // A source that was not ahead of the clock cannot have overtaken it. A margin would put this cluster ahead.
   if (backup.revision <= revisionAt(Math.min(backup.timeMs, nowMs)) + RESTORE_REVISIONS && clockRevision > 0)
     return Math.max(clockRevision, afterOwn, backup.revision + RESTORE_REVISIONS)

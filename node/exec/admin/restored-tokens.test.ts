@@ -9,8 +9,6 @@ const OLD = callerWith('of the backup')
 const NEW = callerWith('of the new cluster')
 const NOBODY = callerWith('')
 
-const OUTDATED = { address: '127.0.0.3:50051', isOutdated: true }
-
 const admin = ({ hash }: Caller): Token => ({
   name: 'ops',
   hash,
@@ -85,13 +83,6 @@ it('an undone restore leaves no tokens', () => {
   restore(0, 2)
   responded((respond) => cluster.executor.administer({ type: 'undoRestore' }, respond, cluster.nowMs))
   expect([...cluster.view.scan('', '')]).toEqual([])
-  expect(get(NOBODY)).toMatchObject({ type: 'committed' })
-})
-
-it('tokens cannot be added or restored while a member does not support them', () => {
-  cluster.lagging = OUTDATED
-  expect(add(NEW)).toMatchObject({ code: 'version_mismatch', message: expect.stringContaining(OUTDATED.address) })
-  expect(restore(0, 3)).toMatchObject({ code: 'version_mismatch' })
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })
 

@@ -143,7 +143,7 @@ export class Executor {
       timeMs: (lastMs) => this.#timeMs(lastMs),
       mayExpire: () => !this.#isRenewing,
       uuid: () => host.uuid(),
-      memberBelow: host.memberBelow,
+      storesOwners: true,
       isLocalAdmin: (caller) => host.isLocalAdmin?.(caller) === true,
       isBackedBy: (backing) => host.isBackedBy?.(backing) === true,
       isStorageSlow: () => host.isStorageSlow?.() === true,
@@ -560,14 +560,15 @@ export class Executor {
   }
 
   #changeContext({ layers }: LeaderState): ChangeContext {
-    const { options, shortage, memberBelow, isLocalAdmin, keepAlive } = this.#context
+    const { options, shortage, storesOwners, isLocalAdmin, keepAlive } = this.#context
     const timeMs = (): number => this.#timeMs(layers.building.timeMs)
     const onRestored = () => this.#host.onRestored?.()
     const stage: ChangeContext['stage'] = (module) => this.warm.stage(module, this.#nowMs)
     return {
       batchBytesMax: options.batchBytesMax,
       shortage,
-      memberBelow,
+      storesOwners,
+      memberBelow: this.#host.memberBelow,
       isLocalAdmin,
       timeMs,
       stage,

@@ -5,7 +5,7 @@ import { limits, type Value } from '../../../lang/index.ts'
 import { Frame } from '../../../lang/runtime/frame.ts'
 import { RowsQuery, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { TimeBudget } from '../../../proto/util/time-budget.ts'
-import { deploymentOf, moduleIn } from '../../../proto/wire/modules.ts'
+import { moduleIn } from '../../../proto/wire/modules.ts'
 import { ETCD_LIMITS } from '../../access/etcd.ts'
 import { type Caller, callerWith } from '../../access/index.ts'
 import { PageReader } from '../../history/index.ts'
@@ -16,7 +16,7 @@ import { Layers } from '../pending/layers.ts'
 import { WarmPrograms } from '../programs/warm-programs.ts'
 import type { Request, Response } from '../requests.ts'
 import { createTestLeader, type TestLeader } from '../testing/lead.ts'
-import { storedModule } from '../testing/stored-module.ts'
+import { deploymentOf, storedModule } from '../testing/stored-module.ts'
 
 /** The cost units, or the written keys, that take a few milliseconds. */
 const GAP_MAX = 5_000
@@ -80,7 +80,7 @@ async function decided(responses: readonly Response[]): Promise<readonly Respons
 const deployment = (module: StoredModule) =>
   ({
     type: 'modules',
-    request: { type: 'deploy', ...deploymentOf(module, 'calendars', []) },
+    request: { type: 'deploy', ...deploymentOf(module) },
     caller: undefined,
   }) as const
 const parameters = new Map<string, Value>()

@@ -175,28 +175,6 @@ test("a batch deletes only the keys that had expired at the leader's last check"
   expect(cluster.view.get('second')?.value).toBe('A')
 })
 
-test('writes of expiring keys are rejected while a member is outdated, and can be retried later', () => {
-  const cluster = new LoneCluster().lead()
-  cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
-  const rejected = cluster.run('l1', 1, 'put lease A 1000')
-  cluster.confirm()
-  expect(rejected.responses).toMatchObject([{ code: 'version_mismatch', outcome: 'none' }])
-  expect(cluster.run('l2', 1, 'put lasting A').responses).toEqual([])
-  const without = cluster.run('l3', 1, 'abort enough; put lease A 1000')
-  cluster.decree()
-  expect(without.responses).toMatchObject([{ type: 'aborted' }])
-  cluster.lagging = null
-  const sent = cluster.run('l1', 1, 'put lease A 1000')
-  cluster.decree()
-  expect(sent.responses).toMatchObject([{ type: 'committed' }])
-  // Once the store holds an expiring key, the leader no longer checks that all members support expiry. So the next
-  // write succeeds even though one member's version is unknown.
-  cluster.lagging = { address: '127.0.0.3:50051', isOutdated: false }
-  const late = cluster.run('l4', 1, 'put lease A 1000')
-  cluster.decree()
-  expect(late.responses).toMatchObject([{ type: 'committed' }])
-})
-
 test('an expired owner is deleted with all of its keys, whether or not they are merged yet', () => {
   const cluster = new LoneCluster({ expiredMax: 1 }).lead()
   cluster.run('l1', 1, 'put owner A 1000; put merged A owner; put freed A owner; put other A')

@@ -142,13 +142,6 @@ describe('a program that deletes an owner with too many keys', () => {
     await sweepAll()
     expect(storedKeys()).toHaveLength(12)
   })
-
-  test('deletes the keys in the same transaction while a member runs an older version', async () => {
-    await withOwner(10)
-    leader.outdatedBelow = 3
-    await run('delete "session";')
-    expect(storedKeys()).toEqual(['other'])
-  })
 })
 
 test('an owner with few keys is deleted with them in one transaction', async () => {

@@ -2,17 +2,14 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { compileModule } from '../../../lang/index.ts'
 import { CATALOG_KEY } from '../../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../../lang/indexes/definition.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
 import { Layers } from '../pending/layers.ts'
 import {
   addTokens,
   COMMITTED,
   finish,
-  indexRequest,
   keysUnder,
   leader,
   lose,
-  manage,
   run,
   SERVICE,
   step,
@@ -63,16 +60,6 @@ async function expire(): Promise<void> {
   leader.executor.expire(0)
   await leader.decree()
 }
-
-it('an index with counters waits until no member is outdated', async () => {
-  leader.outdatedBelow = FEATURES.counts.level
-  expect(await manage(indexRequest('add', BY_STATE))).toMatchObject({ code: 'version_mismatch' })
-  leader.outdatedBelow += 1
-  await build()
-  expect(leader.view.features).toContain('counts')
-  expect((await step('list', '')).indexes, 'the list for a client of 0.5.0').toEqual([])
-  expect((await step('list', '', { knowsCounts: true })).indexes).toHaveLength(1)
-})
 
 it('a build counts each record once, whether writes come before or after its position', async () => {
   await run([1, 2, 3, 4, 5].map((id) => put(id)).join(''))

@@ -4,8 +4,7 @@ import { CATALOG_KEY, Catalog } from '../../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import { Rows } from '../../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../../proto/wire/encode.ts'
-import { FEATURES } from '../../../proto/wire/features.ts'
-import { deploymentOf } from '../../../proto/wire/modules.ts'
+import { MODULE_MARKER } from '../../../proto/wire/features.ts'
 import type { Token } from '../../access/index.ts'
 import { encodePatch } from '../../store/index.ts'
 import type { Response } from '../requests.ts'
@@ -26,7 +25,7 @@ import {
   step,
   useDeclarations,
 } from '../testing/indexed-leader.ts'
-import { storedModule } from '../testing/stored-module.ts'
+import { deploymentOf, storedModule } from '../testing/stored-module.ts'
 
 const DECLARATIONS = `module app;
 type User = {mail: string?, tags: [string]?};
@@ -44,7 +43,7 @@ async function build(definitions = [BY_TAG, BY_MAIL]): Promise<void> {
   }
 }
 
-const deployment = () => deploymentOf(storedModule(DECLARATIONS), 'indexes', [BY_TAG, BY_MAIL])
+const deployment = () => deploymentOf(storedModule(DECLARATIONS), [BY_TAG, BY_MAIL])
 const deploy = () => manage({ type: 'deploy', ...deployment() })
 
 const ANN = 'put user("a", "ann") {mail: "m", tags: ["x"]};'
@@ -52,15 +51,6 @@ const TAGGED = 'return [k for k, _ in scan byTag("a", "x")];'
 const tags = (count: number) => `[str(i) for i in range(0, ${count})]`
 
 describe('deployment', () => {
-  it('waits until no member is outdated', async () => {
-    leader.outdatedBelow = FEATURES.indexes.level
-    expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'version_mismatch' })
-    expect(keysUnder('\0')).toEqual([])
-    leader.outdatedBelow += 1
-    await build()
-    expect(leader.view.features).toContain('indexes')
-  })
-
   it('is rejected if an index is incomplete or has been removed, and otherwise protects its indexes', async () => {
     const notReady = { code: 'invalid_argument', message: expect.stringContaining('not ready') }
     await build()
@@ -113,7 +103,7 @@ describe('a restore', () => {
   const catalog = JSON.stringify([{ id: 1, name: 'app.byMail', state: 'ready', text: BY_MAIL }])
   /** The entry of `n` is missing, that of `old` is outdated, and `m` occurs twice. */
   const FAULTY: readonly (readonly [string, Value])[] = [
-    [FEATURES.indexes.marker, true],
+    [MODULE_MARKER, true],
     [CATALOG_KEY, catalog],
     [`${CATALOG_KEY}/1/sm\0`, 'user/a/ann'],
     [`${CATALOG_KEY}/1/sold\0`, 'user/a/bob'],
@@ -150,10 +140,8 @@ describe('a restore', () => {
     expect(await restore()).toMatchObject(COMMITTED)
   })
 
-  it('is rejected with an invalid catalog, or while a member is outdated', async () => {
+  it('is rejected with an invalid catalog', async () => {
     expect(await restore([[CATALOG_KEY, '[{}]']])).toMatchObject({ code: 'invalid_argument' })
-    leader.outdatedBelow = FEATURES.indexes.level
-    expect(await restore()).toMatchObject({ code: 'version_mismatch' })
   })
 
   it('excludes changes to indexes, and leaves no index when it is undone', async () => {
@@ -254,16 +242,6 @@ describe('limits', () => {
     expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'limit_exceeded' })
   })
 
-  it('allow only 256 indexes while a member runs 0.6.0', async () => {
-    await restoreIndexes(255)
-    leader.outdatedBelow = FEATURES.calendars.level
-    await step('add', BY_MAIL)
-    expect(await manage(indexRequest('add', BY_TAG))).toMatchObject({ code: 'version_mismatch' })
-    leader.outdatedBelow += 1
-    await step('add', BY_TAG)
-    expect(leader.view.features).toContain('calendars')
-  })
-
   it("bound a record's entries in all indexes together, and the size of its values", async () => {
     await build()
     const most = tags(limits.indexEntriesMax)
@@ -302,7 +280,7 @@ describe('limits', () => {
       expect(keysUnder(`${CATALOG_KEY}/`)).toHaveLength(keysUnder('user/').length * limits.indexEntriesMax)
     }
     expect(decrees).toBeGreaterThan(1)
-    expect(keysUnder('')).toEqual([FEATURES.indexes.marker, CATALOG_KEY])
+    expect(keysUnder('')).toEqual([MODULE_MARKER, CATALOG_KEY])
   })
 })
 

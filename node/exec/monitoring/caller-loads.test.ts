@@ -174,11 +174,3 @@ test("a connected client's certificate is reported only near its expiry", () => 
   pass(0.2 * DAY_MS)
   expect(loads.status.callers).toMatchObject([{ kind: 'certificate', name: 'shop', problem: 'expiring' }])
 })
-
-test('versions up to 0.8.0 read a suspended token as expired', () => {
-  for (const expiresMs of [null, DAY_MS]) {
-    const stored = new Tokens([tokenOf('job', { expiresMs, isSuspended: true })]).encode() as Map<string, unknown>[]
-    expect(stored[0]?.get('expires')).toBe(1n)
-    expect(Tokens.decode(stored as never).all).toMatchObject([{ expiresMs, isSuspended: true }])
-  }
-})

@@ -6,17 +6,15 @@ export class ZoneRules {
   readonly version: string
   readonly #warned = new Set<string>()
   readonly #warn: (warning: string) => void
-  readonly #hasCalendarModule: () => boolean
 
-  constructor(version: string | undefined, warn: (warning: string) => void, hasCalendarModule = () => false) {
+  constructor(version: string | undefined, warn: (warning: string) => void) {
     this.version = version ?? ''
     this.#warn = warn
-    this.#hasCalendarModule = hasCalendarModule
   }
 
   /** The fields for the node's status. */
   get status() {
-    return { zoneRules: this.version, usesCalendars: hasUsedTimeZones() || this.#hasCalendarModule() }
+    return { zoneRules: this.version, usesCalendars: hasUsedTimeZones() }
   }
 
   /** Logs each problem once. `nowMs` is in ms since 1970. A peer's version is empty if it is unknown. */

@@ -1,10 +1,10 @@
 import { type ParseJob, parseShape } from '../../../lang/index.ts'
 import type { Config } from '../../core/index.ts'
-import { kindOfText } from '../../released/program-text.ts'
 import { openMemoryStore, type ReadView } from '../../store/index.ts'
 import { Executor } from '../cluster/executor.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { ExecutorOptions } from '../options.ts'
+import { kindOfText } from '../program-text.ts'
 import type { RedactedFailure } from '../programs/redaction.ts'
 import type { Response } from '../requests.ts'
 

@@ -1,7 +1,7 @@
 import type { ParseJob, ParseOutcome } from '../../../lang/index.ts'
 import { Executor } from '../cluster/executor.ts'
 
-import type { ExecutorHost, LaggingMember } from '../host.ts'
+import type { ExecutorHost } from '../host.ts'
 import type { ExecutorOptions } from '../options.ts'
 import type { Request, Response } from '../requests.ts'
 import { MergedView } from './merged-view.ts'
@@ -23,8 +23,6 @@ export class LoneCluster {
   knowsClocks = true
   servedMs = Number.POSITIVE_INFINITY
   isStorageSlow = false
-  /** Set this to simulate a member whose software version is outdated or not yet known. */
-  lagging: LaggingMember | null = null
   /** Set this to let the leader begin epochs. */
   newEpochId: () => string | undefined = () => undefined
   /** The slot of the latest batch. `inFlight` holds the batch's body until the slot is chosen. */
@@ -48,7 +46,7 @@ export class LoneCluster {
     let workMs = 0
     const host: ExecutorHost = {
       clockMs: () => (this.knowsClocks ? this.wallClockMs : null),
-      memberBelow: () => this.lagging,
+      memberBelow: () => null,
       servedMs: () => this.servedMs,
       isStorageSlow: () => this.isStorageSlow,
       workClock: () => ++workMs,

@@ -104,18 +104,6 @@ export const MACHINE_CASES = {
       nodes: [C],
     },
     {
-      // A follower that runs 0.8.0 reports only its own statistics.
-      servers: healthy({
-        [B]: {
-          complete: 900,
-          peers: [{ address: A, silentMs: 2_500, roundTripMs: 700 }],
-          process: { syncs: { count: 90, medianMs: 600, longestMs: 700 } },
-        },
-      }),
-      fragments: [`a typical write takes 600 ms on ${B}.`],
-      nodes: [B],
-    },
-    {
       servers: healthy({ [B]: { process: { syncs: { count: 9, medianMs: 2.345, longestMs: 100 } } } }),
       fragments: [
         `a write took up to 100 ms on ${B} (median 2.3 ms).`,
@@ -263,12 +251,6 @@ export const MACHINE_CASES = {
       nodes: [A, B, C],
     },
     {
-      // The other nodes are too old to report `auto`, which must not count as a difference.
-      servers: healthy({ [B]: { process: { settings: settings([A, B, C], { suspectMs: 500, rotateAuto: true }) } } }),
-      fragments: [`and 500ms on ${B}.`],
-      nodes: [A, B, C],
-    },
-    {
       servers: healthy({ [B]: { process: { settings: settings([A, B, C], { suspectMs: 500, rotateMs: 0 }) } } }),
       fragments: [
         `--suspect is 150ms on ${A} and ${C}, and 500ms on ${B}; --rotate is 5000ms on ${A} and ${C}, and off on ${B}.`,
@@ -299,6 +281,16 @@ export const MACHINE_CASES = {
     {
       servers: healthy({ [B]: { version: '1.3.0' } }),
       fragments: [`The nodes run different versions: 1.2.3 on ${A} and ${C}, and 1.3.0 on ${B}.`],
+      nodes: [A, B, C],
+    },
+    {
+      servers: healthy({ [A]: { version: '0.10.0' }, [B]: { version: '0.9.0' } }),
+      fragments: ['The versions are compatible'],
+      nodes: [A, B, C],
+    },
+    {
+      servers: healthy({ [B]: { version: '0.8.0' } }),
+      fragments: ['ignore the nodes before 0.9.0', 'Upgrade one release at a time, or stop all nodes first.'],
       nodes: [A, B, C],
     },
   ],
@@ -377,13 +369,6 @@ export const MACHINE_CASES = {
       fragments: [`${C} is 9 slots behind: 12,345 tombstones are kept until it has caught up.`],
       nodes: [C],
       commands: [/member remove 10.0.0.3:50051$/],
-    },
-  ],
-  'not-checked': [
-    {
-      servers: healthy({ [B]: { process: undefined }, [C]: { process: undefined } }),
-      fragments: [`${B} and ${C} run an older release`, 'The corresponding checks were skipped.'],
-      nodes: [B, C],
     },
   ],
 } satisfies Readonly<Record<string, readonly Case[]>>
