@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { ServingOptions } from '../../client/frontends/shared/options.ts'
+import type { ServingOptions } from '../../proto/wire/frontend-options.ts'
 import { FrontendThread } from './frontend-thread.ts'
 
 const OPTIONS: ServingOptions = {

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
-import type { FrontendMessage } from '../../client/frontends/shared/options.ts'
 import { onFullCollection } from '../../proto/util/full-collections.ts'
+import type { FrontendMessage } from '../../proto/wire/frontend-options.ts'
 
 /** The range of the headroom, which is roughly how much garbage may accumulate between two full collections. */
 const HEADROOM_BYTES_MIN = 8 * 1024 * 1024

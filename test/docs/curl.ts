@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { createApp } from '../../client/frontends/http/app.ts'
-import type { ServingLog } from '../../client/frontends/shared/options.ts'
+import type { ServingLog } from '../../proto/wire/frontend-options.ts'
 import { runCommand } from '../support/commands.ts'
 import type { Stage } from './stage.ts'
 

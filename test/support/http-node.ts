@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { createApp } from '../../client/frontends/http/app.ts'
 import { type HttpLimits, LIMITS } from '../../client/frontends/http/limits.ts'
-import type { ServingOptions } from '../../client/frontends/shared/options.ts'
+import type { ServingOptions } from '../../proto/wire/frontend-options.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
 import { checkResponses } from './openapi.ts'
 

@@ -8,9 +8,9 @@ import Fastify, {
   type FastifySchema,
   type FastifySchemaCompiler,
 } from 'fastify'
+import type { ServingLog, ServingOptions } from '../../../proto/wire/frontend-options.ts'
 import { limitLogger } from '../shared/limit-log.ts'
 import type { CallNode } from '../shared/node-channel.ts'
-import type { ServingLog, ServingOptions } from '../shared/options.ts'
 import { streamsMaxOf } from '../shared/rejection.ts'
 import { SessionPool } from '../shared/session-pool.ts'
 import { addBackupRoute } from './backup.ts'

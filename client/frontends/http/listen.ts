@@ -5,7 +5,7 @@ import { createServer, isIPv6, type Server, type Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { describeListenError } from '../../../proto/util/listen-error.ts'
-import type { ServingLog } from '../shared/options.ts'
+import type { ServingLog } from '../../../proto/wire/frontend-options.ts'
 
 /**
  * Error codes that mean this machine does not have the requested address. This can happen in a container that has no

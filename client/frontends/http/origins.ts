@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import cors from '@fastify/cors'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { hostOf } from '../../../proto/transport/address.ts'
-import type { ServingOptions } from '../shared/options.ts'
+import type { ServingOptions } from '../../../proto/wire/frontend-options.ts'
 import { ASSETS } from './console.ts'
 import { HttpError } from './problem.ts'
 

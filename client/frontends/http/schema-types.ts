@@ -6,8 +6,8 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify'
+import type { ServingLog } from '../../../proto/wire/frontend-options.ts'
 import type { Parsed } from '../../json/value.ts'
-import type { ServingLog } from '../shared/options.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import type { HttpLimits } from './limits.ts'
 import type { EventStreams } from './streams.ts'

@@ -1,8 +1,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { onFullCollection } from '../../../proto/util/full-collections.ts'
 import { describeListenError } from '../../../proto/util/listen-error.ts'
+import type { FrontendMessage, ServingLog, ServingOptions } from '../../../proto/wire/frontend-options.ts'
 import type { CallNode } from './node-channel.ts'
-import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
  * Runs the HTTP or etcd server in the current worker thread. Using a separate thread protects the node from large

@@ -1,4 +1,4 @@
-import type { ServingLog } from './options.ts'
+import type { ServingLog } from '../../../proto/wire/frontend-options.ts'
 
 const REPEAT_MS = 60_000
 

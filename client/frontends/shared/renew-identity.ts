@@ -8,7 +8,7 @@ import {
   type TlsSettings,
 } from '../../../proto/transport/tls/credentials.ts'
 import { describeAuthFailure, isTrusted, type Trust, trustOf } from '../../../proto/transport/tls/trust.ts'
-import type { ServingLog } from './options.ts'
+import type { ServingLog } from '../../../proto/wire/frontend-options.ts'
 
 /** The interval at which the TLS files are reloaded, in ms. */
 const RELOAD_MS = 2_000

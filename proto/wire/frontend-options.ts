@@ -1,5 +1,5 @@
-import type { TlsSettings } from '../../../proto/transport/tls/credentials.ts'
-import type { ThreadCall } from '../../../proto/wire/thread-call.ts'
+import type { TlsSettings } from '../transport/tls/credentials.ts'
+import type { ThreadCall } from './thread-call.ts'
 
 /** The settings with which a node serves the HTTP API or the etcd API. */
 export interface ServingOptions {
