@@ -146,7 +146,7 @@ export const costs = {
   openedWeight: 3,
 } as const
 
-/** Where the manual leads from bare statements that read too much to `page`. Released versions print this link. */
+/** Where the manual leads from bare statements that read too much to `page`. */
 export const PAGING_RECIPE = 'docs/recipes.md#pagination'
 
 /** Where the manual shows how modules stay within `costMax` and `scanEntriesMax`. */

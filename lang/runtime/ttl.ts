@@ -15,7 +15,7 @@ export type Lifetime = number | { readonly owner: string; readonly at: number } 
 
 /**
  * Whether a TTL expression is the word `keep`. `ttl keep` preserves the key's current expiry, unless the program
- * defines a variable named `keep`. In that case, the compiler uses the variable, for backward compatibility.
+ * defines a variable named `keep`. In that case, the compiler uses the variable.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'

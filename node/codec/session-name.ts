@@ -2,7 +2,7 @@
  * A session records the results of requests, so that a retry gets the same response. There are seven kinds:
  * - `client`: opened explicitly and used for many requests.
  * - `execute`: covers a single `Execute` call.
- * - `lattiStore`: covers a single call to the LattiStore compatibility API.
+ * - `lattiStore`: covers a single call to the LattiStore API.
  * - `reads`: a placeholder for a stream that has not opened a session. It records nothing.
  * - `restore`: records the progress of restoring a backup.
  * - `source`: records which backup a complete restore has read. It never expires.

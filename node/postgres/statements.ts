@@ -174,7 +174,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
     timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,
-    /** Stores `$1`, the start time and the timeline, in a lasting row among the sessions, where older versions ignore it. */
+    /** Stores `$1`, the start time and the timeline, in a lasting row among the sessions. */
     recordTimeline:
       prepared(`INSERT INTO ${sessions} (id, record, changed) VALUES ('t', $1::bytea, ${Number.MAX_SAFE_INTEGER})
       ON CONFLICT (id) DO UPDATE SET record = excluded.record`),
@@ -346,7 +346,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       FROM (SELECT max(revision) AS revision FROM gone) AS total WHERE total.revision IS NOT NULL`),
     /**
      * Takes or renews the right to sweep for the process `$1` at the time `$2`. Returns no row if another process has
-     * renewed it within `$3` ms. The right is a row among the sessions, where older versions ignore it.
+     * renewed it within `$3` ms. The right is a row among the sessions.
      */
     claimSweep: prepared(`INSERT INTO ${sessions} AS held (id, record, changed) SELECT 'w'::bytea, $1::bytea, $2::int8
       ${dialect.avoidScan} ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed

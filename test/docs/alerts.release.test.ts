@@ -84,7 +84,7 @@ const scheduled = (now: number, every = 3_600) => ({
 const continuous = (now: number) => ({ ...scheduled(now), recorded_timestamp_seconds: now - 6 })
 const untilFault = (now: number) => Math.min(now, FAULT_SECONDS)
 
-const PROCESS = { ...STATUS.process!, tls: null, deletedFiles: null }
+const PROCESS = { ...STATUS.process!, tls: undefined, deletedFiles: undefined }
 const deleted = (saved: boolean) => ({ process: { ...PROCESS, deletedFiles: { timeMs: 0, saved, why: '' } } })
 // The clock in promtool tests starts at the Unix epoch.
 const expiringIn = (days: number) => ({ process: { ...PROCESS, tls: { optional: false, expiresMs: days * DAY_MS } } })

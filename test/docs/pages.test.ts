@@ -19,8 +19,8 @@ const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs',
 const GENERATED_PATH = /^(data|dist|node_modules|\.ci\/results)\b/
 
 /**
- * The pages and headings that the messages, comments and manifests of released versions name. Users of those versions
- * follow them into the current manual, so never remove an entry. Add the new ones at each release.
+ * The pages and headings that the messages, comments and manifests of this release and the previous one name. Their
+ * users follow them into the current manual. Update the list at each release.
  */
 const NAMED_BY_RELEASES = [
   'docs/archive.md',
@@ -49,7 +49,7 @@ const NAMED_BY_RELEASES = [
   'docs/reference/limits.md',
   'docs/reference/modules.md',
   'docs/tour.md',
-  'docs/upgrading.md#time-zone-rules',
+  'docs/upgrading.md',
 ]
 
 /** The manual's heading for each log level. */

@@ -63,7 +63,7 @@ const ROUTES: readonly AddRoutes[] = [
 ]
 
 /** The routes that emulate other key-value stores. */
-const COMPATIBILITY_ROUTES: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
+const EMULATED_ROUTES: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
 
 /** The minimum size at which a response body is compressed. */
 const COMPRESSED_BYTES_MIN = 1_024
@@ -190,7 +190,7 @@ export async function createApp(
     })
     // These routes skip `checkQueries`, because the stores they emulate (Ogorod and DKV) ignore unknown query
     // parameters.
-    for (const add of COMPATIBILITY_ROUTES) add(api.withTypeProvider(), sessions, context)
+    for (const add of EMULATED_ROUTES) add(api.withTypeProvider(), sessions, context)
     reject()
   })
   await app.register(addConsole)

@@ -17,7 +17,7 @@ export interface TestLeader {
   wallClockMs: number
   /** See `ExecutorHost.servedMs`. */
   servedMs: number
-  /** Simulates a member on an old release, which supports only the feature levels below this number. */
+  /** Simulates a member that has reached only the levels below this number. */
   outdatedBelow: number
   /** See `ExecutorHost.keepAlive`. */
   keepAlive?: () => void

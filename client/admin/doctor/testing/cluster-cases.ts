@@ -142,7 +142,7 @@ export const CLUSTER_CASES = {
       nodes: [C],
     },
     {
-      // Simulate a five-node cluster on an older release, which does not report peers in the node status.
+      // Simulate a five-node cluster whose nodes report no peers.
       servers: healthy({ [D]: { peers: [] }, [C]: DOWN }, [A, B, C, D, '10.0.0.5:50051']).map((server) =>
         server.reached ? { ...server, status: { ...server.status, peers: [] } } : server,
       ),
