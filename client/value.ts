@@ -7,7 +7,6 @@ import { decodeKey, decodeString } from '../proto/wire/wire-text.ts'
 import type { WireValue } from '../proto/wire/wire-value.ts'
 import { DecreeError } from './errors.ts'
 import { EncodedValue } from './wire/encoded-value.ts'
-import { FieldNames } from './wire/field-names.ts'
 import { type Floats, findFloats } from './wire/floats.ts'
 import { sortedKeys } from './wire/key-order.ts'
 import { ValueReader } from './wire/reader.ts'
@@ -104,7 +103,7 @@ export function decodeValue(wire: WireValue | undefined): Value {
   return decode(new ValueReader(wire), 0)
 }
 
-function decode(reader: ValueReader, depth: number, names?: FieldNames): Value {
+function decode(reader: ValueReader, depth: number): Value {
   switch (reader.kind(depth)) {
     case ValueTag.null:
       return null
@@ -121,32 +120,29 @@ function decode(reader: ValueReader, depth: number, names?: FieldNames): Value {
     case ValueTag.list:
       return decodeList(reader, depth)
     case ValueTag.map:
-      return decodeMap(reader, depth, names)
+      return decodeMap(reader, depth)
   }
 }
 
 function decodeList(reader: ValueReader, depth: number): Value {
   const list: Value[] = []
-  const names = new FieldNames()
   const { start, end } = reader
-  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) list.push(decode(reader, depth + 1, names))
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) list.push(decode(reader, depth + 1))
   return list
 }
 
-function decodeMap(reader: ValueReader, depth: number, names: FieldNames | undefined): Value {
+function decodeMap(reader: ValueReader, depth: number): Value {
   const map: Record<string, Value> = {}
   const { start, end } = reader
-  for (let at = start, position = 0; at < end; position++) {
+  for (let at = start; at < end; ) {
     at = reader.nextPair(at, end)
     if (at === 0) break
-    const known = names?.match(position, reader)
-    const key = known ?? decodeKey(reader.bytes, reader.keyStart, reader.keyEnd)
-    const isInherited = known === undefined && INHERITED.has(key)
-    if (known === undefined && !isInherited) names?.remember(position, reader, key)
+    const key = decodeKey(reader.bytes, reader.keyStart, reader.keyEnd)
     const value = decode(reader, depth + 1)
     // Use `defineProperty` for names inherited from `Object.prototype`. Plain assignment would invoke the `__proto__`
     // setter, and would throw for the other names if `Object.prototype` is frozen.
-    if (isInherited) Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true })
+    if (INHERITED.has(key))
+      Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true })
     else map[key] = value
   }
   return map

@@ -20,10 +20,7 @@ import { ProtocolError } from './protocol-error.ts'
 
 /** The header format of ordinary decrees. */
 const DECREE_FORMAT = 1
-/**
- * The header format of decrees that change the configuration. A separate format number prevents older releases from
- * treating them as ordinary decrees.
- */
+/** The header format of decrees that change the configuration. */
 const CHANGE_FORMAT = 2
 
 // Every decode function throws a ProtocolError with a one-sentence message if a required field is missing or malformed.

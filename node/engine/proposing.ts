@@ -54,7 +54,7 @@ export class Proposing {
     // so that heartbeats can go out first.
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
-    const isReady = core.canPropose && this.#executor.hasBatch && !this.#executor.isFilling
+    const isReady = core.canPropose && this.#executor.hasBatch
     if (isNeeded || (isReady && !this.#waitsForCallers())) {
       // Broadcasting votes lets followers learn that a slot is chosen without waiting for the leader. This speeds up
       // watches. It also speeds up forwarded requests when the members are far apart.

@@ -47,8 +47,6 @@ export interface ExecutorOptions {
   readonly turnMsMax: number
   /** Like `turnMsMax`, but for consecutive reads while clients are also writing (see `ReadStreak`). Default 1 ms. */
   readonly readStreakMsMax: number
-  /** A batch waits for queued requests until at most this long after the previous batch (see `BatchFilling`). Default 40 ms. */
-  readonly fillMsMax: number
   /**
    * Maximum number of bytes that metadata lookups may read per event loop turn (see `MetadataCache`). Default 8 MiB. Looking up
    * a key's metadata also loads its whole value, and that work does not count toward `costMax`.
@@ -140,7 +138,6 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   readsBytesMax: 32 * MiB,
   turnMsMax: 10,
   readStreakMsMax: 1,
-  fillMsMax: 40,
   metadataBytesMax: 8 * MiB,
   responsesBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,

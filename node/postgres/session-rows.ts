@@ -11,10 +11,7 @@ import { toName } from './rows.ts'
 // These rows have no other use for `slot`, so it contains the total size of the row's versions. In memory, `dropped`
 // marks a retired session.
 
-/**
- * A retired session is stored with this `acked`, and its real `acked` moves to `slot`. Version 0.4.0 then still answers
- * retries, but executes nothing new. It would take a `dropped` row for proof that the request has not run.
- */
+/** A retired session is stored with this `acked`, and its real `acked` moves to `slot`. */
 const ALL_ACKED = Number.MAX_SAFE_INTEGER
 
 /** What the database stores with each version of a row, apart from the results. */

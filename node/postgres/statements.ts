@@ -13,20 +13,16 @@ export const STRIPES = 16
 /** The size of a block with stripes. It is small because each batch can skip a block of every other stripe. */
 export const STRIPED_REVISIONS = 256
 
-/** Added to the format of a store with stripes, so that versions up to 0.3.0 do not open the store. */
+/** Added to the format of a store with stripes. */
 export const STRIPED_FORMAT = 100
-/** Precedes the id of a store with stripes. Unlike `FORMAT_SUFFIX`, it also locks out a connected 0.3.0. */
+/** Precedes the id of a store with stripes. */
 export const STRIPED_PREFIX = 'striped '
 
-/**
- * Appended to the store's id, with the number, whenever the format is raised. Servers check the format only when they
- * connect, but they check the id in every transaction. The suffix locks out only a connected 0.1.0, because later
- * versions ignore it.
- */
+/** Appended to the store's id, with the number, whenever the format is raised. */
 const FORMAT_SUFFIX = ', format '
 /**
- * Precedes the id of a store that has used the feature. It locks out connected servers that would not maintain indexes or
- * counters. Each later format has a prefix too, because a store that skips a format never gets that format's prefix.
+ * Precedes the id of a store that has used the feature. Servers check the format only when they connect, but they check
+ * the id in every transaction, so an unknown prefix locks out a connected server.
  */
 const FEATURE_PREFIXES: Readonly<Record<string, string>> = {
   indexes: 'indexed ',

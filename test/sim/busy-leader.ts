@@ -4,7 +4,7 @@ import type { Executor } from '../../node/exec/index.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 
-/** Checks the two things that a busy leader may postpone: its handoff, and its next batch. */
+/** Checks that only a busy leader postpones its handoff, and not for too long. */
 export class BusyLeader {
   readonly #world: World
   readonly #name: string
@@ -34,23 +34,14 @@ export class BusyLeader {
     }
   }
 
-  /** Call this on each tick, and whenever the node yields to the event loop. */
-  check(): void {
-    const core = this.#engine.core
-    const executor = this.#engine.executor as Executor
-    this.#checkTerm()
-    if (core?.canPropose !== true || !executor.hasBatch || !executor.isFilling) return
-    this.#world.witness.record('batch waited for queued requests')
-    if (!executor.wantsTurn) this.#fail('postpones a batch that no request can join')
-  }
-
   #count(change: 1 | -1): void {
-    this.#checkTerm()
+    this.check()
     this.#pending += change
     this.#hadRequests = true
   }
 
-  #checkTerm(): void {
+  /** Call this on each tick, and whenever the node yields to the event loop. */
+  check(): void {
     const { witness } = this.#world
     const phase = this.#engine.core?.state.phase
     if (phase !== this.#term) {

@@ -133,12 +133,6 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant('busy: earlier load extends an idle term', 'node/core/rotation.ts', 'phase.busyMs = 0', ''),
-  mutant(
-    'busy: a full batch waits for more requests',
-    'node/exec/cluster/executor.ts',
-    'this.wantsTurn && this.#filling',
-    'this.#filling',
-  ),
   mutant('a slow vote counts forever', 'node/core/rotation.ts', ' && !isLongAgo(step, follower.timedAt)', ''),
   mutant(
     'a ballot used twice',

@@ -131,9 +131,7 @@ class Run {
     // A batch must hold a whole module, the list of tokens and grants, or a step of a build with the list of indexes.
     const drawn = drawSwarm(random.stream('swarm'), size, hasIndexes ? 1_800 : hasModules || hasLive ? 1_200 : 700)
     const postpones = seed % VARIANT_STEP > RECORDED_SEED_MAX || POSTPONING_SEED_ENDINGS.includes(seed % 100)
-    const swarm = postpones
-      ? withPostponing(drawn, random.stream('terms').pick([0, 2, 2, 10]), 40)
-      : withPostponing(drawn, 0, 0)
+    const swarm = withPostponing(drawn, postpones ? random.stream('terms').pick([0, 2, 2, 10]) : 0)
     const usual = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     this.#swarm = seed % 100 === TIMED_DISK_SEED_ENDINGS[0] ? withSlowLeaderDisk(usual, seed % 200 > 100) : usual
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm

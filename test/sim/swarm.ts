@@ -145,13 +145,13 @@ export function withUnlimitedReadStreaks(swarm: Swarm): Swarm {
   }
 }
 
-/** Sets how long a busy leader may postpone its handoff and its batches. */
-export function withPostponing(swarm: Swarm, extensionsMax: number, fillMsMax: number): Swarm {
+/** Sets how long a busy leader may postpone its handoff. */
+export function withPostponing(swarm: Swarm, extensionsMax: number): Swarm {
   return {
     ...swarm,
     machine: (drawn) => {
-      const { core, executor, ...options } = swarm.machine(drawn)
-      return { ...options, core: { ...core, extensionsMax }, executor: { ...executor, fillMsMax } }
+      const { core, ...options } = swarm.machine(drawn)
+      return { ...options, core: { ...core, extensionsMax } }
     },
   }
 }

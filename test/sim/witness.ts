@@ -55,7 +55,6 @@ export const WITNESSES = [
   'rotation waited for a silent member',
   'handoff after the longest term',
   'extended term ended by a fault',
-  'batch waited for queued requests',
   'slot waited for callers',
   'tick postponed',
   'heartbeat repeated',

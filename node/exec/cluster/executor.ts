@@ -26,7 +26,6 @@ import type { Work } from '../scheduling/work-queue.ts'
 import { isRestoreInProgress } from '../sessions/restore-progress.ts'
 import { withScopedSession } from '../sessions/scoped-session.ts'
 import { Backlog } from './backlog.ts'
-import { BatchFilling } from './batch-filling.ts'
 import { DecreeTime } from './decree-time.ts'
 import { EpochRecorder } from './epoch-recorder.ts'
 import { ReadStreak } from './read-streak.ts'
@@ -81,7 +80,6 @@ export class Executor {
   /** A separate time budget for deleting expired keys, so that client requests cannot starve expiry. */
   readonly #expiryBudget: TimeBudget
   readonly #streak: ReadStreak
-  readonly #filling: BatchFilling
   readonly #backlog: Backlog
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
@@ -111,7 +109,6 @@ export class Executor {
     this.#budget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#streak = new ReadStreak(this.#options.readStreakMsMax)
-    this.#filling = new BatchFilling(this.#options.fillMsMax)
     this.#backlog = new Backlog(this.#options)
     this.#epochs = new EpochRecorder(host)
     const { programCacheBytes, storedCacheBytes } = this.#options
@@ -372,14 +369,6 @@ export class Executor {
     return leaderState.layers.building.count > 0 || this.#expiry.isDue || leaderState.keyExpiry.isDue
   }
 
-  /** Whether the host should postpone `takeBatch`, so that queued requests can join the batch. Implies `wantsTurn`. */
-  get isFilling(): boolean {
-    // Expiry has a budget for each batch, so it could fall behind with fewer batches.
-    if (this.#leaderState === null || this.#leaderState.keyExpiry.isDue) return false
-    const batched = this.#leaderState.layers.building.count
-    return this.wantsTurn && this.#filling.shouldWait(batched, this.#backlog.ready.length, this.#nowMs)
-  }
-
   /** Returns the time spent on requests since the previous call. Each request counts as at least 1 ms. */
   takeBusyMs(): number {
     const busyMs = this.#busyMs
@@ -408,7 +397,6 @@ export class Executor {
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
     this.#epochs.record(leaderState.layers)
     this.#backlog.retryInNewBatch()
-    this.#filling.restart(this.#nowMs)
     return leaderState.seal(isLearnedByAll)
   }
 
@@ -664,7 +652,6 @@ export class Executor {
       this.#leaderState?.waitEstimator.executed(turns)
     }
     this.#streak.charge(executed, stepMs, this.#nowMs)
-    this.#filling.charge(executed, stepMs)
     this.#busyMs += Math.max(1, stepMs)
   }
 
