@@ -13,7 +13,7 @@ import { checkComponent, checkComponents } from './in-process/parts.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
 import type { CallTimeoutOption } from './session/connection.ts'
 
-export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts'
+export type { Log, Network, NodeReport as NodeStatus, Storage } from '../node/runtime/local.ts'
 export type { EmbeddedDatabase } from './in-process/channel.ts'
 export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 export { readModule } from './program/module-files.ts'

@@ -1,4 +1,4 @@
-import type { NodeStatus as OwnStatus } from '../../node/api/status.ts'
+import type { NodeReport as OwnStatus } from '../../node/api/status.ts'
 import type { HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import { type AbsentNode, type ServerStatus, toAbsentNode } from './fetch-status.ts'
 import { assessHealth, type Health, highestApplied } from './health.ts'

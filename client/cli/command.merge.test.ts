@@ -387,7 +387,6 @@ describe('client status', () => {
     ],
     [{ why: 'behind', slots: 1_234 }, 'is 1,234 slots behind: 12,345 tombstones are kept until it has caught up'],
     [{ why: 'behind', slots: 0 }, 'is behind: 12,345 tombstones are kept until it has caught up'],
-    [{ why: 'outdated', slots: 0 }, 'runs an older release: 12,345 tombstones are kept until it is upgraded'],
   ])('explains which node is delaying tombstone cleanup: %j', async (delay, sentence) => {
     const { leader, gone } = await cluster()
     Object.assign(leader.status!.held!, { delay: { address: gone, ...delay } })

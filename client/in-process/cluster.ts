@@ -1,4 +1,4 @@
-import { LocalNode, type NodeStatus } from '../../node/runtime/local.ts'
+import { LocalNode, type NodeReport } from '../../node/runtime/local.ts'
 import { brand } from '../../proto/util/brand.ts'
 import type { AdminTokens } from '../admin/administer.ts'
 import type { Migrator } from '../admin/migration/migrate.ts'
@@ -17,7 +17,7 @@ export interface ClusterNode {
    * Resolves with the node's status, or with null if the node is not running. With `hash: true`, the status includes a
    * hash of the node's entire state.
    */
-  status(options?: { readonly hash?: boolean }): Promise<NodeStatus | null>
+  status(options?: { readonly hash?: boolean }): Promise<NodeReport | null>
   /**
    * Stops the node cleanly. A leader first hands off leadership, and pending requests are answered where possible. Does
    * nothing if the node is not running.

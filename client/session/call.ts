@@ -202,7 +202,7 @@ export function programBytes(operation: Operation): number {
     const { program, id, fingerprint } = operation.value
     return Buffer.byteLength(id + fingerprint) + (program === undefined ? 0 : programBytes(program))
   }
-  let bytes = operation.rows === undefined ? 32 + Buffer.byteLength(operation.text) : rangesBytes(operation.rows)
+  let bytes = 32 + Buffer.byteLength(operation.text)
   for (const { name, value } of operation.parameters) bytes += 16 + name.length + valueBytes(value)
   return bytes
 }

@@ -96,7 +96,8 @@ export class Store {
   }
 
   #readRows({ ranges, limit, reverse }: RowsQuery): ResponseKind {
-    const found = ranges.flatMap(({ prefix, from, to }) => [...naiveScan(this.entries, prefix, from, to, reverse)])
+    const live = [...this.entries].filter(([, { value }]) => value !== null)
+    const found = ranges.flatMap(({ prefix, from, to }) => [...naiveScan(live, prefix, from, to, reverse)])
     const entries = found.slice(0, limit).map(([key, { value, version, revision }]) => ({
       ...KeyChange.decode(new Uint8Array()),
       key,

@@ -90,7 +90,13 @@ export interface PeerStatus {
 }
 
 /** A node's response to a status request. */
-export interface NodeStatus {
+export interface NodeStatus extends NodeReport {
+  /** The status of the node's process. Null if unavailable, for example when several nodes share a process. */
+  readonly process: ProcessStatus | null
+}
+
+/** The part of the status that the library's public types refer to. It must not mention a generated type. */
+export interface NodeReport {
   /** The node's software version. */
   readonly version: string
   /** Null if the node has no id yet. */
@@ -140,8 +146,6 @@ export interface NodeStatus {
   readonly change: ChangeStatus | null
   /** The other members. */
   readonly peers: readonly PeerStatus[]
-  /** The status of the node's process. Null if unavailable, for example when several nodes share a process. */
-  readonly process: ProcessStatus | null
   /** The median duration of the node's latest syncs. Absent if it is unknown. */
   readonly syncMs?: number
   /** When the audit log last lost lines, in ms since 1970. */

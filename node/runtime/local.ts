@@ -1,5 +1,5 @@
 import { reasonOf } from '../../proto/util/reason.ts'
-import { InProcessServer, type NodeStatus } from '../api/index.ts'
+import { InProcessServer, type NodeReport } from '../api/index.ts'
 import { salvageAdvice } from '../backup.ts'
 import { connectPeers, type DividedNetwork, type NetworkPeers } from '../peer/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
@@ -18,7 +18,7 @@ import { localForwarder } from './local-forwarder.ts'
 import { type Log, Node } from './node.ts'
 
 // Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
-export { decodeTokenRequest, decodeTokenUpdate, type InProcessServer, type NodeStatus } from '../api/index.ts'
+export { decodeTokenRequest, decodeTokenUpdate, type InProcessServer, type NodeReport } from '../api/index.ts'
 export { salvageBackup } from '../backup.ts'
 export type { TokenRequest } from '../exec/index.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
@@ -132,7 +132,7 @@ export class LocalNode {
     return this.#run?.server ?? this.#stopReason
   }
 
-  async status(options: { readonly hash?: boolean } = {}): Promise<NodeStatus | null> {
+  async status(options: { readonly hash?: boolean } = {}): Promise<NodeReport | null> {
     const run = this.#run
     if (run === null) return null
     const status = run.node.status(options.hash ?? false).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 import { SYNTAX_MARKERS } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
-import type { HeldStatus, NodeStatus } from '../api/index.ts'
+import type { HeldStatus, NodeReport } from '../api/index.ts'
 import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Config } from '../core/index.ts'
 import type { Engine } from '../engine/engine.ts'
@@ -18,9 +18,9 @@ import { ownMemoryBytes } from './process-memory.ts'
 export async function statusOf(
   engine: Engine,
   store: Store,
-  { id, address }: Pick<NodeStatus, 'id' | 'address'>,
+  { id, address }: Pick<NodeReport, 'id' | 'address'>,
   wantsHash: boolean,
-): Promise<Omit<NodeStatus, 'process'>> {
+): Promise<NodeReport> {
   const { core, config } = engine
   const state = core?.state
   const hashed = wantsHash ? await hashState(store).catch(nullIfDamaged) : null
@@ -51,7 +51,7 @@ export async function statusOf(
   }
 }
 
-function changeOf(config: Config | null): NodeStatus['change'] {
+function changeOf(config: Config | null): NodeReport['change'] {
   if (config?.change === undefined) return null
   const { add, remove, timeMs } = config.change
   return { add, remove: config.members.find(({ id }) => id === remove) ?? null, timeMs }
@@ -94,8 +94,8 @@ export function reclaimableBytesOf({ fileBytes, reusableBytes, slackBytes = 0 }:
 function comparisonStatusOf(
   { comparison }: Engine,
   store: Store,
-): Pick<NodeStatus, 'faults' | 'comparedMs' | 'comparisonMs'> {
-  const faults: NodeStatus['faults'][number][] = comparison.faults.map(({ at, other }) => ({
+): Pick<NodeReport, 'faults' | 'comparedMs' | 'comparisonMs'> {
+  const faults: NodeReport['faults'][number][] = comparison.faults.map(({ at, other }) => ({
     ...recordAt(at),
     other: other.address,
   }))

@@ -38,7 +38,8 @@ function callWith(
 ): EtcdCall {
   const execute = (sent: Program | { $case: 'rows'; value: Program['rows'] }, mayWrite: boolean) =>
     intercept('$case' in sent ? { text: '', parameters: [], rows: sent.value } : sent, (changed) =>
-      node.session.execute(changed, mayWrite),
+      // The interceptors see a range read as a program with `rows`.
+      node.session.execute(changed.rows ? { $case: 'rows', value: changed.rows } : changed, mayWrite),
     )
   const use = (act: (pooled: object) => unknown) => act({ session: { execute, routes: node.session.routes } })
   const sessions = {
@@ -101,7 +102,7 @@ test('a serializable read sees a write that was acknowledged on the same port', 
     return Promise.resolve(stale)
   })
   const query = { ranges: [], revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
-  const stale = await node.session.execute({ text: '', parameters: [], rows: query }, false)
+  const stale = await node.session.execute({ $case: 'rows', value: query }, false)
   await keyValues.put(call, put('new').value)
   expect(keysOf(await keyValues.range(call, range('new', '', { serializable: true }).value))).toEqual(['new'])
 })

@@ -200,7 +200,7 @@ it('indexes and a build survive a copy to PostgreSQL and back', async () => {
   const target = await start()
   await interruptDeployment(source.admin.modules, AGES)
   expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })
-  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('5')
+  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('8')
   {
     await using db = await connectPostgres(postgres.url())
     await expect(db.put('user/o/twin', user('m1'))).rejects.toMatchObject({ code: 'duplicate' })
@@ -218,7 +218,7 @@ it('counters and their build survive a copy to PostgreSQL and back', async () =>
   await source.db.load(tasks(500))
   await interruptDeployment(source.admin.modules, TALLY)
   expect(await runClient(['copy', source.address, postgres.url()])).toMatchObject({ status: 0 })
-  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('6')
+  expect(postgres.query('SELECT format FROM decree.meta').trim()).toBe('8')
   {
     await using db = await connectPostgres(postgres.url())
     await Promise.all(tasks(40).map((task, n) => db.put(...task, { ttlMs: 5 * (n + 1) })))

@@ -6,8 +6,10 @@ import { callerWith } from '../../node/access/index.ts'
 import { keysOfModule } from '../../node/codec/modules.ts'
 import type { RedactedFailure } from '../../node/exec/index.ts'
 import { kindOfText } from '../../node/exec/program-text.ts'
+import { deploymentOf, storedModule } from '../../node/exec/testing/stored-module.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
+import { LEVEL, PREVIOUS_RELEASE } from '../../proto/wire/features.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
 /** A module whose `add` program is nested deeply enough to be parsed on the parser thread. */
@@ -68,28 +70,21 @@ test('the first deployment changes both columns that older servers check, but ke
   const id = metaOf('fence', 'store')
   await db.modules.deploy(counter(1))
   await db.modules.deploy(counter(2))
-  expect(metaOf('fence', 'format')).toBe('2')
+  expect(metaOf('fence', 'format')).toBe('8')
   expect(metaOf('fence', 'store')).not.toBe(id)
   expect(await (await engineOn('fence')).status()).toMatchObject({ cluster: id })
 })
 
-test.each([
-  ['type N = int;', 'decree', '3'],
-  ['key other("other"): int;', 'decree level 5', '4'],
-  ['key other("other"): {n: int}; index byN of other(n);', 'decree level 6', '5'],
-])('a module with %s is rejected while %s is connected, and then locks it out', async (declaration, name, format) => {
-  const typed = `${counter(1)} ${declaration}`
-  const schema = `typed${format}`
-  await using db = await connectTo(schema)
-  const old = new Client({ connectionString: server.url(), application_name: name })
+test('a module that needs the latest level is rejected while a process of the previous release is connected', async () => {
+  const engine = await engineOn('leveled')
+  const old = new Client({ connectionString: server.url(), application_name: `decree level ${PREVIOUS_RELEASE.level}` })
   await old.connect()
-  await db.modules.deploy(counter(1))
-  const id = metaOf(schema, 'store')
-  await expect(db.modules.deploy(typed).finally(() => old.end())).rejects.toThrow('upgrade all nodes first')
-  await vi.waitFor(() => db.modules.deploy(typed), 10_000)
-  expect(metaOf(schema, 'format')).toBe(format)
-  expect(metaOf(schema, 'store')).not.toBe(id)
-  expect(await db.call('counter.add', { name: 'a' })).toMatchObject({ value: 1 })
+  const deploy = async (step: number, level: number) =>
+    (await engine.manageModules({ type: 'deploy', ...deploymentOf(storedModule(counter(step)), [], level) }, undefined))
+      .why
+  expect(await deploy(1, PREVIOUS_RELEASE.level)).toBe('')
+  expect(await deploy(2, LEVEL).finally(() => old.end())).toContain('upgrade all nodes first')
+  await vi.waitFor(async () => expect(await deploy(2, LEVEL)).toBe(''), 10_000)
 })
 
 test('modules and grants survive a backup, and errors are redacted', async () => {
@@ -119,7 +114,7 @@ test('modules and grants survive a backup, and errors are redacted', async () =>
     return restored
   }
   await restoreBackup({ head, trailer: { entries: head.entries, sha256: 'x' }, read }, send, () => undefined)
-  expect(metaOf('target', 'format')).toBe('2')
+  expect(metaOf('target', 'format')).toBe('8')
   const kind = kindOfText('call counter.fail', new Map())
   const request = { session: 'x1', number: 1, acked: 0, deadlineMs: Number.POSITIVE_INFINITY, caller: service, kind }
   const response = await new Promise((resolve) => target.submit(request, resolve))

@@ -1,7 +1,7 @@
 import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
 import { decodeModule, FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
-import { FEATURES } from '../../proto/wire/features.ts'
+import { MODULE_MARKER } from '../../proto/wire/features.ts'
 import { Failure } from './failure.ts'
 import { FailureCounts } from './failure-counts.ts'
 
@@ -27,7 +27,7 @@ export interface Rules {
 
 const INITIAL_RULES: Rules = { revision: 0, version: null, tokens: [] }
 
-/** Whether this version of the module uses syntax that Decree 0.2.0 cannot run. */
+/** Whether this version of the module has a named type. */
 export function isTyped(version: string | null): boolean {
   return version?.endsWith('typed') === true
 }
@@ -74,8 +74,8 @@ export class ModuleTruth {
       if (key === `${FULL_MODULE_PREFIX}app`) {
         const deployed = value === null ? null : decodeModule(value).description
         if (deployed === LATE_VERSION) throw new Failure('modules', `slot ${slot} undoes a rollback`)
-        if (isTyped(deployed) && !entries.has(FEATURES.types.marker))
-          throw new Failure('modules', `slot ${slot} lets older nodes store a module with named types`)
+        if (deployed !== null && !entries.has(MODULE_MARKER))
+          throw new Failure('modules', `slot ${slot} stores a module without the marker`)
         this.#history.push({ ...this.current, revision, version: deployed })
       }
       if (!key.startsWith(CALL_PREFIX)) continue

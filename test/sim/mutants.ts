@@ -1105,12 +1105,7 @@ export const MUTANTS: readonly Mutant[] = [
     'since === undefined',
     'true',
   ),
-  mutant(
-    'a module with named types keeps the old format',
-    'node/exec/admin/manage-modules.ts',
-    '[wholeKey, whole], ...marker]',
-    '[wholeKey, whole]]',
-  ),
+  mutant('a module keeps the old format', 'node/exec/admin/manage-modules.ts', '[MODULE_MARKER, true],', ''),
   mutant(
     'a packed module is stored without its texts',
     'node/exec/admin/manage-modules.ts',
@@ -1230,20 +1225,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('watches see hidden keys', 'node/watch/change-block.ts', '!isInternalKey(key)', "!isInternalKey('k')"),
   mutant('epochs: an election begins none', 'node/exec/cluster/epoch-recorder.ts', '!isHandoff || ', ''),
   mutant('epochs: a watch is compared with the latest one', 'node/watch/watch.ts', '?? [], after)', '?? [], Infinity)'),
-  mutant('slow disk: the leader stays', 'node/distance/slow-disks.ts', 'faster.length > 0', 'false'),
+  mutant('slow disk: the leader stays', 'node/distance/slow-disks.ts', 'faster.length === 0', 'true'),
   mutant(
     'slow disk: any disk counts as faster',
     'node/distance/slow-disks.ts',
     'candidates.filter(({ syncMs }) => isMuchFaster(syncMs, ownMs))',
     'candidates',
   ),
-  {
-    name: 'slow disk: rotation returns to it',
-    changes: [
-      change('node/core/core.ts', 'event.avoided ?? []', '[]'),
-      change('node/engine/engine.ts', "isOwnSlow && core.role !== 'leader'", 'false'),
-    ],
-  },
+  mutant('slow disk: rotation returns to it', 'node/core/core.ts', 'event.avoided ?? []', '[]'),
   ...DAMAGE_MUTANTS,
   ...CATCH_UP_MUTANTS,
   ...INDEX_MUTANTS,

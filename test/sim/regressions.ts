@@ -78,7 +78,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node kept voting with an older copy of its disk',
     witness: 'reverted disk detected by a peer',
-    seed: 731500150,
+    seed: 10_731_500_150,
     nodes: 3,
   },
 ]

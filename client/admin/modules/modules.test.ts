@@ -80,7 +80,7 @@ test('a type error prevents a deployment, but a warning does not', async () => {
   const mistyped = `${version(2)}export program g(): int { return "x"; }`
   const found = [{ position: { line: 4 } }]
   await expect(db.modules.deploy(mistyped, { force: true })).rejects.toMatchObject({ notes: found })
-  const doubtful = `${version(2)}export program g() { try { get "k"; } catch _ {} }`
+  const doubtful = `${version(2)}export program g() { try { put "k" 1; } catch _ {} }`
   expect(await db.modules.deploy(doubtful)).toMatchObject({ warnings: found })
   expect(emitWarning).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('line 4'), expect.anything())
 })

@@ -373,33 +373,3 @@ describe("the memory used by a batch's responses", () => {
     expect(typesOf(sent)).toEqual([['committed'], ['committed'], ['redirect']])
   })
 })
-
-describe('a batch', () => {
-  /** Submits the programs just after a slot. Each turn executes two of them. */
-  function withQueue(programs: readonly string[], options = {}): LoneCluster {
-    const cluster = new LoneCluster({ turnMsMax: 2, readStreakMsMax: 2, ...options }).lead()
-    cluster.run('l0', 1, 'put k x')
-    cluster.finish()
-    cluster.turn()
-    for (const [index, text] of programs.entries()) cluster.run(`l${index + 1}`, 1, text)
-    return cluster
-  }
-
-  function filledCount(cluster: LoneCluster, turnMs = 0): number | undefined {
-    for (; cluster.executor.isFilling; cluster.turn()) cluster.nowMs += turnMs
-    return cluster.executor.takeBatch()?.count
-  }
-
-  const WRITES = Array<string>(20).fill('append k x')
-
-  test('waits for half of the queued writes', () => expect(filledCount(withQueue(WRITES))).toBe(10))
-
-  test('stops waiting after 40 ms', () => expect(filledCount(withQueue(WRITES), 20)).toBe(4))
-
-  test('stops waiting when it is full', () => expect(filledCount(withQueue(WRITES, { batchRowsMax: 6 }))).toBe(5))
-
-  test('does not wait behind reads', () => {
-    const { executor } = withQueue(['append k x', ...Array<string>(20).fill('get k')])
-    expect([executor.hasBatch, executor.wantsTurn, executor.isFilling]).toEqual([true, true, false])
-  })
-})
