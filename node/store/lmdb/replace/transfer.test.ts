@@ -135,7 +135,7 @@ it('a file that is discarded just after its verification is not installed', asyn
 it('a discard does not interrupt the installation', async () => {
   const file = await copy(await source.offerFile())
   const install = file.install.bind(file)
-  file.install = () => receiver.discardFile().then(install)
+  file.install = (changes) => receiver.discardFile().then(() => install(changes))
   await receiver.installFile(file)
   expect(receiver.failure).toBeInstanceOf(ReplacedError)
 })
