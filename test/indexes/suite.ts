@@ -46,7 +46,12 @@ export interface Store {
 /** Deploys a module, and cancels the deployment after the first step of its first index. */
 export async function interruptDeployment(modules: AdminModules, source: string): Promise<void> {
   const stop = new AbortController()
-  const deploying = modules.deploy(source, { ...PATIENT, allowUnreadable: true, signal: stop.signal, onIndexProgress: () => stop.abort() })
+  const deploying = modules.deploy(source, {
+    ...PATIENT,
+    allowUnreadable: true,
+    signal: stop.signal,
+    onIndexProgress: () => stop.abort(),
+  })
   await expect(deploying).rejects.toMatchObject({ code: 'cancelled' })
 }
 

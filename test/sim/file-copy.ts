@@ -56,11 +56,11 @@ export function receivedFile(
         tables = loaded.tables
         return loaded.tables
       }),
-    install: async (changes) => {
-      await io((_, done) => tables?.commit(changes, done))
-      if (isDiscarded) throw new Error('the file was discarded')
-      await io(write, () => install?.())
-    },
+    install: (changes) =>
+      io((_, done) => tables?.commit(changes, done)).then(() => {
+        if (isDiscarded) throw new Error('the file was discarded')
+        return io(write, () => install?.())
+      }),
     discard: async () => {
       isDiscarded = true
       discarded()
