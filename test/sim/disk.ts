@@ -3,7 +3,7 @@ import { readState } from '../../node/store/format/node-state.ts'
 import { MemoryTables } from '../../node/store/memory/memory-tables.ts'
 import type { OpenStorage, Storage } from '../../node/store/storage.ts'
 import { type Row, TABLES, type Tables } from '../../node/store/tables.ts'
-import type { FileTransfer } from '../../node/store/transfer/file-transfer.ts'
+import type { FileTransfer, ReceivedFile } from '../../node/store/transfer/file-transfer.ts'
 import type { LogPlace } from '../../node/store/wal/log.ts'
 import {
   type SegmentFiles,
@@ -18,6 +18,7 @@ import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFi
 import { LongReader } from './long-reader.ts'
 import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
+import { SimSortedFiles } from './sorted-files.ts'
 import type { Witness } from './witness.ts'
 
 /** Settings that control a simulated disk's speed and failures. */
@@ -28,6 +29,12 @@ export interface DiskBehavior {
   failure: DiskFailure | null
   /** Whether the disk reports that it is out of space, as if unrelated files had filled it. */
   isFull: boolean
+}
+
+interface TablesCopy {
+  readonly tables: MemoryTables
+  readonly rowFile: SimRowFile | null
+  readonly sorted: SimSortedFiles | null
 }
 
 const DISK_BYTES = 2 ** 40
@@ -49,6 +56,8 @@ export class SimDisk {
   #tables: MemoryTables
   #files: SimFiles
   #rowFile: SimRowFile | null = null
+  /** If set, it holds the rows instead of `#tables`. */
+  #sorted: SimSortedFiles | null = null
   /** The commits in flight. Each function applies one commit to the tables. */
   #commits = new Set<() => void>()
   /** Incremented whenever a process opens the disk or crashes, so that I/O from earlier processes can be ignored. */
@@ -90,12 +99,17 @@ export class SimDisk {
     this.#rowFile = new SimRowFile(this.#tables, this.#random.stream('rows'))
   }
 
+  /** Makes the store use `SortedTables`. The disk must be empty. */
+  useSortedFiles(): void {
+    this.#sorted = new SimSortedFiles(this.place, this.#random.stream('sorted files'), this.#witness)
+  }
+
   /** Returns the `Storage` through which a new process accesses this disk. */
   storage(user: DiskUser): Storage {
     return { open: async (failed) => this.#open(user, failed) }
   }
 
-  #open(user: DiskUser, failed: (failure: unknown) => void): OpenStorage {
+  #open(user: DiskUser, failed: (failure: unknown) => void): OpenStorage | Promise<OpenStorage> {
     this.#generation += 1
     this.#isSaved = false
     const life = this.#generation
@@ -118,19 +132,22 @@ export class SimDisk {
     }
     const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const files = this.#files.open(take, user, isHeld, failed)
-    return {
+    const storage: OpenStorage = {
       tables: this.#rowFile?.open(write, failed, this.#longReader()) ?? {
         ...tables.committedBy(rejectWrite),
         scan: this.readAhead.observe(tables),
         commit,
       },
-      log: this.#withCoverage(new SegmentLogPlace(files, user.soon, this.#options)),
+      log: this.#withCoverage(new SegmentLogPlace(files, user.loop.soon, this.#options)),
       measure: () => ({
         fileBytes: tables.bytes().used,
         freeBytes: this.behavior.isFull ? 0 : DISK_BYTES,
         diskBytes: DISK_BYTES,
       }),
-      transfer: this.#transfer(user, write, isHeld),
+      transfer: this.#transfer(isHeld, {
+        offer: () => offeredFile(this.#rowFile?.export() ?? rowsOfFile((table) => this.#plainRows(table)), write),
+        receive: async (bytes) => receivedFile(bytes, write, (rows) => this.#load(rows, user, write)),
+      }),
       isHeld,
       isSlow: () => this.behavior.commitMs > 1,
       syncMs: () => (this.isTimed ? this.behavior.commitMs : 0),
@@ -138,6 +155,27 @@ export class SimDisk {
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),
       close: async () => undefined,
     }
+    const sorted = this.#sorted
+    if (sorted === null) return storage
+    return sorted.open({ user, take, isHeld, failure: () => this.behavior.failure, failed }).then((tables) => ({
+      ...storage,
+      tables,
+      begin: () => tables.begin().then(() => sorted.onBegun()),
+      measure: () => ({ ...storage.measure(), fileBytes: tables.bytes().used }),
+      transfer: this.#transfer(isHeld, {
+        offer: () => tables.offer(),
+        receive: (bytes) => tables.receive(bytes).then((file) => this.#observed(file, sorted, user)),
+      }),
+    }))
+  }
+
+  #observed(file: ReceivedFile, sorted: SimSortedFiles, user: DiskUser): ReceivedFile {
+    const open = (): ReturnType<ReceivedFile['open']> => {
+      this.#reportReceived()
+      return file.open()
+    }
+    const install = sorted.watchInstallation(file, () => this.#installed(user))
+    return { verified: 0, write: (...part) => file.write(...part), open, install, discard: () => file.discard() }
   }
 
   #longReader(): LongReader {
@@ -148,24 +186,40 @@ export class SimDisk {
     )
   }
 
-  #transfer(user: DiskUser, write: ScheduleWrite, isHeld: () => boolean): FileTransfer {
+  /** Tracks the transfers in progress. */
+  #transfer(isHeld: () => boolean, files: FileTransfer): FileTransfer {
     return {
       offer: () => {
         this.offers += 1
-        const rows = this.#rowFile?.export() ?? rowsOfFile((table) => this.#plainRows(table))
-        return offeredFile(rows, write, () => {
+        const file = files.offer()
+        const release = (): Promise<void> => {
           if (isHeld()) this.offers -= 1
+          return file.release()
+        }
+        return { ...file, release }
+      },
+      receive: (bytes) => {
+        if (this.#isDeleted) return Promise.reject(new Error(`the files of ${this.place} were deleted`))
+        this.isReceiving = true
+        return files.receive(bytes).then((file) => {
+          const discard = (): Promise<void> => {
+            if (isHeld()) this.isReceiving = false
+            return file.discard()
+          }
+          return { ...file, discard }
         })
       },
-      receive: async (bytes) => {
-        if (this.#isDeleted) throw new Error(`the files of ${this.place} were deleted`)
-        this.isReceiving = true
-        const discarded = (): void => {
-          if (isHeld()) this.isReceiving = false
-        }
-        return receivedFile(bytes, write, (rows) => this.#load(rows, user, write), discarded)
-      },
     }
+  }
+
+  #reportReceived(): void {
+    this.onReceived?.()
+    this.onReceived = null
+  }
+
+  #installed(user: DiskUser): void {
+    this.isReceiving = false
+    user.installed()
   }
 
   #plainRows(table: FileTable): Iterable<Row> {
@@ -173,8 +227,7 @@ export class SimDisk {
   }
 
   #load(file: FileRows, user: DiskUser, write: ScheduleWrite) {
-    this.onReceived?.()
-    this.onReceived = null
+    this.#reportReceived()
     const tables = new MemoryTables(this.place)
     const rowFile = this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'))
     const bytesOf = (text: string) => Buffer.from(text, 'latin1')
@@ -190,8 +243,7 @@ export class SimDisk {
     const install = (): void => {
       this.#tables = tables
       this.#rowFile = rowFile
-      this.isReceiving = false
-      user.installed()
+      this.#installed(user)
     }
     return {
       tables: rowFile?.open(write, rejectWrite, this.#longReader()) ?? { ...tables.committedBy(rejectWrite), commit },
@@ -254,20 +306,19 @@ export class SimDisk {
     this.#files.close()
     // `user.saving()` and `#copy()` must see exactly the same writes. The outer `checkpoint` call waits for any running
     // checkpoint to finish, so that the inner call can start immediately after `user.saving()`.
-    const { tables, rowFile, log, saved } = await checkpoint(() => {
+    const { copy, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))
     })
     const deletions = this.#deletions
     const files = new SimFiles(this.place, this.#random.stream(`files after loss ${deletions}`))
     await new Promise<void>((resolve, reject) => {
-      const place = new SegmentLogPlace(files.open(take, user, isHeld, reject), user.soon, this.#options)
+      const place = new SegmentLogPlace(files.open(take, user, isHeld, reject), user.loop.soon, this.#options)
       place.beginAt(log.storeId, log.position, () => resolve())
     })
     if (!isHeld()) return
     if (deletions !== this.#deletions) throw new Error(`the files of ${this.place} were deleted again`)
-    this.#tables = tables
-    this.#rowFile = rowFile
+    this.#use(copy)
     this.#files = files
     this.#commits.clear()
     this.#isDeleted = false
@@ -276,38 +327,43 @@ export class SimDisk {
   }
 
   #copy() {
-    const { tables, rowFile } = this.#copyTables()
-    const snapshot = tables.snapshot()
-    const { log } = readState(snapshot, this.place)
-    snapshot.release()
+    const copy = this.#copyTables()
+    const { log } = readState(copy.sorted?.durable() ?? copy.tables.committedBy(rejectWrite), this.place)
     if (log === null) throw new Error(`${this.place} has tables without a log`)
-    return { tables, rowFile, log }
+    return { copy, log }
   }
 
-  #copyTables(): { readonly tables: MemoryTables; readonly rowFile: SimRowFile | null } {
+  #use({ tables, rowFile, sorted }: TablesCopy): void {
+    this.#tables = tables
+    this.#rowFile = rowFile
+    this.#sorted = sorted
+  }
+
+  #copyTables(): TablesCopy {
     const tables = new MemoryTables(this.place)
     const snapshot = this.#tables.snapshot()
     for (const table of TABLES) {
       tables.apply([...snapshot.rows(table, new Uint8Array())].map((row) => ({ table, ...row })))
     }
     snapshot.release()
-    return { tables, rowFile: this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'), this.#rowFile) }
+    const rowFile = this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'), this.#rowFile)
+    return { tables, rowFile, sorted: this.#sorted?.copy() ?? null }
   }
 
   /** Copies the disk, like a snapshot of a virtual machine. Returns a function that reverts the disk to the copy. */
   takeImage(): () => void {
-    const { tables, rowFile } = this.#copyTables()
+    const copy = this.#copyTables()
     const files = this.#files.copy()
     return () => {
-      this.#tables = tables
-      this.#rowFile = rowFile
+      this.#use(copy)
       this.#files = files
     }
   }
 
   /** A read-only view of the disk as it would be after a power cut, without the damage injected into rows. */
   durable(): { readonly tables: Tables; readonly files: SegmentFiles } {
-    return { tables: this.#tables.committedBy(rejectWrite), files: this.#files.durable(rejectWrite) }
+    const tables = this.#sorted?.durable() ?? this.#tables.committedBy(rejectWrite)
+    return { tables, files: this.#files.durable(rejectWrite) }
   }
 
   crash(kind: CrashKind): void {
@@ -315,6 +371,7 @@ export class SimDisk {
     for (const land of this.#commits) if (this.#random.chance(0.3)) land()
     this.#commits.clear()
     this.#files.crash(kind)
+    this.#sorted?.crash(kind)
     if (this.isReceiving) this.#witness.record('process ended while it received a data file')
     this.isReceiving = false
     this.offers = 0
@@ -327,9 +384,7 @@ export class SimDisk {
    */
   takeOver(): void {
     this.crash('kill')
-    const { tables, rowFile } = this.#copyTables()
-    this.#tables = tables
-    this.#rowFile = rowFile
+    this.#use(this.#copyTables())
   }
 
   /** Deletes everything. */
@@ -338,6 +393,7 @@ export class SimDisk {
     this.#isDeleted = false
     this.#tables = new MemoryTables(this.place)
     if (this.#rowFile !== null) this.useRowFile()
+    if (this.#sorted !== null) this.useSortedFiles()
     this.#files = new SimFiles(this.place, this.#random.stream('files again'))
   }
 }

@@ -25,12 +25,12 @@ function io(write: ScheduleWrite, land: () => void = () => undefined): Promise<v
   return new Promise((resolve, reject) => write(land, (failure) => (failure === null ? resolve() : reject(failure))))
 }
 
-export function offeredFile(rows: FileRows, write: ScheduleWrite, released: () => void): OfferedFile {
+export function offeredFile(rows: FileRows, write: ScheduleWrite): OfferedFile {
   const file = Buffer.from(JSON.stringify(rows))
   return {
     bytes: file.length,
     read: (offset, length) => io(write).then(() => file.subarray(offset, offset + length)),
-    release: async () => released(),
+    release: async () => undefined,
   }
 }
 
@@ -39,7 +39,6 @@ export function receivedFile(
   bytes: number,
   write: ScheduleWrite,
   load: (rows: FileRows) => { readonly tables: Tables; readonly install: () => void },
-  discarded: () => void,
 ): ReceivedFile {
   const file = Buffer.alloc(bytes)
   let install: (() => void) | null = null
@@ -63,7 +62,6 @@ export function receivedFile(
       }),
     discard: async () => {
       isDiscarded = true
-      discarded()
     },
   }
 }

@@ -1,3 +1,4 @@
+import type { EventLoop } from '../../node/shared/event-loop.ts'
 import type { SegmentFiles } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
 
@@ -17,8 +18,8 @@ export interface DiskUser {
    * the process has exited.
    */
   act(run: () => void): void
-  /** Schedules a function to run in the process, as a separate simulation event. */
-  soon(run: () => void): void
+  /** Runs functions in the process, as separate simulation events. */
+  readonly loop: EventLoop
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**

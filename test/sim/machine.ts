@@ -39,6 +39,7 @@ import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
 import type { SlowLink } from './slow-link.ts'
+import { isInjected } from './sorted-files.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
 import { Warming } from './warming.ts'
 import type { World } from './world.ts'
@@ -81,6 +82,8 @@ export interface MachineOptions {
   readonly isResting: boolean
   /** Whether the store verifies its rows, so that faults may damage them. Default false. */
   readonly isChecked?: boolean
+  /** Whether the store uses the real engine of sorted files, unless `isChecked` is set. Default false. */
+  readonly isSorted?: boolean
 }
 
 /** Typical time to read a snapshot chunk, in ms. */
@@ -165,6 +168,7 @@ export class Machine {
     )
     this.disk = new SimDisk(name, world.schedule, random.stream('disk'), options.store, world.witness)
     if (options.isChecked === true) this.disk.useRowFile()
+    else if (options.isSorted === true) this.disk.useSortedFiles()
     this.damage = new MachineDamage(this, world)
   }
 
@@ -552,7 +556,7 @@ export class Machine {
     const loop = this.#loopOf(generation)
     const storage = this.disk.storage({
       act: (run) => this.#ifAlive(generation, run),
-      soon: loop.soon,
+      loop,
       wrote: (bytes) => {
         if (this.#losesPower) {
           this.#losesPower = false
@@ -677,7 +681,7 @@ export class Machine {
   #diskFailed(error: unknown): void {
     if (this.damage.handleError(error)) return
     const isSaved = error instanceof RewrittenError
-    if (!isSaved && !(error instanceof WriteError && typeof error.cause === 'string')) {
+    if (!isSaved && !(error instanceof WriteError && isInjected(error.cause))) {
       return this.#failRun(`${this.name} cannot use its disk`, error)
     }
     this.#note(error.message)

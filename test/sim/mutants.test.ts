@@ -4,12 +4,13 @@ import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { MUTANTS as LIFE_MUTANTS } from '../life/mutants.ts'
+import { MUTANTS as STORAGE_MUTANTS } from '../storage/mutants.ts'
 import { MUTANTS } from './mutants.ts'
 import { withMutants } from './mutate.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-it.each([...MUTANTS, ...LIFE_MUTANTS])(
+it.each([...MUTANTS, ...LIFE_MUTANTS, ...STORAGE_MUTANTS])(
   'each edit of the mutant "$name" matches exactly once, inside a function',
   (mutant) => {
     for (const { file } of mutant.changes) {

@@ -83,6 +83,9 @@ const POSTPONING_SEED_ENDINGS = [
 const COSTLY_SEED_ENDINGS = [12, 16, 39, 48, 62, 64, 70, 75, 81, 90, 92, 93, 96]
 /** Likewise for the seeds in which nodes compare their disks. Those with the first ending have a dedicated scenario. */
 const TIMED_DISK_SEED_ENDINGS = [28, 12, 16, 32, 40, 48, 62, 64, 68, 70, 73, 75, 81, 84, 88]
+/** Likewise for the seeds whose nodes store sorted files. All seeds from `SORTED_SEED_MIN` on do so too. */
+const SORTED_SEED_ENDINGS = [3, 11, 12, 16, 38, 39, 40, 48, 64, 68, 73, 75, 81, 84, 88, 90, 91, 93, 96]
+const SORTED_SEED_MIN = 2_000_000_000
 const RECORDED_SEED_MAX = 1_000_000
 
 /**
@@ -135,7 +138,8 @@ class Run {
     const usual = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     this.#swarm = seed % 100 === TIMED_DISK_SEED_ENDINGS[0] ? withSlowLeaderDisk(usual, seed % 200 > 100) : usual
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
-    this.#world = new World(seed, size, bounds, machine, trace)
+    const isSorted = seed % VARIANT_STEP >= SORTED_SEED_MIN || SORTED_SEED_ENDINGS.includes(seed % 100)
+    this.#world = new World(seed, size, bounds, (random) => ({ ...machine(random), isSorted }), trace)
     Object.assign(this.#world.network.behavior, network)
     for (let n = 0; n < this.#swarm.lossyPaths; n += 1) {
       const from = this.#random.pick(this.#world.machines)

@@ -197,6 +197,8 @@ export const WITNESSES = [
   'leader with a slow disk handed off',
   'rotation skipped a slow disk',
   'leader stayed while all disks were slow',
+  'sorted files merged',
+  'sorted file corrected by its parity',
 ] as const
 
 /**
@@ -216,6 +218,7 @@ export const RARE_WITNESSES = [
   'lost session expired',
   'damaged data file rejected',
   'reverted disk detected by a peer',
+  'sorted files installed',
 ] as const
 
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]

@@ -27,6 +27,11 @@ export class Inode {
   /** Ranges that cannot be read. */
   badRanges: (readonly [start: number, end: number])[] = []
 
+  /** Returns a synced file. */
+  static of(bytes: Buffer): Inode {
+    return Object.assign(new Inode(), { cached: bytes, durable: bytes, cleanBytes: bytes.length })
+  }
+
   /** Changes the content behind the back of the operating system. */
   damage(change: (bytes: Buffer) => Buffer): void {
     this.cached = change(Buffer.from(this.cached))
@@ -142,10 +147,14 @@ export class SimDirectory {
   durableCopy(): SimDirectory {
     const copy = new SimDirectory(this.place, this.#random)
     for (const [name, { durable, badRanges }] of this.#durableNames)
-      copy.replace(
-        name,
-        Object.assign(new Inode(), { cached: durable, durable, cleanBytes: durable.length, badRanges }),
-      )
+      copy.replace(name, Object.assign(Inode.of(durable), { badRanges }))
+    return copy
+  }
+
+  /** Returns the directory as it would be if everything were synced now. */
+  syncedCopy(): SimDirectory {
+    const copy = new SimDirectory(this.place, this.#random)
+    for (const [name, { cached }] of this.names) copy.replace(name, Inode.of(cached))
     return copy
   }
 

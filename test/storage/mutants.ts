@@ -21,12 +21,7 @@ const SYNCS = [
     'for (const name of LIST_FILES) {',
     'for (const name of LIST_FILES.slice(0, list.sequence > 1 ? 1 : 2)) {',
   ),
-  inEngine(
-    'the first list',
-    'list',
-    '    await saveList(files, EMPTY_LIST)\n    return EMPTY_LIST',
-    '    return EMPTY_LIST',
-  ),
+  inEngine('the first list', 'list', 'if (newest === undefined) await saveList(files, EMPTY_LIST)', ''),
 ]
 
 const CHECKSUMS = [

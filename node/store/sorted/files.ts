@@ -51,21 +51,6 @@ export async function withNewFile(
   await write(file).finally(() => file.close())
 }
 
-const COPY_BYTES = 2 ** 20
-
-/** Recreates a deleted file that is still open. The copy has the name `temporary` until its content is durable. */
-export async function restoreFile(source: ReadableFile, files: Files, name: string, temporary: string): Promise<void> {
-  await withNewFile(files, temporary, async (copy) => {
-    const bytes = Buffer.allocUnsafe(COPY_BYTES)
-    for (let position = 0, count = COPY_BYTES; count === COPY_BYTES; position += count) {
-      count = readAll(source, bytes, position)
-      writeAll(copy, bytes.subarray(0, count))
-      await copy.sync()
-    }
-  })
-  files.rename(temporary, name)
-}
-
 /** Fills `target`, unless the file ends first. Returns the number of bytes read. */
 export function readAll(file: ReadableFile, target: Uint8Array, position: number): number {
   let total = 0

@@ -97,19 +97,23 @@ export function decodeList(bytes: Buffer, place: string): List | undefined {
   throw new StoreError('newer_format', message)
 }
 
-/**
- * Returns the newer of the intact copies. They differ after a crash in `saveList`, or if the disk has lost a write. In a
- * new directory, saves an empty list, so that sorted files never exist without one.
- */
+/** Like `newestList`. In a new directory, saves an empty list, so that sorted files never exist without one. */
 export async function loadList(files: Files, warn: (message: string) => void): Promise<List> {
+  const newest = newestList(files, warn)
+  if (newest === undefined) await saveList(files, EMPTY_LIST)
+  return newest ?? EMPTY_LIST
+}
+
+/**
+ * Returns the newer of the intact copies, or undefined in a new directory. The copies differ after a crash in `saveList`,
+ * or if the disk has lost a write.
+ */
+export function newestList(files: Files, warn: (message: string) => void): List | undefined {
   const copies = LIST_FILES.flatMap((name) => readList(files, name) ?? [])
   const [newest] = copies.sort((a, b) => b.sequence - a.sequence)
   // A crash while the first list is saved can leave just one copy.
   const isOld = (name: string) => jobOf(name) !== undefined || (LIST_FILES.includes(name) && newest?.sequence !== 0)
-  if (!files.names().some(isOld)) {
-    await saveList(files, EMPTY_LIST)
-    return EMPTY_LIST
-  }
+  if (!files.names().some(isOld)) return undefined
   if (newest === undefined)
     throw new StoreError('corrupt', `both copies of the list of files in ${files.place} are damaged or missing.`)
   if (copies.length < LIST_FILES.length) warn(damagedCopy(files))

@@ -1,15 +1,14 @@
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { sizeText } from '../../../proto/util/size.ts'
 import { after, type EventLoop } from '../../shared/event-loop.ts'
-import { closedError, StoreError } from '../errors.ts'
+import { closedError } from '../errors.ts'
 import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
 import type { FileTransfer, OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
 import { copy, type StoredRow } from './block.ts'
 import { FileReader } from './file-reader.ts'
-import { type Files, restoreFile } from './files.ts'
+import type { Files } from './files.ts'
 import type { Jobs, StartJobs } from './jobs.ts'
 import { keyAfterPrefix, keyOf, keyOfText } from './key.ts'
-import { garbageBytes, LIST_FILES, type List, loadList, sizeOf, sortedFileName, sum } from './list.ts'
+import { garbageBytes, type List, loadList } from './list.ts'
 import { Merger } from './merger.ts'
 import { Scrubber } from './scrubber.ts'
 import { SerialQueue } from './serial-queue.ts'
@@ -17,7 +16,7 @@ import type { Settings } from './settings.ts'
 import { Staging } from './staging.ts'
 import { Download, type DownloadHost, offerFiles } from './transfer.ts'
 import { Version } from './version.ts'
-import { filesOf, Versions } from './versions.ts'
+import { Versions } from './versions.ts'
 
 export interface SortedTablesHost {
   readonly files: Files
@@ -60,7 +59,8 @@ export class SortedTables implements Tables, FileTransfer {
     return new SortedTables(await loadList(host.files, host.warn), host)
   }
 
-  private constructor(list: List, host: SortedTablesHost) {
+  /** `list` must be the newest one in the directory. */
+  constructor(list: List, host: SortedTablesHost) {
     const { files, settings, loop } = host
     const corrected = (name: string): void => {
       if (this.#merger.rewrite(name))
@@ -171,12 +171,6 @@ export class SortedTables implements Tables, FileTransfer {
     this.#scrubber.scrub(bytes).catch((thrown: unknown) => this.#report('checking the files', thrown))
   }
 
-  /** Verifies one file now, if it is in the list. Rejects with a StoreError `corrupt` if rows are lost. */
-  async check(name: string): Promise<void> {
-    const file = filesOf([this.#current]).get(name)
-    if (file !== undefined) await this.#versions.runJob((job) => this.#jobs.check(job, file, true))
-  }
-
   offer(): OfferedFile {
     return offerFiles(this.#versions, this.#jobs, () => this.#merger.wake())
   }
@@ -203,28 +197,6 @@ export class SortedTables implements Tables, FileTransfer {
     }
     this.#download = new Download(host, bytes)
     return this.#download
-  }
-
-  /** Whether someone has deleted a list, or a file that it refers to. */
-  get hasMissingFiles(): boolean {
-    const names = new Set(this.#host.files.names())
-    return [...LIST_FILES, ...filesOf([this.#versions.current]).keys()].some((name) => !names.has(name))
-  }
-
-  /** Recreates deleted files, which is possible while they are open. */
-  restoreFiles(): Promise<void> {
-    const { files } = this.#host
-    return this.#versions.runJob(async (job, list) => {
-      const names = new Set(files.names())
-      const missing = list.runs.flat().filter(({ name }) => !names.has(name))
-      if (missing.length > 0 && sum(missing, sizeOf) > files.spareBytes())
-        throw new StoreError(
-          'unusable',
-          `rewriting the data in ${this.place} needs ${sizeText(sum(missing, sizeOf))} of spare disk space; free up space there.`,
-        )
-      for (const file of missing) await restoreFile(this.#reader.open(file), files, file.name, sortedFileName(job, 0))
-      await this.#versions.save()
-    })
   }
 
   /** Abandons the work in progress. Snapshots must not be read afterwards. */
