@@ -5,9 +5,9 @@ import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
 import {
-  type CarryOver,
   type DataFileEvents,
   damageIn,
+  type LmdbStoreOptions,
   markDamaged,
   markRedisDataDamaged,
   type OnCompaction,
@@ -33,16 +33,14 @@ import {
 export async function openData(
   settings: Settings & Extensions,
   log: ServerLog,
-  onSync: (ms: number) => void,
-  onDeleted: (failure: unknown) => void,
+  files: Required<Pick<LmdbStoreOptions, 'onSync' | 'onDeleted' | 'descriptors' | 'carryOver'>>,
   whenRebuildable: () => Promise<void>,
-  carryOver: CarryOver,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
   // Never replace a custom storage backend, because only the application that supplied it can clear it.
   if (storage !== undefined) return openOrReplace(() => openStore(storage), null, settings, log)
   if (store !== null) {
-    const options = { onSync, warn: (message: string) => log.warn({}, message) }
+    const options = { onSync: files.onSync, warn: (message: string) => log.warn({}, message) }
     const replace = () =>
       whenRebuildable()
         .then(() => replaceRedisData(store))
@@ -54,11 +52,9 @@ export async function openData(
     ...logRewrites(log),
     onConversion: logConversion(log),
     onCompaction: logCompaction(log),
-    onSync,
+    ...files,
     warn: (message: string) => log.warn({}, message),
     hasThread: true,
-    onDeleted,
-    carryOver,
     isExpectedFile: (name: string) => isAuditFile(name, dataDirectory, settings.auditLog),
   }
   const replace = async (): Promise<string> => {

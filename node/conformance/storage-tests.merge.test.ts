@@ -7,10 +7,13 @@ import { crashTests } from './crash-tests.ts'
 import { storageTests } from './storage-tests.ts'
 import { apply, MapBackend } from './testing/map-backend.ts'
 
-describe('lmdb', () => {
+describe.each([
+  ['lmdb', false],
+  ['sorted files', true],
+])('%s', (_, isSorted) => {
   const create = () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-storage-'))
-    return { storage: lmdbStorage(directory), remove: () => rmSync(directory, { recursive: true }) }
+    return { storage: lmdbStorage(directory, { isSorted }), remove: () => rmSync(directory, { recursive: true }) }
   }
   for (const { name, run } of storageTests(create)) test(name, run)
 })

@@ -20,6 +20,7 @@ import {
   RewrittenError,
   type Store,
   StoreError,
+  sortedDescriptors,
   WriteError,
 } from '../store/index.ts'
 import { type AuditLog, openAuditLog } from './audit-log.ts'
@@ -120,7 +121,8 @@ export class ServerRun {
     const { protection, credentials } = configureTls(settings.tls, log)
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
-    const room = clientsMax(settings.addresses.length, filesMax)
+    const descriptors = sortedDescriptors(filesMax)
+    const room = clientsMax(settings.addresses.length, filesMax - descriptors)
     const frontends = startFrontends(settings, room, log, (error) => this.#onEnd({ type: 'usage', error }))
     releases.unshift(() => frontends.close())
     const httpReady = frontends.ready
@@ -147,7 +149,12 @@ export class ServerRun {
       }
     }
     const onDeleted = (failure: unknown): void => this.#onFilesDeleted(failure)
-    const store = await openData(settings, log, onSync, onDeleted, whenRebuildable, this.#carryOver)
+    const store = await openData(
+      settings,
+      log,
+      { onSync, onDeleted, descriptors, carryOver: this.#carryOver },
+      whenRebuildable,
+    )
     // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {

@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { Write } from '../core/index.ts'
 import { Checkpointer, type CheckpointerOptions, recover } from './checkpointer.ts'
 import { MemoryTables } from './memory/memory-tables.ts'
+import { Tombstones } from './merged/tombstones.ts'
 import type { RowChange, Tables } from './tables.ts'
 import { marks, merge } from './testing/conformance.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
@@ -401,6 +402,20 @@ describe('a checkpointer', () => {
     expect(durable).toBeGreaterThan(14)
     const { overlay } = recover(bench.tables, bench.place)
     for (let one = 1; one <= durable; one++) expect(overlay.view.get(`k${one}`)?.value).toBe(BigInt(one))
+  })
+
+  it('reports a row that a slice cannot read', () => {
+    const bench = new Harness()
+    const checkpointer = bench.checkpointer()
+    const failure = new Error('the row is lost')
+    checkpointer.write([merge(1, { entries: { a: null } }), marks(1)], () => undefined)
+    checkpointer.checkpoint(() => expect.unreachable())
+    bench.sync()
+    vi.spyOn(Tombstones.prototype, 'change').mockImplementationOnce(() => {
+      throw failure
+    })
+    bench.turn()
+    expect(bench.failures).toEqual([failure])
   })
 
   it('reports a failed commit', () => {

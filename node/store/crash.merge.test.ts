@@ -101,13 +101,12 @@ describe('a killed process', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it.each([
+  const continuous = { checkpointRows: 7, sliceRows: 2, segmentBytes: 40_000, firstSegmentBytes: 40_000 }
+  it.each<[string, Partial<LmdbStoreOptions>]>([
     ['writing only to the journal', {}],
     ['syncing in the background', { slowSyncMs: 0 }],
-    [
-      'checkpointing continuously',
-      { checkpointRows: 7, sliceRows: 2, segmentBytes: 40_000, firstSegmentBytes: 40_000 },
-    ],
+    ['checkpointing continuously', continuous],
+    ['checkpointing to sorted files', { ...continuous, isSorted: true, hasThread: true }],
   ])(
     'keeps every acknowledged write and leaves no partial write when %s',
     async (_, options) => {
@@ -128,7 +127,7 @@ describe('a killed process', () => {
         })
         await over
 
-        const store = await openLmdbStore(directory)
+        const store = await openLmdbStore(directory, { isSorted: options.isSorted ?? false })
         const { revision } = store.view
         expect(reported).toBeGreaterThan(before)
         expect(revision).toBeGreaterThanOrEqual(reported)
@@ -185,10 +184,20 @@ describe('a killed process', () => {
 })
 
 describe('a full disk', () => {
-  it.each([
+  it.each<[string, Partial<LmdbStoreOptions>]>([
     ['the log', {}],
     // Keep the log segments small and checkpoint often, so that the data file reaches the size limit first.
     ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
+    [
+      'a sorted file',
+      {
+        checkpointBytes: 12 * 10 ** 6,
+        segmentBytes: 10 ** 6,
+        firstSegmentBytes: 10 ** 6,
+        isSorted: true,
+        hasThread: true,
+      },
+    ],
   ])(
     'fails all writes once %s cannot grow, but keeps the durable data',
     async (_, options) => {
@@ -210,7 +219,7 @@ describe('a full disk', () => {
         const failed = Number(lines[1]?.split(' ')[1])
         expect(failed).toBeGreaterThan(10)
 
-        const store = await openLmdbStore(directory)
+        const store = await openLmdbStore(directory, { isSorted: options.isSorted ?? false })
         // The failed write may have survived, because a checkpoint error can fail a write that is already in the log.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()

@@ -20,7 +20,7 @@ describeStores('the disk usage of a store', (subject) => {
     else expect(fileBytes).toBe(0)
   })
 
-  it('drops at the checkpoint after a deletion, although the files do not shrink', async () => {
+  it('drops at the checkpoint after a deletion, even if the files do not shrink', async () => {
     const keys = Array.from({ length: 100 }, (_, n) => `key ${n}`)
     const put = (value: string | null) => Object.fromEntries(keys.map((key) => [key, value]))
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
@@ -32,8 +32,10 @@ describeStores('the disk usage of a store', (subject) => {
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)
     if (!subject.hasFiles) return
-    expect(empty.fileBytes).toBeGreaterThan(5_000_000)
-    expect(empty.reusableBytes).toBeGreaterThan(4_500_000)
+    if (subject.keepsSpace) {
+      expect(empty.fileBytes).toBeGreaterThan(5_000_000)
+      expect(empty.reusableBytes).toBeGreaterThan(4_500_000)
+    } else await expect.poll(async () => (await subject.store.measure(false)).fileBytes).toBeLessThan(500_000)
     expect(empty.freeBytes).toBeGreaterThan(0)
     expect(empty.diskBytes).toBeGreaterThan(empty.freeBytes)
   })

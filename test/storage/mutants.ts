@@ -14,7 +14,8 @@ const SYNCS = [
   inEngine('a list', 'list', '      await file.sync()\n', ''),
   inEngine('the names before a list', 'list', 'its files.\n  await files.syncNames()', 'its files.'),
   inEngine('the names after a list', 'list', '  }\n  await files.syncNames()', '  }'),
-  inEngine('the list that a process finds', 'tables', 'await this.#versions.save()\n', ''),
+  inEngine('the list that a process finds', 'versions', '    await this.save()\n', ''),
+  inEngine('the names that a process finds', 'versions', 'await this.#files.syncNames()', ''),
   inEngine(
     'the second copy of a list',
     'list',
@@ -82,6 +83,7 @@ const FILES = [
     '        this.#host.listFailed(thrown)\n        this.release(this.#doubtful.pop())\n',
   ),
   inEngine('files are deleted before the log is replayed', 'versions', 'if (!this.#hasBegun) return undefined', ''),
+  inEngine('the older copy of the list loses its files', 'versions', '.every((sequence)', '.some((sequence)'),
   inEngine('a job keeps its version', 'versions', '      this.release(version)\n      void', '      void'),
   inEngine(
     'the names of files are used again',

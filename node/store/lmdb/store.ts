@@ -7,7 +7,8 @@ import { isLockFile, type Lock, lockDirectory } from '../directory/lock.ts'
 import { checkFreeSpace, diskSpaceAt, SPACE_CHECK_FILE } from '../directory/space.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
-import { openSortedDirectory, type SortedOptions } from '../sorted/storage.ts'
+import { isEngineFile } from '../sorted/list.ts'
+import { openSortedDirectory, type SortedOptions, usesSortedFiles } from '../sorted/storage.ts'
 import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
 import { DirectorySegmentFiles, isSegmentFile, isSpareFile } from '../wal/files.ts'
 import { SEGMENT_LOG_DEFAULTS, SegmentLogPlace } from '../wal/segments.ts'
@@ -50,7 +51,10 @@ async function openDirectory(
   const lock = await lockDirectory(path)
   try {
     throwIfMarkedDamaged(path)
-    if (process.env.DECREE_ENGINE === 'files') return await openSortedDirectory(path, lock, options, failed)
+    const { isSorted = usesSortedFiles() } = options
+    if (isSorted ? hasData(path) : readdirSync(path).some(isEngineFile))
+      throw new StoreError('unusable', `${path} contains the files of another storage engine; see DECREE_ENGINE.`)
+    if (isSorted) return await openSortedDirectory(path, lock, options, failed)
     checkDirectoryContents(path, options)
     restrictToOwner(path)
     await checkDigest(path)
@@ -71,6 +75,8 @@ async function openDirectory(
 
 /** Options for an lmdb store. Production code needs only the callbacks and `carryOver`. The other options exist for tests. */
 export interface LmdbStoreOptions extends DurableStoreOptions, SortedOptions, DataFileEvents {
+  /** Whether the tables are sorted files. The default is `usesSortedFiles()`. */
+  readonly isSorted: boolean
   /** Pass this if the store may be reopened after a RewrittenError. */
   readonly carryOver: CarryOver
   /** Whether a file that is not the store's may be in a new data directory. */

@@ -1,5 +1,5 @@
 import { partitionPoint } from '../../shared/sorted-keys.ts'
-import { BlockReader, compareRows, type Kind, type StoredRow } from './block.ts'
+import { BlockReader, compareRows, type Kind, rowBytes, type StoredRow } from './block.ts'
 import type { Block } from './block-cache.ts'
 import type { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'
@@ -123,6 +123,13 @@ export class MergingCursor {
   /** The kind of the current key's oldest version in these runs. */
   get oldestKind(): Kind | undefined {
     return this.#active[this.#versions - 1]?.row.kind
+  }
+
+  /** The size of all versions of the current key. */
+  get bytes(): number {
+    let bytes = 0
+    for (let at = 0; at < this.#versions; at += 1) bytes += rowBytes((this.#active[at] as RunCursor).row)
+    return bytes
   }
 
   /** The nearest row in the other runs than that of `newest`. */

@@ -1,9 +1,10 @@
-import { closeSync, fdatasync, openSync, readdirSync, readSync, renameSync, writeSync } from 'node:fs'
+import { closeSync, fdatasync, openSync, readdirSync, readSync, renameSync, statSync, writeSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { OWNER_ONLY_FILE } from '../directory/directory.ts'
 import { diskSpaceAt, reserveOf } from '../directory/space.ts'
+import { StoreError } from '../errors.ts'
 
 /**
  * One directory: the engine's only access to the disk. Methods throw Node's system errors. A change to a file is durable
@@ -60,6 +61,13 @@ export function readAll(file: ReadableFile, target: Uint8Array, position: number
 }
 
 export function directoryFiles(place: string): Files {
+  const { dev, ino } = statSync(place, { bigint: true })
+  /** After a move, another store could have this path, and would lose its files. */
+  const changedPath = (name: string): string => {
+    const now = statSync(place, { bigint: true, throwIfNoEntry: false })
+    if (now?.dev === dev && now.ino === ino) return join(place, name)
+    throw new StoreError('unusable', `the data directory ${place} was moved or replaced while it was in use.`)
+  }
   return {
     place,
     names: () => readdirSync(place),
@@ -71,17 +79,17 @@ export function directoryFiles(place: string): Files {
       }
     },
     create(name) {
-      const descriptor = openSync(join(place, name), 'w', OWNER_ONLY_FILE)
+      const descriptor = openSync(changedPath(name), 'w', OWNER_ONLY_FILE)
       return {
         write: (bytes) => writeSync(descriptor, bytes),
         sync: () => promisify(fdatasync)(descriptor),
         close: () => closeSync(descriptor),
       }
     },
-    rename: (from, to) => renameSync(join(place, from), join(place, to)),
-    remove: (name) => rm(join(place, name), { force: true }),
+    rename: (from, to) => renameSync(changedPath(from), join(place, to)),
+    remove: async (name) => rm(changedPath(name), { force: true }),
     async syncNames() {
-      const directory = await open(place)
+      const directory = await open(changedPath('.'))
       await directory.sync().finally(() => directory.close())
     },
     spareBytes() {

@@ -34,8 +34,8 @@ export class LocalJobs {
 
   constructor(files: Files, settings: Settings, loop: EventLoop, onCorrected: (name: string) => void) {
     this.#files = files
-    // A job reads each block once, so its cache only saves allocations.
-    this.#settings = { ...settings, cacheBytes: settings.cacheBytes / 16 }
+    // A job reads each block once, so its cache only saves allocations. At most four jobs read at the same time.
+    this.#settings = { ...settings, cacheBytes: settings.cacheBytes / 16, openFilesMax: settings.openFilesMax / 4 }
     this.#loop = loop
     this.#onCorrected = onCorrected
   }

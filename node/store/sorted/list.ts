@@ -1,7 +1,7 @@
 // The list of files is the root of all stored data. It is kept in two files, each with a line of JSON and its checksum.
 import { crc32 } from 'node:zlib'
 import type { Gap } from '../../shared/gaps.ts'
-import { isBadSector, StoreError } from '../errors.ts'
+import { StoreError } from '../errors.ts'
 import { forEachTable, type Table } from '../tables.ts'
 import { type Files, readAll, withNewFile, writeAll } from './files.ts'
 
@@ -69,6 +69,11 @@ export function jobOf(name: string): number | undefined {
   return job === undefined ? undefined : Number(job)
 }
 
+/** Whether a file is a copy of the list, or a sorted file. */
+export function isEngineFile(name: string): boolean {
+  return LIST_FILES.includes(name) || jobOf(name) !== undefined
+}
+
 export function sizeOf({ parity }: FileInfo): number {
   return parity.offset + parity.length
 }
@@ -120,23 +125,24 @@ export function newestList(files: Files, warn: (message: string) => void): List 
   return newest
 }
 
-/** Returns whether both copies are intact, and at least as new as `sequence`. */
-export function checkLists(files: Files, sequence: number, warn: (message: string) => void): boolean {
-  const isIntact = LIST_FILES.every((name) => (readList(files, name)?.sequence ?? -1) >= sequence)
-  if (!isIntact) warn(damagedCopy(files))
-  return isIntact
+/** Returns the `sequence` of each copy, or -1 for a copy that is not intact. */
+export function sequencesOnDisk(files: Files): readonly number[] {
+  return LIST_FILES.map((name) => readList(files, name)?.sequence ?? -1)
 }
 
-function damagedCopy({ place }: Files): string {
+export function damagedCopy({ place }: Files): string {
   return `a copy of the list of files in ${place} is damaged; no data was lost, and the copy will be rewritten`
 }
+
+/** Besides the usual two, file systems use these codes for a damaged inode. */
+const LOST_FILE_CODES = ['ENOENT', 'EIO', 'EUCLEAN', 'EBADMSG']
 
 /** Returns undefined if the copy is missing, unreadable or damaged. */
 function readList(files: Files, name: string): List | undefined {
   try {
     return decodeList(readWhole(files, name), files.place)
   } catch (thrown) {
-    if (isBadSector(thrown) || (thrown as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    if (LOST_FILE_CODES.includes((thrown as NodeJS.ErrnoException).code ?? '')) return undefined
     throw thrown
   }
 }

@@ -39,8 +39,9 @@ export async function merge(
   const cursor = new MergingCursor(step.runs, reader)
   cursor.seek(keyOfText(''))
   let mergedBytes = 0
+  let readBytes = 0
   for (let newest = cursor.newest; newest !== undefined; newest = cursor.newest) {
-    if (output.bytes >= fileBytes || mergedBytes >= READ_FILES_MAX * fileBytes) break
+    if (output.bytes >= fileBytes || Math.max(mergedBytes, readBytes) >= READ_FILES_MAX * fileBytes) break
     if (newest.isAtFileStart && canKeep(newest, cursor, step, fileBytes)) {
       await output.finishFile()
       output.run.push(newest.file)
@@ -55,7 +56,9 @@ export async function merge(
     if (row.kind !== TOMBSTONE) output.add(row, isOnlyVersion ? FIRST : REPLACEMENT)
     else if (!isOnlyVersion) output.add(row, TOMBSTONE)
     mergedBytes += rowBytes(row)
-    if (turns.charge(rowBytes(row))) await turns.pause(output)
+    const { bytes } = cursor
+    readBytes += bytes
+    if (turns.charge(bytes)) await turns.pause(output)
     cursor.next()
   }
   await output.finishFile()

@@ -1,6 +1,6 @@
 import type { Files } from './files.ts'
 import type { Jobs } from './jobs.ts'
-import { checkLists, sizeOf } from './list.ts'
+import { damagedCopy, sequencesOnDisk, sizeOf } from './list.ts'
 import { filesOf, type Versions } from './versions.ts'
 
 /** Reads all files in turn, so that damage is found while the parity can still correct it. */
@@ -41,6 +41,9 @@ export class Scrubber {
       return this.#versions.runJob((job) => this.#jobs.check(job, file, false))
     }
     this.#unchecked = [...files.keys()]
-    if (!checkLists(this.#files, this.#versions.current.list.sequence, this.#warn)) await this.#versions.save()
+    // A copy is newer while a list is being saved.
+    if (sequencesOnDisk(this.#files).every((sequence) => sequence >= this.#versions.current.list.sequence)) return
+    this.#warn(damagedCopy(this.#files))
+    await this.#versions.save()
   }
 }

@@ -22,8 +22,8 @@ export const SETTINGS = {
 
   /** The memory for verified blocks. */
   cacheBytes: 32 * MiB,
-  /** The number of files that stay open. Connections need descriptors too. */
-  openFilesMax: 2_048,
+  /** The number of files that stay open for reads. All jobs together can open as many again. */
+  openFilesMax: 64,
 
   /** Fewer runs are not worth merging. A higher number saves writes, but gives reads more runs to search. */
   mergedRunsMin: 3,

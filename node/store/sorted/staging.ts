@@ -19,13 +19,23 @@ export class Staging {
     this.totals = { counts: { ...counts }, liveBytes }
   }
 
-  /** Returns a block for `Jobs.stage`. If this throws, the caller may pass the same changes again. */
-  encode(changes: readonly RowChange[], version: Version): Uint8Array {
-    const block = new BlockBuilder(Number.POSITIVE_INFINITY)
+  /**
+   * Yields blocks for `Jobs.stage`. A block ends after `readBytesMax` of old values, because a small change can replace a
+   * large row. If this throws, the caller may pass the same changes again.
+   */
+  *encode(changes: readonly RowChange[], find: Version['find'], readBytesMax: number): Generator<Uint8Array> {
+    let block = new BlockBuilder(Number.POSITIVE_INFINITY)
+    let readBytes = 0
     for (const { table, key: keyInTable, value } of changes) {
+      if (readBytes >= readBytesMax) {
+        yield block.finish()
+        block = new BlockBuilder(Number.POSITIVE_INFINITY)
+        readBytes = 0
+      }
       const key = keyOf(table, keyInTable)
-      const stored = version.find(key)
+      const stored = find(key)
       const storedBytes = stored === undefined || stored.kind === TOMBSTONE ? 0 : rowBytes(stored)
+      readBytes += storedBytes
       const stagedBytes = this.#sizes.get(key.text)
       if (value === null && storedBytes === 0 && stagedBytes === undefined) continue
       const row = storedRow(
@@ -41,6 +51,6 @@ export class Staging {
       this.rowBytes += rowBytes(row)
       block.add(row)
     }
-    return block.finish()
+    yield block.finish()
   }
 }

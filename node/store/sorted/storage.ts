@@ -18,6 +18,18 @@ export interface SortedOptions extends SegmentLogOptions {
   readonly warn: (message: string) => void
   /** Whether files are written and merged in a worker thread. Default false. */
   readonly hasThread: boolean
+  /** The number of descriptors that the sorted files may use. Default 128. */
+  readonly descriptors: number
+}
+
+/** Whether data directories use sorted files instead of LMDB. The variable is undocumented. */
+export function usesSortedFiles(): boolean {
+  return process.env.DECREE_ENGINE === 'files'
+}
+
+/** How many of a server's descriptors go to the sorted files. The maximum keeps about 100 GiB of files open. */
+export function sortedDescriptors(processMax: number): number {
+  return usesSortedFiles() ? Math.min(16_384, Math.floor(processMax / 4)) : 0
 }
 
 /** Opens the tables and the log in a locked directory. Closing the storage releases the lock. */
@@ -28,7 +40,11 @@ export async function openSortedDirectory(
   failed: (failure: unknown) => void,
 ): Promise<OpenStorage> {
   const files = directoryFiles(place)
-  const settings = { ...SETTINGS, fileBytes: Math.min(SETTINGS.fileBytes, reserveOf(diskSpaceAt(place)) / 16) }
+  const settings = {
+    ...SETTINGS,
+    fileBytes: Math.min(SETTINGS.fileBytes, reserveOf(diskSpaceAt(place)) / 16),
+    openFilesMax: options.descriptors === undefined ? SETTINGS.openFilesMax : options.descriptors / 2,
+  }
   const script = options.hasThread === true ? workerScript('store/sorted/worker') : null
   const tables = await SortedTables.open({
     files,
@@ -46,9 +62,10 @@ export async function openSortedDirectory(
     tables,
     log: new SegmentLogPlace(segments, EVENT_LOOP.soon, { ...SEGMENT_LOG_DEFAULTS, ...options }),
     begin: () => tables.begin(),
+    transfer: tables,
     isSlow: () => segments.isSlow,
     syncMs: () => segments.syncMs,
-    measure: () => ({ fileBytes: tables.bytes().used, ...diskSpaceAt(place) }),
+    measure: () => ({ fileBytes: tables.fileBytes, ...diskSpaceAt(place) }),
     close: () =>
       segments
         .close()

@@ -1,5 +1,5 @@
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { after, type EventLoop } from '../../shared/event-loop.ts'
+import { after, type EventLoop, rest } from '../../shared/event-loop.ts'
 import { closedError } from '../errors.ts'
 import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
 import type { FileTransfer, OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
@@ -8,7 +8,7 @@ import { FileReader } from './file-reader.ts'
 import type { Files } from './files.ts'
 import type { Jobs, StartJobs } from './jobs.ts'
 import { keyAfterPrefix, keyOf, keyOfText } from './key.ts'
-import { garbageBytes, type List, loadList } from './list.ts'
+import { garbageBytes, type List, loadList, sizeOf, sum } from './list.ts'
 import { Merger } from './merger.ts'
 import { Scrubber } from './scrubber.ts'
 import { SerialQueue } from './serial-queue.ts'
@@ -16,7 +16,7 @@ import type { Settings } from './settings.ts'
 import { Staging } from './staging.ts'
 import { Download, type DownloadHost, offerFiles } from './transfer.ts'
 import { Version } from './version.ts'
-import { Versions } from './versions.ts'
+import { filesOf, Versions } from './versions.ts'
 
 export interface SortedTablesHost {
   readonly files: Files
@@ -74,6 +74,7 @@ export class SortedTables implements Tables, FileTransfer {
       saveList: (list) => this.#jobs.saveList(list),
       listFailed: host.failed,
       removalFailed: (thrown) => this.#report('deleting an unused file', thrown),
+      onDropped: () => loop.soon(() => this.#merger.wake()),
       onTombstones: (key) => this.#hints.size < HINTS_MAX && this.#hints.add(key),
     })
     this.#jobs = host.startJobs(corrected)
@@ -85,8 +86,7 @@ export class SortedTables implements Tables, FileTransfer {
 
   /** Makes the list durable, deletes the files that are not in it, and starts to merge. A commit has the same effects. */
   async begin(): Promise<void> {
-    await this.#versions.save()
-    this.#merger.wake()
+    await this.#versions.begin()
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
@@ -101,6 +101,11 @@ export class SortedTables implements Tables, FileTransfer {
     const { list } = this.#current
     const slack = garbageBytes(list)
     return { used: list.liveBytes + slack, slack, reusable: 0 }
+  }
+
+  /** The size of the files that are in use, including those that only snapshots need. */
+  get fileBytes(): number {
+    return sum([...filesOf([this.#current, ...this.#versions.older]).values()], sizeOf)
   }
 
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
@@ -127,19 +132,15 @@ export class SortedTables implements Tables, FileTransfer {
         const first = keyOfText(keyOf(table, after).text + (after.length > 0 ? '\0' : ''))
         return version.scan(first, keyAfterPrefix(keyOf(table, NO_BYTES)), false, copyOf)
       },
-      release: () => {
-        this.#versions.release(version)
-        this.#merger.wake()
-      },
+      release: () => this.#versions.release(version),
     }
   }
 
   /** Partial changes stay in memory. After a failure, the same commit may be repeated. */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial = false): void {
     const committed = this.#commits.run(async () => {
-      const version = this.#current
-      this.#staging ??= new Staging(version.list)
-      this.#jobs.stage(this.#staging.encode(changes, version))
+      this.#staging ??= new Staging(this.#current.list)
+      await this.#stage(this.#staging, changes, (key) => this.#current.find(key))
       if (!isPartial) return this.#writeStaged(this.#staging)
       const { delayMs } = this.#merger
       if (delayMs > 0) await after(delayMs, this.#host.loop)
@@ -172,7 +173,7 @@ export class SortedTables implements Tables, FileTransfer {
   }
 
   offer(): OfferedFile {
-    return offerFiles(this.#versions, this.#jobs, () => this.#merger.wake())
+    return offerFiles(this.#versions, this.#jobs)
   }
 
   async receive(bytes: number): Promise<ReceivedFile> {
@@ -191,7 +192,8 @@ export class SortedTables implements Tables, FileTransfer {
           await this.#merger.stop()
           const staging = new Staging(list)
           this.#jobs.clearStaged()
-          this.#jobs.stage(staging.encode(changes, versionOf(list)))
+          const version = versionOf(list)
+          await this.#stage(staging, changes, (key) => version.find(key))
           await this.#writeStaged(staging, list)
         }),
     }
@@ -212,6 +214,14 @@ export class SortedTables implements Tables, FileTransfer {
   get #current(): Version {
     if (this.#isClosed) throw closedError(this.place)
     return this.#versions.current
+  }
+
+  async #stage(staging: Staging, changes: readonly RowChange[], find: Version['find']): Promise<void> {
+    let blocks = 0
+    for (const block of staging.encode(changes, find, this.#host.settings.turnBytes)) {
+      if (blocks++ > 0) await rest(0, this.#host.loop)
+      this.#jobs.stage(block)
+    }
   }
 
   /** Adds the staged rows to the current list, or to `base`, which then replaces it. */

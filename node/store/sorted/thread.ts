@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import { StoreError, type StoreErrorCode } from '../errors.ts'
+import { closedError, StoreError, type StoreErrorCode } from '../errors.ts'
 import type { Jobs } from './jobs.ts'
 import type { Settings } from './settings.ts'
 
@@ -28,10 +28,11 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
   const pending = new Map<number, { resolve(value: never): void; reject(error: unknown): void }>()
   let lastId = 0
   let failure: Error | undefined
-  worker.on('error', (error: Error) => {
-    failure = error
-    for (const { reject } of pending.values()) reject(error)
-  })
+  const end = (error: Error): void => {
+    failure ??= error
+    for (const { reject } of pending.values()) reject(failure)
+  }
+  worker.on('error', end).on('exit', () => end(closedError(workerData.place)))
   worker.on('message', (reply: Reply) => {
     if ('corrected' in reply) return onCorrected(reply.corrected)
     const caller = pending.get(reply.id)

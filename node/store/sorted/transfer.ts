@@ -10,8 +10,8 @@ import type { Versions } from './versions.ts'
 
 const LENGTH_BYTES = 4
 
-/** Offers the files of the current version. `onRelease` is called once they may be deleted. */
-export function offerFiles(versions: Versions, jobs: Jobs, onRelease: () => void): OfferedFile {
+/** Offers the files of the current version. */
+export function offerFiles(versions: Versions, jobs: Jobs): OfferedFile {
   const version = versions.acquire()
   const files = version.list.runs.flat()
   const head = Buffer.concat([Buffer.alloc(LENGTH_BYTES), encodeList(version.list)])
@@ -35,7 +35,6 @@ export function offerFiles(versions: Versions, jobs: Jobs, onRelease: () => void
       if (isReleased) return
       isReleased = true
       versions.release(version)
-      onRelease()
     },
   }
 }

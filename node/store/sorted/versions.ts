@@ -1,7 +1,7 @@
 import { assert } from '../../core/assert.ts'
 import type { FileReader } from './file-reader.ts'
 import type { Files } from './files.ts'
-import { type FileInfo, garbageBytes, jobOf, type List } from './list.ts'
+import { type FileInfo, garbageBytes, jobOf, type List, sequencesOnDisk } from './list.ts'
 import { SerialQueue } from './serial-queue.ts'
 import type { Settings } from './settings.ts'
 import { Version } from './version.ts'
@@ -12,6 +12,8 @@ export interface VersionsHost {
   listFailed(failure: unknown): void
   /** Called if a file could not be deleted. The next change tries again. */
   removalFailed(failure: unknown): void
+  /** Called when a version has lost its last user. */
+  onDropped(): void
   /** See `Version.onTombstones`. */
   onTombstones(key: string): void
 }
@@ -58,11 +60,21 @@ export class Versions {
   }
 
   /**
-   * Whether this process has saved a list. The list that it found may not be durable, or one copy of it may be older. So
-   * until then, the files of other lists must stay.
+   * Whether this process knows that both copies of its list are durable. Until then, a restart could find an older list,
+   * whose files must therefore stay.
    */
   get hasBegun(): boolean {
     return this.#hasBegun
+  }
+
+  /** Saves the list again. If possible, deletes the unused files first, because a crash may have left the disk full. */
+  async begin(): Promise<void> {
+    if (sequencesOnDisk(this.#files).every((sequence) => sequence === this.#sequence)) {
+      await this.#files.syncNames()
+      this.#hasBegun = true
+      await this.removeUnused()
+    }
+    await this.save()
   }
 
   /** The versions that are kept only for snapshots or jobs. */
@@ -82,6 +94,7 @@ export class Versions {
     if (version.users > 0) return
     this.#inUse.delete(version)
     void this.removeUnused()
+    this.#host.onDropped()
   }
 
   /** Runs `work`, which may read the files of `list`, and may create files whose names contain `job`. */
@@ -129,7 +142,11 @@ export class Versions {
       }
       try {
         this.#reader.forgetUnless((name) => used.has(name))
-        for (const name of this.#files.names().filter(isUnused)) await this.#files.remove(name)
+        // A file that cannot be deleted must not keep the others.
+        const failures: unknown[] = []
+        for (const name of this.#files.names().filter(isUnused))
+          await this.#files.remove(name).catch((thrown: unknown) => failures.push(thrown))
+        if (failures.length > 0) throw failures[0]
         return undefined
       } catch (thrown) {
         this.#host.removalFailed(thrown)

@@ -90,11 +90,21 @@ export async function hashOf(store: Store): Promise<string> {
 export interface StoreFixture {
   /** Whether the store keeps its data in local files. Default false. */
   readonly hasFiles?: boolean
+  /** Whether the files keep their size after a deletion. Default false. */
+  readonly keepsSpace?: boolean
   open(): Promise<Store>
   remove(): void | Promise<void>
 }
 
 type Kind = readonly [name: string, place: () => StoreFixture | Promise<StoreFixture>]
+
+const CONSTANT_CHECKPOINTS = {
+  checkpointRows: 1,
+  checkpointBytes: 1,
+  sliceRows: 50,
+  segmentBytes: 5000,
+  firstSegmentBytes: 5000,
+}
 
 const KINDS: readonly Kind[] = [
   [
@@ -115,24 +125,26 @@ const KINDS: readonly Kind[] = [
   ['lmdb, with 16 KiB pages', () => directoryFixture({}, 16_384)],
   ['lmdb, with 64 KiB pages', () => directoryFixture({}, 65_536)],
   ['lmdb, recovered from its log', () => directoryFixture({ checkpointsOnClose: false })],
+  ['lmdb, with a checkpoint at every turn', () => directoryFixture(CONSTANT_CHECKPOINTS)],
+  ['sorted files', () => directoryFixture({ isSorted: true })],
+  ['sorted files, recovered from their log', () => directoryFixture({ isSorted: true, checkpointsOnClose: false })],
   [
-    'lmdb, with a checkpoint at every turn',
-    () =>
-      directoryFixture({
-        checkpointRows: 1,
-        checkpointBytes: 1,
-        sliceRows: 50,
-        segmentBytes: 5000,
-        firstSegmentBytes: 5000,
-      }),
+    'sorted files, with a checkpoint at every turn',
+    () => directoryFixture({ isSorted: true, ...CONSTANT_CHECKPOINTS }),
   ],
 ]
 
 /**
- * The store variants that short test runs skip. The remaining variants still test the in-memory store, the lmdb store,
+ * The store variants that short test runs skip. The remaining variants still test the in-memory store, both engines,
  * recovery from the log, and recovery from a checkpoint.
  */
-const LONG_ONLY = ['memory, recovered from its log', 'lmdb', 'lmdb, with 16 KiB pages']
+const LONG_ONLY = [
+  'memory, recovered from its log',
+  'lmdb',
+  'lmdb, with 16 KiB pages',
+  'sorted files, recovered from their log',
+  'sorted files, with a checkpoint at every turn',
+]
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
@@ -141,6 +153,7 @@ async function directoryFixture(options: Partial<LmdbStoreOptions>, pageBytes?: 
   if (pageBytes !== undefined) await createDataFile(directory, pageBytes)
   return {
     hasFiles: true,
+    keepsSpace: options.isSorted !== true,
     open: () => openLmdbStore(directory, options),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   }
@@ -150,6 +163,7 @@ async function directoryFixture(options: Partial<LmdbStoreOptions>, pageBytes?: 
 export interface Subject {
   readonly store: Store
   readonly hasFiles: boolean
+  readonly keepsSpace: boolean
   /** Tries to open a second store in the same storage location. */
   openAgain(): Promise<Store>
   /** Closes the store and opens it again. */
@@ -189,6 +203,9 @@ export function describeStores(name: string, tests: (subject: Subject) => void):
       },
       get hasFiles() {
         return place.hasFiles ?? false
+      },
+      get keepsSpace() {
+        return place.keepsSpace ?? false
       },
       openAgain: () => place.open(),
       reopen: async () => {

@@ -4,6 +4,7 @@ import { DAMAGED_DIRECTORY, DATA_FILE, OWNER_ONLY, OWNER_ONLY_FILE, syncDirector
 import { lockDirectory } from '../../directory/lock.ts'
 import { diskSpaceAt, hasSpaceFor } from '../../directory/space.ts'
 import { StoreError, WriteError } from '../../errors.ts'
+import { jobOf, LIST_FILES } from '../../sorted/list.ts'
 import { isSegmentFile } from '../../wal/files.ts'
 import { SYNC_MARK_FILE } from '../../wal/sync-mark.ts'
 
@@ -54,14 +55,18 @@ export async function setAside(directory: string): Promise<string | null> {
   const lock = await lockDirectory(place)
   try {
     // `aside` may contain files from a previous call. Delete them if that call finished, but keep them if we are
-    // resuming after an interruption. The data file is the last file moved into `aside`, so its presence means that the
-    // call finished.
-    if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
+    // resuming after an interruption. The data file or a list is the last file moved into `aside`, so its presence means
+    // that the call finished.
+    if ([DATA_FILE, ...LIST_FILES.slice(-1)].some((name) => existsSync(join(aside, name))))
+      rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)
     const names = [
-      ...readdirSync(place).filter((name) => isSegmentFile(name) || name === DAMAGE_MARKER_FILE),
+      ...readdirSync(place).filter(
+        (name) => isSegmentFile(name) || jobOf(name) !== undefined || name === DAMAGE_MARKER_FILE,
+      ),
       SYNC_MARK_FILE,
+      ...LIST_FILES,
       DATA_FILE,
     ]
     let bytes = 0
