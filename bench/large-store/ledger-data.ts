@@ -1,13 +1,16 @@
 // Writes the history of a ledger directly into a node's tables, which is much faster than making the transfers.
 
 import { setImmediate } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import type { Value } from '../../lang/index.ts'
 import { prefixesOf } from '../../lang/indexes/catalog.ts'
 import { encodeColumn } from '../../lang/indexes/entries.ts'
 import { joinKey } from '../../lang/key-parts.ts'
 import { encodeEntry } from '../../node/store/format/rows.ts'
 import { lmdbStorage } from '../../node/store/index.ts'
+import { usesSortedFiles } from '../../node/store/sorted/storage.ts'
 import type { RowChange } from '../../node/store/tables.ts'
+import { Random } from '../../test/support/random.ts'
 
 export const LEDGER_MODULE = `module ledger;
 key account("account", id: int): {balance: int};
@@ -27,13 +30,20 @@ export const ACCOUNTS = 100_000
 /** A transfer adds its record and two index entries. */
 export const KEYS_PER_TRANSFER = 3
 const FIRST_TRANSFER_MS = Date.UTC(2024, 0)
-/** About as many as a node's checkpoint contains. */
-const TRANSFERS_PER_COMMIT = 20_000
-const SLICE_ROWS = 200
+/** A range has about this many neighbouring keys, and a commit to LMDB fills this many ranges. */
+const RANGE_KEYS = 300
+const RANGES_PER_COMMIT = 16
+/** A commit to sorted files has about as many rows as a node's checkpoint. */
+const RANGES_PER_CHECKPOINT = 300
+const TRANSFERS_PER_CHECKPOINT = 20_000
+/** The share of the remaining history that forms the next run of sorted files. With less than half, runs would be merged. */
+const RUN_SHARE = 0.6
 
 export interface History {
   readonly transfers: number
   readonly hasOrderedIds: boolean
+  /** Whether sorted files are written and merged one checkpoint at a time, which takes longer. */
+  readonly isGrown: boolean
 }
 
 /** A random 32-bit number that depends only on the transfer and the field. */
@@ -69,39 +79,78 @@ function rowOf(key: string, value: Value): RowChange {
   return { table: 'entries', key: Buffer.from(key), value: encodeEntry({ slot: 1, revision: 1, version: 0, value }) }
 }
 
-/** Yields the rows that the node's checkpoints would write, so the files are merged as in a real ledger. */
-function* commitsOf({ transfers, hasOrderedIds }: History): Generator<readonly RowChange[]> {
-  const indexes = [sourceOf, targetOf].map((accountOf, index) => ({
-    accountOf,
-    prefixes: Array.from({ length: ACCOUNTS }, (_, id) => prefixesOf(index + 1).prefix + encodeColumn(BigInt(id))),
-  }))
-  const balances = new Map<number, number>()
-  for (let first = 0; first < transfers; first += TRANSFERS_PER_COMMIT) {
-    const end = Math.min(transfers, first + TRANSFERS_PER_COMMIT)
-    const rows = [rowOf('total', BigInt(end))]
-    const changed = new Set<number>()
-    const add = (account: number, cents: number): void => {
-      balances.set(account, (balances.get(account) ?? 0) + cents)
-      changed.add(account)
-    }
-    for (let n = first; n < end; n += 1) {
-      const key = `entry/${idOf(n, hasOrderedIds)}`
-      const record = {
-        at: timeOf(n),
-        cents: BigInt(centsOf(n)),
-        source: BigInt(sourceOf(n)),
-        target: BigInt(targetOf(n)),
-      }
-      rows.push(rowOf(key, new Map(Object.entries(record))))
-      for (const { accountOf, prefixes } of indexes)
-        rows.push(rowOf(`${prefixes[accountOf(n)]}${encodeColumn(timeOf(n))}${key}`, true))
-      add(sourceOf(n), -centsOf(n))
-      add(targetOf(n), centsOf(n))
-    }
-    for (const id of changed)
-      rows.push(rowOf(joinKey(['account', id]), new Map([['balance', BigInt(balances.get(id) ?? 0)]])))
-    yield rows
+type Range = () => readonly RowChange[]
+
+/**
+ * Divides the rows of the transfers from `first` up to `end` into ranges of keys. `shareOf` returns the approximate rank
+ * of a row, between 0 and 1. A range has its rows in the order of the transfers, so LMDB's pages split as in a real ledger.
+ */
+function rangesOf(first: number, end: number, shareOf: (n: number) => number, row: (n: number) => RowChange): Range[] {
+  const heads = new Int32Array(Math.ceil((end - first) / RANGE_KEYS)).fill(-1)
+  const nexts = new Int32Array(end - first)
+  for (let n = end - 1; n >= first; n -= 1) {
+    const range = Math.floor(shareOf(n) * heads.length)
+    nexts[n - first] = heads[range] as number
+    heads[range] = n
   }
+  return Array.from(heads, (head) => () => {
+    const rows: RowChange[] = []
+    for (let n = head; n >= 0; n = nexts[n - first] as number) rows.push(row(n))
+    return rows
+  })
+}
+
+/** The records and index entries of the transfers from `first` up to `end`. */
+function periodOf(first: number, end: number, hasOrderedIds: boolean): Range[] {
+  const keyOf = (n: number) => `entry/${idOf(n, hasOrderedIds)}`
+  const recordOf = (n: number) =>
+    new Map([
+      ['at', timeOf(n)],
+      ['cents', BigInt(centsOf(n))],
+      ['source', BigInt(sourceOf(n))],
+      ['target', BigInt(targetOf(n))],
+    ])
+  const shareOf = (n: number) => (hasOrderedIds ? (n - first) / (end - first) : draw(n, 0) / 2 ** 32)
+  const { value } = rowOf('', true)
+  const indexes = [sourceOf, targetOf].flatMap((accountOf, index) => {
+    const prefixes = Array.from(
+      { length: ACCOUNTS },
+      (_, id) => prefixesOf(index + 1).prefix + encodeColumn(BigInt(id)),
+    )
+    const entryOf = (n: number): RowChange => {
+      const key = Buffer.from(`${prefixes[accountOf(n)]}${encodeColumn(timeOf(n))}${keyOf(n)}`)
+      return { table: 'entries', key, value }
+    }
+    return rangesOf(first, end, (n) => accountOf(n) / ACCOUNTS, entryOf)
+  })
+  return [...rangesOf(first, end, shareOf, (n) => rowOf(keyOf(n), recordOf(n))), ...indexes]
+}
+
+function* inGroups(ranges: readonly Range[], size: number): Generator<readonly RowChange[]> {
+  for (let first = 0; first < ranges.length; first += size)
+    yield ranges.slice(first, first + size).flatMap((rowsOf) => rowsOf())
+}
+
+/** Lays the rows out as in a ledger that has grown by transfers, but writes each page or file only about once. */
+function* commitsOf({ transfers, hasOrderedIds, isGrown }: History): Generator<readonly RowChange[]> {
+  if (usesSortedFiles()) {
+    for (let first = 0, end = 0; first < transfers; first = end) {
+      const share = isGrown ? 0 : Math.floor(RUN_SHARE * (transfers - first))
+      end = Math.min(transfers, first + Math.max(TRANSFERS_PER_CHECKPOINT, share))
+      yield* inGroups(periodOf(first, end, hasOrderedIds), RANGES_PER_CHECKPOINT)
+    }
+  } else {
+    // The random order scatters the pages over the file.
+    yield* inGroups(new Random(1).shuffled(periodOf(0, transfers, hasOrderedIds)), RANGES_PER_COMMIT)
+  }
+  const balances = new Map<number, number>()
+  const add = (account: number, cents: number) => balances.set(account, (balances.get(account) ?? 0) + cents)
+  for (let n = 0; n < transfers; n += 1) {
+    add(sourceOf(n), -centsOf(n))
+    add(targetOf(n), centsOf(n))
+  }
+  yield Array.from(balances, ([id, cents]) => rowOf(joinKey(['account', id]), new Map([['balance', BigInt(cents)]])))
+  yield [rowOf('total', BigInt(transfers))]
 }
 
 /** Adds the history to a node that was stopped cleanly, and that contains only the deployed module. */
@@ -109,18 +158,16 @@ export async function writeHistory(directory: string, history: History): Promise
   const storage = await lmdbStorage(directory, { hasThread: true }).open((failure) => {
     throw failure
   })
-  const commit = (rows: readonly RowChange[], isPartial: boolean) =>
-    new Promise<void>((resolve, reject) =>
-      storage.tables.commit(rows, (failure) => (failure === null ? resolve() : reject(failure)), isPartial),
-    )
+  const commit = promisify((rows: readonly RowChange[], done: (failure: unknown) => void) =>
+    storage.tables.commit(rows, done),
+  )
   let previous = Promise.resolve()
-  // Each commit is prepared while the storage's thread writes the previous one. Slices let the merges keep up.
   for (const rows of commitsOf(history)) {
+    // The next commit is prepared while the storage's thread writes this one.
+    const current = commit(rows)
     await previous
-    for (let start = 0; start < rows.length; start += SLICE_ROWS)
-      await commit(rows.slice(start, start + SLICE_ROWS), true)
-    previous = commit([], false)
     await setImmediate()
+    previous = current
   }
   await previous
   await storage.close(true)

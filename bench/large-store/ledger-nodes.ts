@@ -6,6 +6,7 @@ import type { Command } from 'commander'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { diskSpaceAt } from '../../node/store/directory/space.ts'
+import { usesSortedFiles } from '../../node/store/sorted/storage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
 import { projectRoot } from '../../test/support/commands.ts'
@@ -16,7 +17,7 @@ import { KEYS_PER_TRANSFER, LEDGER_MODULE, writeHistory } from './ledger-data.ts
 import { WAIT_MS_MAX } from './store.ts'
 import { secondsOf } from './trial.ts'
 
-const DISK_BYTES_PER_KEY = 340
+const DISK_BYTES_PER_KEY = usesSortedFiles() ? 120 : 340
 export const PATIENT = { timeoutMs: 120_000 }
 /** Runs inside each node. On SIGUSR2, it prints the longest pause of the event loop since the previous signal. */
 const PAUSE_PROBE = `data:text/javascript,${encodeURIComponent(`
@@ -32,6 +33,7 @@ export interface Shape {
   readonly keys: number
   readonly nodes: number
   readonly ordered?: boolean
+  readonly grown?: boolean
 }
 
 /** The content of `ledger.json`, which is written once the ledger is complete. */
@@ -98,7 +100,11 @@ async function create(directory: string, options: Shape, command: Command): Prom
   await nodes.startAll()
   await administer(addresses).modules.deploy(LEDGER_MODULE)
   await nodes.shutDown()
-  const history = { transfers: Math.floor(options.keys / KEYS_PER_TRANSFER), hasOrderedIds }
+  const history = {
+    transfers: Math.floor(options.keys / KEYS_PER_TRANSFER),
+    hasOrderedIds,
+    isGrown: options.grown === true,
+  }
   for (const address of addresses) {
     const took = await secondsOf(() => writeHistory(nodes.dataDirectory(address), history))
     console.error(`wrote ${history.transfers} transfers in ${took.toFixed(0)} s`)

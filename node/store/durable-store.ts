@@ -346,8 +346,8 @@ export class DurableStore {
     if (tables.compact === undefined) throw new Error('this node has no data file')
     if (this.#terminalError !== null || this.#deletion.isDeleted) throw closedError(this.#place)
     const fileBytes = (): number => {
-      const { used, reusable } = tables.bytes()
-      return used + reusable
+      const { used, reusable, garbage = 0 } = tables.bytes()
+      return used + reusable + garbage
     }
     // There is nothing to remove, and a copy could collide with the installation of another member's file.
     if (this.mayReceiveFile) return { bytesBefore: fileBytes(), bytesAfter: fileBytes() }

@@ -112,10 +112,13 @@ export function unreadable(what: string, thrown: unknown): StoreError {
   return new StoreError(code, `${what} cannot be read: ${reasonOf(thrown)}.`, thrown)
 }
 
-/** Whether the disk has failed to read part of a file. */
+/** Linux's EBADMSG and EUCLEAN, with which a file system reports its own damage. Node.js has no names for them. */
+const DAMAGE_ERRNOS = [-74, -117]
+
+/** Whether the disk has failed to read part of a file, or its inode. */
 export function isBadSector(thrown: unknown): boolean {
-  const { code, syscall } = (thrown ?? {}) as NodeJS.ErrnoException
-  return code === 'EIO' && syscall === 'read'
+  const { code, errno = 0, syscall } = (thrown ?? {}) as NodeJS.ErrnoException
+  return (code === 'EIO' && syscall === 'read') || DAMAGE_ERRNOS.includes(errno)
 }
 
 /** Whether the error results from a failed allocation, which says nothing about the data. */

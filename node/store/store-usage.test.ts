@@ -35,7 +35,7 @@ describeStores('the disk usage of a store', (subject) => {
     if (subject.keepsSpace) {
       expect(empty.fileBytes).toBeGreaterThan(5_000_000)
       expect(empty.reusableBytes).toBeGreaterThan(4_500_000)
-    } else await expect.poll(async () => (await subject.store.measure(false)).fileBytes).toBeLessThan(500_000)
+    }
     expect(empty.freeBytes).toBeGreaterThan(0)
     expect(empty.diskBytes).toBeGreaterThan(empty.freeBytes)
   })

@@ -66,6 +66,8 @@ export interface TableBytes {
   readonly reusable: number
   /** The part of `used` that is empty. Only rows with neighbouring keys can fill it. Default 0. */
   readonly slack?: number
+  /** The space of replaced and deleted rows that a merge has yet to free. It is not part of `used`. Default 0. */
+  readonly garbage?: number
 }
 
 /** The row changes captured for a checkpoint. They are encoded lazily. */

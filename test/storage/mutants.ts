@@ -62,10 +62,15 @@ const TOMBSTONES = [
     'row.compareTo(bytes) === 0) return',
     'row.compareTo(bytes) === 0 && row.kind !== TOMBSTONE) return',
   ),
-  inEngine('a scan returns them', 'version', 'row.kind === TOMBSTONE ? tombstones + 1 : 0', '0'),
+  inEngine('a scan returns them', 'version', 'if (row.kind !== TOMBSTONE) {', 'if (true) {'),
   inEngine('a gap hides a new row', 'gaps', 'gaps.all.length > 0', 'false'),
-  inEngine('a gap includes the row before it', 'gaps', 'successorKey(previous)', 'previous'),
-  inEngine('a gap includes the row after it', 'gaps', ', next, dead)', ', successorKey(next), dead)'),
+  inEngine('a gap includes the row before it', 'gaps', 'successorKey(before.key)', 'before.key'),
+  inEngine(
+    'a gap includes the row after it',
+    'gaps',
+    'gaps.add(from, after.key ??',
+    'gaps.add(from, (after.key && successorKey(after.key)) ??',
+  ),
 ]
 
 const FILES = [
@@ -88,8 +93,8 @@ const FILES = [
   inEngine(
     'the names of files are used again',
     'versions',
-    'const job = ++this.#lastJob',
-    'const job = ++this.#lastJob % 20',
+    'const number = ++this.#lastJob',
+    'const number = ++this.#lastJob % 20',
   ),
   inEngine('the older list is used', 'list', 'b.sequence - a.sequence', 'a.sequence - b.sequence'),
   inEngine('a damaged copy of the list stays', 'scrubber', 'await this.#versions.save()', 'return'),

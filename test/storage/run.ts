@@ -135,7 +135,7 @@ class Simulation {
       this.witnesses.add('loss reported')
       return
     }
-    const { syscall, code } = thrown as NodeJS.ErrnoException
+    const { syscall, code } = (thrown instanceof StoreError ? thrown.cause : thrown) as NodeJS.ErrnoException
     if (code === 'ENOSPC' && this.#uses.fullDisk) this.witnesses.add('disk full')
     else if (!process.errors.has(`${syscall} ${code}`)) throw thrown
   }
@@ -436,7 +436,7 @@ class Simulation {
     checkSettled(this.#directory, this.#settings)
     if (this.#random.chance(0.7)) {
       await tables.compact(new AbortController().signal)
-      expectEqual('the garbage after a compaction', tables.bytes().slack, 0)
+      expectEqual('the garbage after a compaction', tables.bytes().garbage, 0)
       await rest()
       model.checkAll(tables)
     }

@@ -22,7 +22,7 @@ const GROUP_AND_OTHER_BITS = 0o077
  * Matches the files and directories that a node must be able to access. Other entries in the data directory, such as
  * `lost+found`, may belong to another user.
  */
-const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
+const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|list-.*|sorted-.*|compacted\.tmp)$/
 
 /** lmdb's name for its data file. */
 export const DATA_FILE = 'data.mdb'

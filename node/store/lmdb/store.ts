@@ -4,12 +4,12 @@ import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { DAMAGED_DIRECTORY, DATA_FILE, hasData, prepareDirectory, restrictToOwner } from '../directory/directory.ts'
 import { isLockFile, type Lock, lockDirectory } from '../directory/lock.ts'
-import { checkFreeSpace, diskSpaceAt, SPACE_CHECK_FILE } from '../directory/space.ts'
+import { checkFreeSpace, SPACE_CHECK_FILE } from '../directory/space.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
-import { isEngineFile } from '../sorted/list.ts'
+import { isEngineFile, NEW_LIST_FILE } from '../sorted/list.ts'
 import { openSortedDirectory, type SortedOptions, usesSortedFiles } from '../sorted/storage.ts'
-import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
+import type { OpenStorage, Storage } from '../storage.ts'
 import { DirectorySegmentFiles, isSegmentFile, isSpareFile } from '../wal/files.ts'
 import { SEGMENT_LOG_DEFAULTS, SegmentLogPlace } from '../wal/segments.ts'
 import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
@@ -54,9 +54,9 @@ async function openDirectory(
     const { isSorted = usesSortedFiles() } = options
     if (isSorted ? hasData(path) : readdirSync(path).some(isEngineFile))
       throw new StoreError('unusable', `${path} contains the files of another storage engine; see DECREE_ENGINE.`)
-    if (isSorted) return await openSortedDirectory(path, lock, options, failed)
     checkDirectoryContents(path, options)
     restrictToOwner(path)
+    if (isSorted) return await openSortedDirectory(path, lock, options, failed)
     await checkDigest(path)
     // An interrupted compaction may have filled the disk with a partial copy of the data file. Remove the copy before
     // checking for free space.
@@ -91,19 +91,6 @@ function createOpenStorage(parts: StoreParts, lock: Lock): OpenStorage {
   const path = file.place
   const saver = new FileSaver(parts, lock)
 
-  const fileSizes = (): Pick<StorageUsage, 'fileBytes' | 'logReserveBytes'> => {
-    const sizeOf = (names: readonly string[]): number =>
-      names.reduce((sum, name) => sum + statSync(join(path, name)).size, 0)
-    try {
-      const names = readdirSync(path)
-      const logReserveBytes = sizeOf(names.filter((name) => segments.isReserve(name)))
-      return { fileBytes: sizeOf(names.filter(isDataFile)), logReserveBytes }
-    } catch {
-      // A file may have been removed during the measurement. Ignore the error, because usage is measured again soon.
-      return { fileBytes: 0, logReserveBytes: 0 }
-    }
-  }
-
   return {
     tables,
     log: new SegmentLogPlace(segments, EVENT_LOOP.soon, logOptions),
@@ -117,7 +104,7 @@ function createOpenStorage(parts: StoreParts, lock: Lock): OpenStorage {
     syncMs: () => segments.syncMs,
     measure: () => {
       if (!saver.isDataFileInPlace() && !saver.isDeleted()) throw filesMovedError(path)
-      return { ...fileSizes(), ...diskSpaceAt(path) }
+      return segments.measure(statSync(join(path, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0)
     },
     close: async () => {
       try {
@@ -139,16 +126,13 @@ function filesMovedError(path: string): StoreError {
   return new StoreError('corrupt', `the files of the node were moved out of ${path} while it ran (${undo}).`)
 }
 
-function isDataFile(name: string): boolean {
-  return name === DATA_FILE || isSegmentFile(name) || isSpareFile(name)
-}
-
 /**
  * A directory that contains only these files still counts as empty. They come from an interrupted startup or from the
  * operating system.
  */
 const IGNORED_FILES = new Set([
   'lock.mdb',
+  NEW_LIST_FILE,
   SYNC_MARK_FILE,
   COPY_DIRECTORY,
   RECEIVED_DIRECTORY,
@@ -163,7 +147,7 @@ const IGNORED_FILES = new Set([
 /** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
 export function checkDirectoryContents(path: string, { isExpectedFile }: Partial<LmdbStoreOptions>): void {
   const names = readdirSync(path)
-  if (names.includes(DATA_FILE)) return
+  if (names.includes(DATA_FILE) || names.some(isEngineFile)) return
   if (names.includes(STAGING_DIRECTORY)) {
     const remedy = `repeat it, or cancel it with \`decree-client restore --undo --directory ${path}\``
     throw new StoreError('unusable', `a restore into ${path} has not finished; ${remedy}.`)

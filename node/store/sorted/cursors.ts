@@ -1,3 +1,4 @@
+import type { Gaps } from '../../shared/gaps.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
 import { BlockReader, compareRows, type Kind, rowBytes, type StoredRow } from './block.ts'
 import type { Block } from './block-cache.ts'
@@ -5,6 +6,8 @@ import type { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'
 import { type Key, keyOfText } from './key.ts'
 import type { FileInfo, Run } from './list.ts'
+
+const SMALL_ROW_BYTES_MAX = 1_024
 
 /** A position in one run. A method that returns false has passed an end of the run, and leaves the position undefined. */
 export class RunCursor {
@@ -132,6 +135,11 @@ export class MergingCursor {
     return bytes
   }
 
+  /** The work of passing the current key, in small rows. Passing a large value reads it too. */
+  get cost(): number {
+    return 1 + Math.floor(this.bytes / SMALL_ROW_BYTES_MAX)
+  }
+
   /** The nearest row in the other runs than that of `newest`. */
   get rival(): StoredRow | undefined {
     return this.#active[1]?.row
@@ -151,6 +159,13 @@ export class MergingCursor {
       this.#reorder(at, this.#isReverse ? cursor.previous() : cursor.next())
     }
     this.#countVersions()
+  }
+
+  /** Moves beyond the gap that contains the current `key`, which must be a tombstone's. Returns false if there is none. */
+  skipGap(key: string, gaps: Gaps): boolean {
+    const beyond = this.#isReverse ? gaps.skipBack(key) : gaps.skip(key)
+    if (beyond !== key) this.seek(keyOfText(beyond))
+    return beyond !== key
   }
 
   /** Skips the rest of `newest`'s file. No other run may have a row in that range. */

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { isBadSector, StoreError } from '../errors.ts'
+import { isBadSector, StoreError, unreadable } from '../errors.ts'
 import { type Block, BlockCache, type Blocks } from './block-cache.ts'
 import { type Files, type ReadableFile, readAll } from './files.ts'
 import type { Extent, FileInfo } from './list.ts'
@@ -21,7 +21,7 @@ interface Loaded {
   readonly blocks: Blocks
 }
 
-/** Reads sorted files. Everything that it returns is verified. Methods throw a StoreError `corrupt` for lost data. */
+/** Reads sorted files. Everything that it returns is verified. Methods throw a StoreError, which is `corrupt` for lost data. */
 export class FileReader {
   readonly #files: Files
   readonly #settings: Settings
@@ -85,7 +85,8 @@ export class FileReader {
       this.#open.set(file.name, opened)
       return opened
     } catch (thrown) {
-      throw (thrown as NodeJS.ErrnoException).code === 'ENOENT' ? this.#loss(file, 'is missing') : thrown
+      if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') throw this.#loss(file, 'is missing')
+      throw isBadSector(thrown) ? this.#loss(file, 'is damaged') : this.#unreadable(file, thrown)
     }
   }
 
@@ -129,8 +130,13 @@ export class FileReader {
       return readAll(this.open(file), bytes, position)
     } catch (thrown) {
       if (isBadSector(thrown)) return 0
-      throw thrown
+      throw this.#unreadable(file, thrown)
     }
+  }
+
+  /** Callers tell a failed disk from a failed program by the class of the error. */
+  #unreadable({ name }: FileInfo, thrown: unknown): StoreError {
+    return unreadable(`the file ${name} in ${this.#files.place}`, thrown)
   }
 
   #loss({ name }: FileInfo, fault: string): StoreError {

@@ -63,7 +63,7 @@ export function readAll(file: ReadableFile, target: Uint8Array, position: number
 export function directoryFiles(place: string): Files {
   const { dev, ino } = statSync(place, { bigint: true })
   /** After a move, another store could have this path, and would lose its files. */
-  const changedPath = (name: string): string => {
+  const pathOf = (name: string): string => {
     const now = statSync(place, { bigint: true, throwIfNoEntry: false })
     if (now?.dev === dev && now.ino === ino) return join(place, name)
     throw new StoreError('unusable', `the data directory ${place} was moved or replaced while it was in use.`)
@@ -72,24 +72,24 @@ export function directoryFiles(place: string): Files {
     place,
     names: () => readdirSync(place),
     open(name) {
-      const descriptor = openSync(join(place, name), 'r')
+      const descriptor = openSync(pathOf(name), 'r')
       return {
         read: (target, position) => readSync(descriptor, target, 0, target.length, position),
         close: () => closeSync(descriptor),
       }
     },
     create(name) {
-      const descriptor = openSync(changedPath(name), 'w', OWNER_ONLY_FILE)
+      const descriptor = openSync(pathOf(name), 'w', OWNER_ONLY_FILE)
       return {
         write: (bytes) => writeSync(descriptor, bytes),
         sync: () => promisify(fdatasync)(descriptor),
         close: () => closeSync(descriptor),
       }
     },
-    rename: (from, to) => renameSync(changedPath(from), join(place, to)),
-    remove: async (name) => rm(changedPath(name), { force: true }),
+    rename: (from, to) => renameSync(pathOf(from), join(place, to)),
+    remove: async (name) => rm(pathOf(name), { force: true }),
     async syncNames() {
-      const directory = await open(changedPath('.'))
+      const directory = await open(pathOf('.'))
       await directory.sync().finally(() => directory.close())
     },
     spareBytes() {

@@ -1,25 +1,28 @@
 // Tombstones stay until a merge reaches the values that they hide, which takes long in a large store. So that a scan does
 // not have to read them, the list records the long stretches of tombstones as gaps.
-import type { Gap } from '../../shared/gaps.ts'
-import { successorKey } from '../../shared/sorted-keys.ts'
+import { type Gap, Gaps } from '../../shared/gaps.ts'
+import { partitionPoint, successorKey } from '../../shared/sorted-keys.ts'
 import { keyText, type StoredRow, TOMBSTONE } from './block.ts'
+import { MergingCursor } from './cursors.ts'
+import type { FileReader } from './file-reader.ts'
 import { keyAfterPrefix, keyOfText } from './key.ts'
+import type { List, Run } from './list.ts'
 import type { Settings } from './settings.ts'
 import type { Turns } from './turns.ts'
-import type { Version } from './version.ts'
 
 /**
- * Returns the gaps after a commit. `version` already has the commit's `rows`, but still has the earlier gaps, which this
- * function updates. `hints` are keys at which scans have met many tombstones.
+ * Returns the gaps after a commit. `list` already has the run with the commit's `rows`, but still has the earlier gaps.
+ * `hints` are keys at which scans have met many tombstones.
  */
 export async function gapsAfter(
-  version: Version,
+  { runs, gaps: earlier }: List,
   rows: readonly StoredRow[],
   hints: readonly string[],
+  reader: FileReader,
   turns: Turns,
   { gapRowsMin }: Settings,
 ): Promise<readonly Gap[]> {
-  const { gaps } = version
+  const gaps = new Gaps(earlier)
   const samples: string[] = []
   let tombstones = 0
   for (const row of rows) {
@@ -30,16 +33,38 @@ export async function gapsAfter(
   }
   for (const key of [...hints, ...samples]) {
     if (gaps.skip(key) !== key) continue
-    let dead = 0
-    version.onTombstones = () => {
-      dead += gapRowsMin
-    }
-    const start = keyOfText(key.slice(0, 1))
-    const end = keyAfterPrefix(start)
-    const [previous] = version.scan(start, keyOfText(key), true, keyText)
-    const [next = end.text] = version.scan(keyOfText(key), end, false, keyText)
-    gaps.add(previous === undefined ? start.text : successorKey(previous), next, dead)
-    if (turns.charge(version.list.runs.length * 4_096)) await turns.pause()
+    const before = await nearestLive(key, new MergingCursor(runs, reader, true), gaps, turns)
+    const after = await nearestLive(key, new MergingCursor(runs, reader), gaps, turns)
+    const table = keyOfText(key.slice(0, 1))
+    const from = before.key === undefined ? table.text : successorKey(before.key)
+    gaps.add(from, after.key ?? keyAfterPrefix(table).text, before.dead + after.dead)
+    if (turns.charge(runs.length * 4_096)) await turns.pause()
   }
-  return gaps.all.filter(({ dead }) => dead >= gapRowsMin)
+  const withTombstones = runs.map((run) => run.filter((file) => file.tombstones > 0))
+  return gaps.all.filter((gap) => gap.dead >= gapRowsMin && withTombstones.some((run) => overlaps(run, gap)))
+}
+
+/** Finds the first live key that the cursor reaches from `start` in its table, and the cost of the tombstones before it. */
+async function nearestLive(
+  start: string,
+  cursor: MergingCursor,
+  gaps: Gaps,
+  turns: Turns,
+): Promise<{ readonly key?: string; readonly dead: number }> {
+  let dead = 0
+  cursor.seek(keyOfText(start))
+  for (let newest = cursor.newest; newest?.row.key[0] === start.charCodeAt(0); newest = cursor.newest) {
+    const key = keyText(newest.row)
+    if (newest.row.kind !== TOMBSTONE) return { key, dead }
+    if (cursor.skipGap(key, gaps)) continue
+    dead += cursor.cost
+    if (turns.charge(cursor.bytes)) await turns.pause()
+    cursor.next()
+  }
+  return { dead }
+}
+
+function overlaps(run: Run, { from, to }: Gap): boolean {
+  const file = run[partitionPoint(run, ({ last }) => last < from)]
+  return file !== undefined && file.first < to
 }

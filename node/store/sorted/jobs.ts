@@ -12,7 +12,6 @@ import { type Merged, type MergeStep, merge } from './merge.ts'
 import { RunWriter } from './run-writer.ts'
 import type { Settings } from './settings.ts'
 import { Turns } from './turns.ts'
-import { Version } from './version.ts'
 
 /** The public methods of `LocalJobs`, which may be those of an instance in another thread. */
 export type Jobs = Pick<LocalJobs, keyof LocalJobs>
@@ -73,8 +72,8 @@ export class LocalJobs {
         if (turns.charge(rowBytes(row))) await turns.pause(output)
       }
       await output.finishFile()
-      const version = new Version({ ...list, runs: [...list.runs, output.run] }, reader, this.#settings)
-      return { run: output.run, gaps: await gapsAfter(version, rows, hints, turns, this.#settings) }
+      const runs = [...list.runs, output.run]
+      return { run: output.run, gaps: await gapsAfter({ ...list, runs }, rows, hints, reader, turns, this.#settings) }
     })
   }
 

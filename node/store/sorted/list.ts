@@ -1,7 +1,7 @@
 // The list of files is the root of all stored data. It is kept in two files, each with a line of JSON and its checksum.
 import { crc32 } from 'node:zlib'
 import type { Gap } from '../../shared/gaps.ts'
-import { StoreError } from '../errors.ts'
+import { isBadSector, StoreError } from '../errors.ts'
 import { forEachTable, type Table } from '../tables.ts'
 import { type Files, readAll, withNewFile, writeAll } from './files.ts'
 
@@ -134,15 +134,13 @@ export function damagedCopy({ place }: Files): string {
   return `a copy of the list of files in ${place} is damaged; no data was lost, and the copy will be rewritten`
 }
 
-/** Besides the usual two, file systems use these codes for a damaged inode. */
-const LOST_FILE_CODES = ['ENOENT', 'EIO', 'EUCLEAN', 'EBADMSG']
-
 /** Returns undefined if the copy is missing, unreadable or damaged. */
 function readList(files: Files, name: string): List | undefined {
   try {
     return decodeList(readWhole(files, name), files.place)
   } catch (thrown) {
-    if (LOST_FILE_CODES.includes((thrown as NodeJS.ErrnoException).code ?? '')) return undefined
+    if (isBadSector(thrown) || ['ENOENT', 'EIO'].includes((thrown as NodeJS.ErrnoException).code ?? ''))
+      return undefined
     throw thrown
   }
 }

@@ -1,6 +1,6 @@
 // A file's data is divided into stripes, and each stripe into chunks. A stripe's parity is the XOR of its chunks. The
-// checksums show which block is damaged, and the parity then corrects any damage that is no longer than one chunk,
-// unless that damage extends from the data into the parity.
+// checksums show which block is damaged, and the parity then corrects consecutive pages of up to a chunk's size,
+// unless the damage extends from the data into the parity.
 import { crc32 } from 'node:zlib'
 import type { Extent } from './list.ts'
 import type { Settings } from './settings.ts'

@@ -29,7 +29,7 @@ export const SETTINGS = {
   mergedRunsMin: 3,
   /** All runs are merged once replaced and deleted rows take this share of the live rows' space. */
   garbageShareMax: 0.25,
-  /** A scan looks for a gap after this many consecutive tombstones. */
+  /** This many consecutive tombstones become a gap. One that hides a large value counts as several. */
   gapRowsMin: 32,
 
   /** Background work pauses after this many bytes, which take about a millisecond. A multiple of `chunkBytes`. */

@@ -1,7 +1,9 @@
 import type { RowChange, Table } from '../tables.ts'
 import { BlockBuilder, FIRST, REPLACEMENT, rowBytes, storedRow, TOMBSTONE } from './block.ts'
+import type { Jobs } from './jobs.ts'
 import { keyOf } from './key.ts'
 import type { List } from './list.ts'
+import type { Turns } from './turns.ts'
 import type { Version } from './version.ts'
 
 const NO_VALUE = new Uint8Array()
@@ -14,35 +16,26 @@ export class Staging {
   rowBytes = 0
   /** The size of each changed row, which is 0 if it is deleted. */
   readonly #sizes = new Map<string, number>()
+  readonly #jobs: Jobs
+  readonly #turns: Turns
 
-  constructor({ counts, liveBytes }: List) {
+  constructor({ counts, liveBytes }: List, jobs: Jobs, turns: Turns) {
     this.totals = { counts: { ...counts }, liveBytes }
+    this.#jobs = jobs
+    this.#turns = turns
   }
 
-  /**
-   * Yields blocks for `Jobs.stage`. A block ends after `readBytesMax` of old values, because a small change can replace a
-   * large row. If this throws, the caller may pass the same changes again.
-   */
-  *encode(changes: readonly RowChange[], find: Version['find'], readBytesMax: number): Generator<Uint8Array> {
-    let block = new BlockBuilder(Number.POSITIVE_INFINITY)
-    let readBytes = 0
+  /** Passes the changes to `Jobs.stage`. If this rejects, the caller may add the same changes again. */
+  async add(changes: readonly RowChange[], find: Version['find']): Promise<void> {
+    const block = new BlockBuilder(Number.POSITIVE_INFINITY)
     for (const { table, key: keyInTable, value } of changes) {
-      if (readBytes >= readBytesMax) {
-        yield block.finish()
-        block = new BlockBuilder(Number.POSITIVE_INFINITY)
-        readBytes = 0
-      }
       const key = keyOf(table, keyInTable)
       const stored = find(key)
       const storedBytes = stored === undefined || stored.kind === TOMBSTONE ? 0 : rowBytes(stored)
-      readBytes += storedBytes
       const stagedBytes = this.#sizes.get(key.text)
       if (value === null && storedBytes === 0 && stagedBytes === undefined) continue
-      const row = storedRow(
-        key.bytes,
-        value === null ? TOMBSTONE : stored === undefined ? FIRST : REPLACEMENT,
-        value ?? NO_VALUE,
-      )
+      const kind = value === null ? TOMBSTONE : stored === undefined ? FIRST : REPLACEMENT
+      const row = storedRow(key.bytes, kind, value ?? NO_VALUE)
       const before = stagedBytes ?? storedBytes
       const after = value === null ? 0 : rowBytes(row)
       this.#sizes.set(key.text, after)
@@ -50,7 +43,9 @@ export class Staging {
       this.totals.counts[table] += Math.sign(after) - Math.sign(before)
       this.rowBytes += rowBytes(row)
       block.add(row)
+      // The lookup has read the old value, which can be much larger than the change.
+      if (this.#turns.charge(storedBytes)) await this.#turns.pause()
     }
-    yield block.finish()
+    this.#jobs.stage(block.finish())
   }
 }

@@ -88,7 +88,7 @@ function rows(from: number, to: number, bytes: number | null): RowChange[] {
 }
 
 const sortedFilesIn = (place: string): string[] => readdirSync(place).filter((name) => name.startsWith('sorted-'))
-const systemError = (code: string): Error => Object.assign(new Error(code), { code, syscall: 'any' })
+const systemError = (code: string): Error => Object.assign(new Error(code), { code, errno: -1, syscall: 'any' })
 const NO_MERGES = { mergedRunsMin: 1_000, garbageShareMax: 1_000 }
 
 it('the head of a queue is found without reading the deleted rows, even after a restart', async () => {
@@ -104,6 +104,38 @@ it('the head of a queue is found without reading the deleted rows, even after a 
   expect(usage.readBytes).toBeLessThan(100_000)
 })
 
+it('a scan that has passed a few large deleted values skips them after the next commit', async () => {
+  const { tables, usage, commit } = await open(newDirectory(), { settings: NO_MERGES })
+  await commit([...rows(0, 10, MiB / 2), ...rows(10, 11, 1)])
+  await commit(rows(0, 10, null))
+  const keys = () => Array.from(tables.scan('entries', NO_KEY, NO_KEY), ({ key }) => key)
+  expect(keys()).toEqual([keyAt(10)])
+  await commit([])
+  usage.readBytes = 0
+  expect(keys()).toEqual([keyAt(10)])
+  expect(usage.readBytes).toBeLessThan(MiB)
+})
+
+it('a failed read is a StoreError, so that it does not count as the failure of a program', async () => {
+  const read = (): never => {
+    throw systemError('ENOMEM')
+  }
+  const files = (real: Files): Partial<Files> => ({
+    open: (name) => (name.startsWith('sorted-') ? { ...real.open(name), read } : real.open(name)),
+  })
+  const { tables, commit } = await open(newDirectory(), { files })
+  await commit(rows(0, 1, 1))
+  expect(() => tables.get('entries', keyAt(0))).toThrow(expect.objectContaining({ code: 'unusable' }))
+})
+
+it('a stream that is too short for its list is rejected', async () => {
+  const { tables } = await open(newDirectory())
+  for (const stream of [Buffer.of(1), Buffer.of(4, 0, 0, 0, 1)]) {
+    const file = await tables.receive(stream.length)
+    await expect(file.write(0, stream)).rejects.toThrow('its files are damaged')
+  }
+})
+
 it('the files stay level under steady inserts and deletions', async () => {
   const { tables, commit } = await open(newDirectory(), { settings: { fileBytes: 50_000 } })
   await commit(rows(0, 1_000, 200))
@@ -117,8 +149,8 @@ it('the files stay level under steady inserts and deletions', async () => {
 it('deleting large values reads only a few of them in each turn, in the commit and in the merge', async () => {
   const place = newDirectory()
   const { usage, commit } = await open(place)
-  await commit(rows(0, 24, MiB))
-  await commit(rows(0, 24, null))
+  await commit(rows(0, 70, MiB / 2))
+  await commit(rows(0, 70, null))
   await expect.poll(() => sortedFilesIn(place)).toEqual([])
   expect(usage.turnBytesMax).toBeLessThan(4 * MiB)
 })
@@ -159,7 +191,7 @@ it('a merge on a full disk continues once a check has released its files', async
   await commit(rows(0, 200, 1_001))
   await expect.poll(() => steps).toBeGreaterThan(0)
   check.abort()
-  await expect.poll(() => tables.bytes().slack).toBe(0)
+  await expect.poll(() => tables.bytes().garbage).toBe(0)
 })
 
 it('a start on a full disk deletes the unused files before it writes', async () => {
@@ -197,7 +229,7 @@ it('the second copy of the list is used if the first cannot be opened', async ()
   await first.tables.close()
   const files = (real: Files): Partial<Files> => ({
     open: (name) => {
-      if (name === 'list-1') throw systemError('EUCLEAN')
+      if (name === 'list-1') throw systemError('EIO')
       return real.open(name)
     },
   })

@@ -1,6 +1,6 @@
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { after, type EventLoop, rest } from '../../shared/event-loop.ts'
-import { closedError } from '../errors.ts'
+import { after, type EventLoop } from '../../shared/event-loop.ts'
+import { closedError, StoreError } from '../errors.ts'
 import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
 import type { FileTransfer, OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
 import { copy, type StoredRow } from './block.ts'
@@ -15,6 +15,7 @@ import { SerialQueue } from './serial-queue.ts'
 import type { Settings } from './settings.ts'
 import { Staging } from './staging.ts'
 import { Download, type DownloadHost, offerFiles } from './transfer.ts'
+import { Turns } from './turns.ts'
 import { Version } from './version.ts'
 import { filesOf, Versions } from './versions.ts'
 
@@ -99,8 +100,7 @@ export class SortedTables implements Tables, FileTransfer {
 
   bytes(): TableBytes {
     const { list } = this.#current
-    const slack = garbageBytes(list)
-    return { used: list.liveBytes + slack, slack, reusable: 0 }
+    return { used: list.liveBytes, reusable: 0, garbage: garbageBytes(list) }
   }
 
   /** The size of the files that are in use, including those that only snapshots need. */
@@ -139,8 +139,8 @@ export class SortedTables implements Tables, FileTransfer {
   /** Partial changes stay in memory. After a failure, the same commit may be repeated. */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial = false): void {
     const committed = this.#commits.run(async () => {
-      this.#staging ??= new Staging(this.#current.list)
-      await this.#stage(this.#staging, changes, (key) => this.#current.find(key))
+      this.#staging ??= this.#newStaging(this.#current.list)
+      await this.#staging.add(changes, (key) => this.#current.find(key))
       if (!isPartial) return this.#writeStaged(this.#staging)
       const { delayMs } = this.#merger
       if (delayMs > 0) await after(delayMs, this.#host.loop)
@@ -190,10 +190,10 @@ export class SortedTables implements Tables, FileTransfer {
       install: (list, changes) =>
         this.#commits.run(async () => {
           await this.#merger.stop()
-          const staging = new Staging(list)
+          const staging = this.#newStaging(list)
           this.#jobs.clearStaged()
           const version = versionOf(list)
-          await this.#stage(staging, changes, (key) => version.find(key))
+          await staging.add(changes, (key) => version.find(key))
           await this.#writeStaged(staging, list)
         }),
     }
@@ -216,12 +216,8 @@ export class SortedTables implements Tables, FileTransfer {
     return this.#versions.current
   }
 
-  async #stage(staging: Staging, changes: readonly RowChange[], find: Version['find']): Promise<void> {
-    let blocks = 0
-    for (const block of staging.encode(changes, find, this.#host.settings.turnBytes)) {
-      if (blocks++ > 0) await rest(0, this.#host.loop)
-      this.#jobs.stage(block)
-    }
+  #newStaging(list: List): Staging {
+    return new Staging(list, this.#jobs, new Turns(this.#host.loop, this.#host.settings, true))
   }
 
   /** Adds the staged rows to the current list, or to `base`, which then replaces it. */
@@ -241,7 +237,8 @@ export class SortedTables implements Tables, FileTransfer {
   /** Background work that fails for a reason such as a full disk has changed nothing, so the node can continue. */
   #report(work: string, thrown: unknown): void {
     if (this.#isClosed) return
-    if ((thrown as NodeJS.ErrnoException).syscall === undefined) this.#host.failed(thrown)
+    if (thrown instanceof StoreError ? thrown.code === 'corrupt' : !('syscall' in (thrown as Error)))
+      this.#host.failed(thrown)
     else this.#host.warn(`${work} in ${this.place} failed, and will be repeated: ${reasonOf(thrown)}`)
   }
 }

@@ -6,7 +6,7 @@ import { type Files, withNewFile, writeAll } from './files.ts'
 import type { Jobs } from './jobs.ts'
 import { decodeList, encodeList, type FileInfo, type List, sizeOf, sortedFileName, sum } from './list.ts'
 import type { Settings } from './settings.ts'
-import type { Versions } from './versions.ts'
+import type { Job, Versions } from './versions.ts'
 
 const LENGTH_BYTES = 4
 
@@ -64,23 +64,17 @@ export class Download implements ReceivedFile {
   #offset = 0
   #onPart = (): void => undefined
   #isDiscarded = false
-  #onDiscard = (): void => undefined
+  readonly #job: Job
   readonly #list: Promise<List>
-  readonly #job: Promise<unknown>
 
   constructor(host: DownloadHost, bytes: number) {
     if (bytes > host.files.spareBytes())
       throw new StoreError('unusable', `the disk of ${host.files.place} has no space for ${bytes} bytes of files.`)
     this.#host = host
-    const discarded = new Promise<void>((resolve) => {
-      this.#onDiscard = resolve
-    })
-    let list: Promise<List> | undefined
-    this.#job = host.versions.runJob((job) => {
-      list = this.#receive(job, bytes)
-      return Promise.allSettled([list, discarded])
-    })
-    this.#list = list as Promise<List>
+    this.#job = host.versions.beginJob()
+    this.#list = this.#receive(this.#job.number, bytes)
+    // `write` and `open` report the failure.
+    this.#list.catch(() => undefined)
   }
 
   /** Resolves once all earlier parts have been written too. */
@@ -103,8 +97,8 @@ export class Download implements ReceivedFile {
   async discard(): Promise<void> {
     this.#isDiscarded = true
     this.#onPart()
-    this.#onDiscard()
-    await this.#job
+    await Promise.allSettled([this.#list])
+    this.#job.end()
     await this.#host.versions.removeUnused()
   }
 
@@ -116,8 +110,8 @@ export class Download implements ReceivedFile {
 
   async #receive(job: number, bytes: number): Promise<List> {
     const { files, jobs } = this.#host
-    const listBytes = (await this.#take(LENGTH_BYTES)).readUInt32LE()
-    const list = listBytes < bytes ? decodeList(await this.#take(listBytes), files.place) : undefined
+    const listBytes = LENGTH_BYTES < bytes ? (await this.#take(LENGTH_BYTES)).readUInt32LE() : bytes
+    const list = LENGTH_BYTES + listBytes <= bytes ? decodeList(await this.#take(listBytes), files.place) : undefined
     if (list === undefined || this.#offset + sum(list.runs.flat(), sizeOf) !== bytes)
       throw new StoreError('unusable', 'its files are damaged, or have the format of another release.')
     let count = 0

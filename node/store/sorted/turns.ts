@@ -10,10 +10,10 @@ export class Turns {
   readonly #loop: EventLoop
   readonly #turnBytes: number
   readonly #restMs: number
-  readonly #signal: AbortSignal
+  readonly #signal: AbortSignal | undefined
   #bytes = 0
 
-  constructor(loop: EventLoop, { turnBytes, restMs }: Settings, isUrgent: boolean, signal: AbortSignal) {
+  constructor(loop: EventLoop, { turnBytes, restMs }: Settings, isUrgent: boolean, signal?: AbortSignal) {
     this.#loop = loop
     this.#turnBytes = turnBytes
     this.#restMs = isUrgent ? 0 : restMs
@@ -31,6 +31,6 @@ export class Turns {
     this.#bytes = 0
     await output?.syncIfDue()
     await rest(this.#restMs, this.#loop)
-    this.#signal.throwIfAborted()
+    this.#signal?.throwIfAborted()
   }
 }

@@ -13,20 +13,21 @@ import type { Settings } from './settings.ts'
 /** The rows of one list. They never change, and their files exist for as long as the version has users. */
 export class Version {
   readonly list: List
-  readonly gaps: Gaps
   /** See `Versions`. */
   users = 1
-  /** Called each time that a scan has passed `gapRowsMin` consecutive tombstones outside a gap. */
-  onTombstones: (key: string) => void = () => undefined
+  readonly #gaps: Gaps
+  readonly #onTombstones: (key: string) => void
   readonly #reader: FileReader
   readonly #settings: Settings
   readonly #index = new BlockReader()
   readonly #row = new BlockReader()
 
-  constructor(list: List, reader: FileReader, settings: Settings) {
+  /** `onTombstones` is called whenever a scan has passed `gapRowsMin` consecutive tombstones outside a gap. */
+  constructor(list: List, reader: FileReader, settings: Settings, onTombstones = (_key: string): void => undefined) {
     for (const run of list.runs) assertOrdered(run)
     this.list = list
-    this.gaps = new Gaps(list.gaps)
+    this.#gaps = new Gaps(list.gaps)
+    this.#onTombstones = onTombstones
     this.#reader = reader
     this.#settings = settings
   }
@@ -57,26 +58,25 @@ export class Version {
   *scan<T>(from: Key, to: Key, isReverse: boolean, read: (row: StoredRow) => T): Generator<T, undefined> {
     this.#assertInUse()
     const cursor = new MergingCursor(this.list.runs, this.#reader, isReverse)
-    cursor.seek(isReverse ? to : from)
-    let tombstones = 0
+    const start = isReverse ? to : from
+    const beyond = isReverse ? this.#gaps.skipBack(start.text) : this.#gaps.skip(start.text)
+    cursor.seek(beyond === start.text ? start : keyOfText(beyond))
+    let dead = 0
     for (let newest = cursor.newest; newest !== undefined; newest = cursor.newest) {
       const { row } = newest
       if (isReverse ? row.compareTo(from.bytes) < 0 : row.compareTo(to.bytes) >= 0) return
-      tombstones = row.kind === TOMBSTONE ? tombstones + 1 : 0
-      if (tombstones === 0) {
+      if (row.kind !== TOMBSTONE) {
+        dead = 0
         yield read(newest.loadedRow())
         this.#assertInUse()
-      } else if (tombstones % this.#settings.gapRowsMin === 0 && this.#skipGap(cursor, keyText(row), isReverse))
-        continue
+      } else if (dead === 0 || dead >= this.#settings.gapRowsMin) {
+        const key = keyText(row)
+        if (cursor.skipGap(key, this.#gaps)) continue
+        if (dead > 0) this.#onTombstones(key)
+        dead = cursor.cost
+      } else dead += cursor.cost
       cursor.next()
     }
-  }
-
-  #skipGap(cursor: MergingCursor, key: string, isReverse: boolean): boolean {
-    const beyond = isReverse ? this.gaps.skipBack(key) : this.gaps.skip(key)
-    if (beyond === key) this.onTombstones(key)
-    else cursor.seek(keyOfText(beyond))
-    return beyond !== key
   }
 
   /** A later read could find a file missing, which would look like damage. */

@@ -14,8 +14,15 @@ export interface VersionsHost {
   removalFailed(failure: unknown): void
   /** Called when a version has lost its last user. */
   onDropped(): void
-  /** See `Version.onTombstones`. */
+  /** See `Version`. */
   onTombstones(key: string): void
+}
+
+/** Until `end` is called, a job may read the files of `list`, and may create files whose names contain `number`. */
+export interface Job {
+  readonly number: number
+  readonly list: List
+  end(): void
 }
 
 /**
@@ -97,18 +104,27 @@ export class Versions {
     this.#host.onDropped()
   }
 
-  /** Runs `work`, which may read the files of `list`, and may create files whose names contain `job`. */
-  async runJob<T>(work: (job: number, list: List) => Promise<T>): Promise<T> {
-    const job = ++this.#lastJob
+  /** The caller must end the job. */
+  beginJob(): Job {
+    const number = ++this.#lastJob
     const version = this.acquire()
-    try {
-      const running = work(job, version.list)
-      this.#runningJobs.set(job, running)
-      return await running
-    } finally {
-      this.#runningJobs.delete(job)
+    let onEnd = (): void => undefined
+    this.#runningJobs.set(number, new Promise<void>((resolve) => (onEnd = resolve)))
+    const end = (): void => {
+      if (!this.#runningJobs.delete(number)) return
       this.release(version)
       void this.removeUnused()
+      onEnd()
+    }
+    return { number, list: version.list, end }
+  }
+
+  async runJob<T>(work: (job: number, list: List) => Promise<T>): Promise<T> {
+    const { number, list, end } = this.beginJob()
+    try {
+      return await work(number, list)
+    } finally {
+      end()
     }
   }
 
@@ -158,7 +174,7 @@ export class Versions {
 
   /** Waits for the jobs, changes and deletions in progress, and closes the files. */
   async close(): Promise<void> {
-    await Promise.allSettled(this.#runningJobs.values())
+    await Promise.all(this.#runningJobs.values())
     await this.#saves.run(() => this.removeUnused())
     this.#hasBegun = false
     this.#reader.close()
@@ -166,8 +182,7 @@ export class Versions {
 
   #open(list: List): Version {
     assert(garbageBytes(list) >= 0, 'the files contain all live rows', { liveBytes: list.liveBytes })
-    const version = new Version(list, this.#reader, this.#settings)
-    version.onTombstones = this.#host.onTombstones
+    const version = new Version(list, this.#reader, this.#settings, this.#host.onTombstones)
     const known = filesOf([...this.#inUse])
     for (const file of list.runs.flat()) if (!known.has(file.name)) this.#reader.open(file)
     this.#inUse.add(version)

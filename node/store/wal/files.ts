@@ -16,7 +16,8 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
-import { diskFullHint } from '../directory/space.ts'
+import { diskFullHint, diskSpaceAt } from '../directory/space.ts'
+import type { StorageUsage } from '../storage.ts'
 import { DiskSync, RecentSyncs, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
 import { SyncMarkFile } from './sync-mark.ts'
@@ -169,8 +170,23 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
   }
 
+  /** Returns the usage of the directory, whose tables take `tableBytes`. */
+  measure(tableBytes: number): StorageUsage {
+    const space = diskSpaceAt(this.place)
+    const sizeOf = (names: readonly string[]): number =>
+      names.reduce((sum, name) => sum + statSync(join(this.place, name)).size, 0)
+    try {
+      const names = readdirSync(this.place)
+      const fileBytes = tableBytes + sizeOf(names.filter((name) => isSegmentFile(name) || isSpareFile(name)))
+      return { fileBytes, logReserveBytes: sizeOf(names.filter((name) => this.#isReserve(name))), ...space }
+    } catch {
+      // A file may have been removed during the measurement. Ignore the error, because usage is measured again soon.
+      return { fileBytes: 0, logReserveBytes: 0, ...space }
+    }
+  }
+
   /** Whether the file is preallocated but not in use: either a spare file or a future log segment. */
-  isReserve(name: string): boolean {
+  #isReserve(name: string): boolean {
     return name.startsWith(SPARE_PREFIX) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
 
