@@ -18,6 +18,8 @@ export type Commands = typeof commands
 
 const LOAD_STEP_ROWS = 50_000
 const VALUE = 'x'.repeat(100)
+/** The documents of each size take more than a node's caches. */
+const DOCUMENTS_BYTES = 100_000_000
 
 const { servers, directory, scale }: { servers: string[]; directory: string; scale: Scale } = JSON.parse(
   process.argv[2] ?? '',
@@ -31,6 +33,20 @@ function callsOf(mix: Mix, seed: number): () => Promise<unknown> {
   return () => call(next())
 }
 
+function* documentRows(bytes: number): Generator<readonly [string, Row[1], string]> {
+  const text = 'x'.repeat(bytes)
+  for (let n = 0; n < DOCUMENTS_BYTES / bytes; n++) yield ['document', [bytes, n], text]
+}
+
+/** Half of the calls read a document, and half replace one. */
+function documentCalls(bytes: number): () => Promise<unknown> {
+  const text = 'y'.repeat(bytes)
+  return () => {
+    const name = key('document', bytes, random.below(DOCUMENTS_BYTES / bytes))
+    return random.chance(0.5) ? db.get(name) : db.put(name, text)
+  }
+}
+
 const CALLS: Record<WorkloadName, () => Promise<unknown>> = {
   transfers: callsOf({ hotPercent: 10, firstId: 0 }, 6),
   page: callsOf('page', 1),
@@ -41,6 +57,8 @@ const CALLS: Record<WorkloadName, () => Promise<unknown>> = {
   scans: () => db.run('return scan "user/" after $key limit 10;', { key: anyKey() }),
   writes: () => db.put(anyKey(), VALUE),
   'single-writer': () => db.put(anyKey(), VALUE),
+  documents: documentCalls(25_000),
+  'large-documents': documentCalls(1_000_000),
   failover: callsOf('tpcc', 5),
 }
 
@@ -48,7 +66,14 @@ function* plainRows(): Generator<readonly [string, Row[1], string]> {
   for (let n = 0; n < scale.items; n++) yield ['user', [n], VALUE]
 }
 
-const unloaded = { ledger: ledgerRows(), tpcc: tpccRows(scale), desk: deskRows(scale), keys: plainRows() }
+const unloaded = {
+  ledger: ledgerRows(),
+  tpcc: tpccRows(scale),
+  desk: deskRows(scale),
+  keys: plainRows(),
+  '25 KB': documentRows(25_000),
+  '1 MB': documentRows(1_000_000),
+}
 
 /** Loads the next rows. The result's count is 0 if none were left. */
 async function load(data: Workload['data']): Promise<Step> {

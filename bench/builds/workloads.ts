@@ -3,7 +3,7 @@ export type Period = readonly [name: string, unit: 'count' | 'ms', from: number,
 
 export interface Workload {
   /** The data that must be loaded first. */
-  readonly data: 'ledger' | 'tpcc' | 'desk' | 'keys'
+  readonly data: 'ledger' | 'tpcc' | 'desk' | 'keys' | '25 KB' | '1 MB'
   readonly callers: number
   /** The builds wait for each other after this many transactions. */
   readonly step: number
@@ -32,6 +32,8 @@ export const WORKLOADS = {
   scans: onKeys(64, 1_000),
   writes: onKeys(256, 5_000),
   'single-writer': onKeys(1, 200),
+  documents: { ...onKeys(16, 1_000), data: '25 KB' },
+  'large-documents': { ...onKeys(4, 50), data: '1 MB' },
   failover: {
     data: 'tpcc',
     callers: 32,
