@@ -21,7 +21,7 @@ export function tinySettings(random: Random): Settings {
     pageBytes,
     chunkBytes,
     stripeBytes: chunkBytes * random.pick([1, 4, 16]),
-    cacheBytes: random.pick([128, 12_800, 25_600, 400_000]),
+    cacheBytes: random.pick([16, 1_600, 3_200, 400_000]),
     openFilesMax: random.pick([1, 4, 1_000]),
     mergedRunsMin: random.pick([2, 3, 3, 5]),
     garbageShareMax: random.pick([0.25, 0.25, 2, 100]),

@@ -10,7 +10,7 @@ export interface Block {
 export type Blocks = Map<number, Block>
 
 /** A larger block gets its own memory and is not cached, because it would displace too many others. */
-const BLOCK_SHARE_MAX = 1 / 128
+const BLOCK_SHARE_MAX = 1 / 16
 
 /**
  * Keeps the most recently read blocks in a ring of fixed size. Separately allocated blocks would be freed only by full

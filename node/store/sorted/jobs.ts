@@ -39,7 +39,10 @@ export class LocalJobs {
     this.#onCorrected = onCorrected
   }
 
-  /** Keeps the rows of a block for `writeStaged`. They may be in any order, and replace earlier rows with the same key. */
+  /**
+   * Keeps the rows of a block for `writeStaged`. They may be in any order, and replace earlier rows with the same key. The
+   * caller gives up the block's buffer.
+   */
   stage(block: Uint8Array): void {
     for (const row = new BlockReader().open(asBuffer(block)); row.next(); ) {
       const { keyLength, kind, bytes, valueStart, valueEnd } = row

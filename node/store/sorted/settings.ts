@@ -26,9 +26,9 @@ export const SETTINGS = {
   openFilesMax: 64,
 
   /** Fewer runs are not worth merging. A higher number saves writes, but gives reads more runs to search. */
-  mergedRunsMin: 3,
+  mergedRunsMin: 4,
   /** All runs are merged once replaced and deleted rows take this share of the live rows' space. */
-  garbageShareMax: 0.25,
+  garbageShareMax: 1,
   /** This many consecutive tombstones become a gap. One that hides a large value counts as several. */
   gapRowsMin: 32,
 

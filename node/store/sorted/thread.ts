@@ -41,7 +41,7 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
     else if (reply.properties.name !== 'StoreError') caller?.reject(Object.assign(reply.error, reply.properties))
     else caller?.reject(new StoreError(reply.properties.code as StoreErrorCode, reply.error.message))
   })
-  const send = (call: Call): void => worker.postMessage(call)
+  const send = (call: Call, moved: ArrayBuffer[] = []): void => worker.postMessage(call, moved)
   const call = (method: keyof Jobs, ...args: unknown[]): Promise<never> =>
     new Promise((resolve, reject) => {
       if (failure !== undefined) return reject(failure)
@@ -49,7 +49,9 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
       send({ method, args, id: lastId })
     })
   return {
-    stage: (...args) => send({ method: 'stage', args }),
+    // Small buffers share a pool, which cannot be transferred.
+    stage: (block) =>
+      send({ method: 'stage', args: [block] }, block.length > Buffer.poolSize ? [block.buffer as ArrayBuffer] : []),
     clearStaged: () => send({ method: 'clearStaged', args: [] }),
     abort: () => send({ method: 'abort', args: [] }),
     writeStaged: (...args) => call('writeStaged', ...args),
