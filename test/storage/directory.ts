@@ -57,6 +57,8 @@ export class SimDirectory {
   descriptors = 0
   /** Counts the operations that change something. */
   changes = 0
+  /** Called before a process removes a file, with the names that a power cut is sure to leave. */
+  onRemove = (_name: string, _durableNames: ReadonlyMap<string, Inode>): void => undefined
   readonly #random: Random
   #durableNames = new Map<string, Inode>()
   #unsyncedNames: NameChange[] = []
@@ -114,7 +116,11 @@ export class SimDirectory {
           names.set(to, inode)
         })
       },
-      remove: (name) => attemptLater('remove', () => this.#changeNames((names) => names.delete(name))),
+      remove: (name) =>
+        attemptLater('remove', () => {
+          this.onRemove(name, this.#durableNames)
+          this.#changeNames((names) => names.delete(name))
+        }),
       syncNames: () => {
         const covered = new Set(this.#unsyncedNames)
         return attemptLater('syncNames', () => {

@@ -1,7 +1,7 @@
 // Checks that look at the files instead of the engine's answers.
 import { decodeList, garbageBytes, LIST_FILES, type List, sum } from '../../node/store/sorted/list.ts'
 import type { Settings } from '../../node/store/sorted/settings.ts'
-import type { SimDirectory } from './directory.ts'
+import type { Inode, SimDirectory } from './directory.ts'
 import { expectEqual, type Model } from './model.ts'
 import type { Witness } from './witnesses.ts'
 import { markerOf } from './workload.ts'
@@ -9,7 +9,7 @@ import { markerOf } from './workload.ts'
 const decoded = new WeakMap<Buffer, List | undefined>()
 
 /** Returns the newest intact list. */
-export function listIn({ names, place }: SimDirectory): List | undefined {
+export function listIn({ names, place }: { names: ReadonlyMap<string, Inode>; place: string }): List | undefined {
   const lists = LIST_FILES.flatMap((name) => {
     const bytes = names.get(name)?.cached
     if (bytes === undefined) return []
@@ -68,4 +68,10 @@ export function checkSynced({ names }: SimDirectory, list: List | undefined): vo
     const inode = names.get(name)
     if (inode?.cached !== inode?.durable) throw new Error(`the list refers to ${name}, which is not durable`)
   }
+}
+
+/** Throws if a power cut could bring back a list that refers to this file. */
+export function checkUnlisted(name: string, durableNames: ReadonlyMap<string, Inode>): void {
+  if (listIn({ names: durableNames, place: 'the disk' })?.runs.some((run) => run.some((file) => file.name === name)))
+    throw new Error(`${name} is deleted, although the durable list refers to it`)
 }

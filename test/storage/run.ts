@@ -10,7 +10,7 @@ import { Random } from '../support/random.ts'
 import type { Outcome } from '../support/seed-worker.ts'
 import { Damage } from './damage.ts'
 import { type Operation, SimDirectory } from './directory.ts'
-import { checkErased, checkSettled, checkSynced, listIn, witnessesOf } from './inspect.ts'
+import { checkErased, checkSettled, checkSynced, checkUnlisted, listIn, witnessesOf } from './inspect.ts'
 import { expectEqual, Model } from './model.ts'
 import { Process } from './process.ts'
 import type { Witness } from './witnesses.ts'
@@ -72,13 +72,14 @@ class Simulation {
 
   constructor(seed: number, print: ((line: string) => void) | undefined) {
     const random = new Random(seed)
-    const isReal = random.chance(0.01)
+    const isReal = seed % 100 === 0
     if (isReal) this.witnesses.add('real settings')
     this.#random = random
     this.#print = print
     this.#settings = isReal ? { ...SETTINGS, fileBytes: 2 ** 20, retryMs: 50 } : tinySettings(random)
     this.#workload = new Workload(random.stream('workload'), isReal ? 3 * 2 ** 20 : 3_000)
-    this.#checkpointsLeft = isReal ? 12 : random.pick([10, 30, 60])
+    // Most runs are short, because the cost of a run grows faster than its length.
+    this.#checkpointsLeft = isReal ? 12 : random.chance(0.03) ? 60 : random.pick([6, 10, 10, 20])
     const damage = random.chance(0.5)
     this.#uses = {
       failures: random.chance(0.4),
@@ -119,6 +120,7 @@ class Simulation {
   #wipe(): void {
     this.#trace('new directory')
     this.#directory = new SimDirectory('the directory', this.#random.stream(`disk ${this.#lastId}`))
+    if (!this.#uses.damage) this.#directory.onRemove = checkUnlisted
     this.#damage = new Damage(this.#directory, this.#random.stream(`damage ${this.#lastId}`), this.#settings)
     this.#models = new Map([[0, new Model()]])
     this.#possible = new Set([0])
