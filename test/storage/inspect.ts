@@ -8,15 +8,18 @@ import { markerOf } from './workload.ts'
 
 const decoded = new WeakMap<Buffer, List | undefined>()
 
-/** Returns the newest intact list. */
-export function listIn({ names, place }: { names: ReadonlyMap<string, Inode>; place: string }): List | undefined {
-  const lists = LIST_FILES.flatMap((name) => {
+function listsIn(names: ReadonlyMap<string, Inode>): List[] {
+  return LIST_FILES.flatMap((name) => {
     const bytes = names.get(name)?.cached
     if (bytes === undefined) return []
-    if (!decoded.has(bytes)) decoded.set(bytes, decodeList(bytes, place))
+    if (!decoded.has(bytes)) decoded.set(bytes, decodeList(bytes, 'the directory'))
     return decoded.get(bytes) ?? []
   })
-  return lists.sort((a, b) => b.sequence - a.sequence)[0]
+}
+
+/** Returns the newest intact list. */
+export function listIn({ names }: SimDirectory): List | undefined {
+  return listsIn(names).sort((a, b) => b.sequence - a.sequence)[0]
 }
 
 /** What has happened between two lists. */
@@ -72,6 +75,6 @@ export function checkSynced({ names }: SimDirectory, list: List | undefined): vo
 
 /** Throws if a power cut could bring back a list that refers to this file. */
 export function checkUnlisted(name: string, durableNames: ReadonlyMap<string, Inode>): void {
-  if (listIn({ names: durableNames, place: 'the disk' })?.runs.some((run) => run.some((file) => file.name === name)))
-    throw new Error(`${name} is deleted, although the durable list refers to it`)
+  if (listsIn(durableNames).some(({ runs }) => runs.flat().some((file) => file.name === name)))
+    throw new Error(`${name} is deleted, although a durable list refers to it`)
 }
