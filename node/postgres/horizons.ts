@@ -1,3 +1,4 @@
+import type { Epoch } from '../../proto/gen/decree/v1/store.ts'
 import { REVISIONS_PER_TRANSACTION, STRIPES } from './statements.ts'
 
 /** An inclusive range of revisions. With `stripe`, it contains only that stripe's revisions. */
@@ -35,6 +36,8 @@ export function allFrom(revision: number): Range {
 export class Horizons {
   /** The number of revisions that each transaction reserves. */
   blockRevisions = REVISIONS_PER_TRANSACTION
+  /** The store's epochs, as the latest connection has read them. A store with stripes has none. */
+  epochs: readonly Epoch[] | undefined
   readonly #horizons: (Horizon & { readonly atMs: number })[] = []
   #floor = 0
   #highest = 0

@@ -1,3 +1,6 @@
+import { randomUUID } from 'node:crypto'
+import type { Epoch } from '../../proto/gen/decree/v1/store.ts'
+import { EPOCHS_MAX, epochIdFrom } from '../../proto/wire/epochs.ts'
 import type { Connection, Row } from './connection.ts'
 import { AwaitingWriter, INSUFFICIENT_PRIVILEGE, sqlStateOf } from './failures.ts'
 import { allFrom, type Horizon, type Horizons, type Range } from './horizons.ts'
@@ -80,10 +83,11 @@ export class TransactionIdOrdering implements Ordering {
     try {
       // Only the first process may raise the counter. Watches would miss the writes that are running during a second raise.
       for (const statement of statements.beginRaising) await run(statement)
-      const { hasMoved, highest, isRecorded } = await this.#readCounter(timeline)
+      const { hasMoved, highest, isRecorded, record } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      if (!isRecorded) await run(statements.recordTimeline, [found.record])
+      if (hasMoved || !isRecorded) await run(statements.recordTimeline, [record])
       await commit()
+      await this.#readCounter(timeline)
     } catch (error) {
       await rollback()
       if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error
@@ -108,19 +112,29 @@ export class TransactionIdOrdering implements Ordering {
     }
   }
 
-  /** The counter alone is not enough, because other transactions can advance it before any Decree process connects. */
+  /**
+   * Also publishes the recorded epochs. The counter alone is not enough, because other transactions can advance it before
+   * any Decree process connects. Each start of the server begins an epoch, because its disk may be an older snapshot.
+   */
   async #readCounter(timeline: string) {
     const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
     const used = Number(row?.used)
     const next = Number(row?.next)
-    const [lastStarted, lastTimeline] = typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
+    const [lastStarted, lastTimeline, epochsText = '[]', writer] =
+      typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
     const isSameRun = lastStarted === row?.started
     const isSameHistory = lastStarted === undefined || isSameRun || (timeline !== '' && timeline === lastTimeline)
+    const hasMoved = used >= next || !isSameHistory || (writer !== undefined && writer !== row?.writer)
+    const recorded: readonly Epoch[] = JSON.parse(epochsText)
+    this.#horizons.epochs = recorded
+    // After a move, the last common revision is unknown, so no earlier position is valid.
+    const earlier = hasMoved ? [] : recorded.slice(1 - EPOCHS_MAX)
+    const epochs = [...earlier, { id: epochIdFrom(randomUUID()), first: earlier.length === 0 ? 0 : next }]
     return {
-      hasMoved: used >= next || !isSameHistory,
+      hasMoved,
       highest: Math.max(used, next),
-      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline),
-      record: Buffer.from(`${row?.started} ${timeline}`),
+      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline) && writer !== undefined,
+      record: `${row?.started} ${timeline} ${JSON.stringify(epochs)}`,
     }
   }
 

@@ -2,8 +2,9 @@ import { maxKey } from '../../lang/keys.ts'
 import { memoize } from '../../lang/lru.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
+import { epochAt } from '../../proto/wire/epochs.ts'
 import { FIRST_USER_KEY, prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
-import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
+import { type Batch, EncodedBatches, type Progress, type StreamedWatch, type WatchDetail } from '../watch/index.ts'
 import { type ChangeReader, pageAfter } from './change-reader.ts'
 import type { Row } from './connection.ts'
 import type { Horizon, Range, SeenChanges } from './horizons.ts'
@@ -24,7 +25,7 @@ export type PostgresWatch = ReturnType<typeof postgresWatch>
  * Creates a watch. `after` is the last revision that the client has seen. Pass 0 to receive all entries first, or null
  * for future changes only. `wake` is called when the watch has data to send, and `failed` is called if a read fails.
  *
- * If the store has not reached `after`, the watch starts with all entries, unless `mayBeFuture` is set.
+ * If the store has not reached `after`, or has it in another `epoch`, the watch starts with all entries, unless it is `exact`.
  */
 export function postgresWatch(
   prefix: string,
@@ -32,7 +33,7 @@ export function postgresWatch(
   reader: ChangeReader,
   failed: (error: unknown) => void,
   wake: () => void,
-  mayBeFuture = false,
+  { exact, epoch }: WatchDetail = {},
 ) {
   let chunk: Batch | null = null
   let isReading = false
@@ -54,8 +55,8 @@ export function postgresWatch(
    * Yields one batch with all changes that are new to the client, and returns a record of what the client has now seen.
    * An empty batch is skipped unless `sendIfEmpty` is set.
    *
-   * Returns null if the client needs tombstones that have already been dropped, or if the revision `claimed` does not
-   * exist yet. The caller must then resend all entries.
+   * Returns null if the client needs tombstones that have already been dropped, or if the revision `claimed` is not in
+   * this history. The caller must then resend all entries.
    */
   async function* changes(
     before: SeenChanges,
@@ -66,7 +67,8 @@ export function postgresWatch(
     for (let isBegun = sendIfEmpty; ; isBegun = true) {
       const first = await changesIn(seen.unseen)
       const { horizon, rows } = first
-      if (seen.ended < first.forgotten || claimed >= horizon.unassigned) return null
+      const isForeign = claimed > 0 && epoch !== undefined && epoch !== epochAt(reader.horizons.epochs ?? [], claimed)
+      if (seen.ended < first.forgotten || claimed >= horizon.unassigned || isForeign) return null
       if (rows.length < ROWS_MAX) {
         if (rows.length > 0 || isBegun) yield { ...batchOf(horizon.ended, rows), merged: rows.length > 0 }
         return horizon
@@ -108,7 +110,7 @@ export function postgresWatch(
     // A client that only wants future changes is treated as having seen everything so far.
     const now = async (): Promise<SeenChanges> => (await changesIn([])).horizon
     known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
-    if (known !== null) known = yield* changes(known, true, mayBeFuture ? 0 : (after ?? 0))
+    if (known !== null) known = yield* changes(known, true, exact ? 0 : (after ?? 0))
     while (!isClosed) {
       if (known === null) {
         known = yield* entries()

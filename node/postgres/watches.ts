@@ -131,6 +131,9 @@ export function postgresWatches(connector: Connector) {
 
   return {
     cluster: connector.store,
+    get epochs() {
+      return connector.horizons.epochs
+    },
     get size(): number {
       return watches.size + live.size
     },
@@ -153,7 +156,7 @@ export function postgresWatches(connector: Connector) {
       detail?: WatchDetail,
     ): void => {
       stream.add(id, (wake) => {
-        const watch = postgresWatch(prefix, after, reader, fail, wake, detail?.exact)
+        const watch = postgresWatch(prefix, after, reader, fail, wake, detail)
         watches.add(watch)
         streams.get(stream)?.add(watch)
         return watch
