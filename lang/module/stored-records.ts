@@ -71,7 +71,8 @@ export function typeProblem(value: Value, type: Type, subject: string): string |
   }
 }
 
-type Part = DeclaredKey['parts'][number]
+type Part = string | { readonly type: Type }
+type Layout = { readonly parts: readonly Part[] }
 
 /**
  * Returns the declarations whose keys can begin with the first `count` parts of `declared`. A whole key does not end
@@ -87,7 +88,7 @@ export function keysUnder<K extends DeclaredKey>(keys: readonly K[], declared: K
 }
 
 /** Whether two declarations can produce the same key. */
-export function canBeSameKey({ parts }: DeclaredKey, other: DeclaredKey): boolean {
+export function canBeSameKey({ parts }: Layout, other: Layout): boolean {
   return parts.length === other.parts.length && parts.every((part, at) => canMeet(part, other.parts[at] ?? '', false))
 }
 

@@ -8,7 +8,7 @@ import { readPage } from './blocks.ts'
 import { commandsOf, withCompiledScripts } from './shell.ts'
 
 /** Runs the blocks of a page in order, and returns the output of its SQL. */
-async function follow(page: string): Promise<string[]> {
+async function follow(page: string, lastQuery?: string): Promise<string[]> {
   await using postgres = await PostgresServer.start()
   await using cluster = await ProcessCluster.start(1)
   postgres.query(`CREATE TABLE account (id int, holder text, balance numeric(9, 2), opened_at timestamptz);
@@ -16,7 +16,12 @@ async function follow(page: string): Promise<string[]> {
     CREATE USER reports; GRANT CREATE ON DATABASE postgres TO reports`)
   const place = {
     cwd: cluster.directory,
-    env: { ...process.env, DECREE_SERVER_IP: cluster.addresses.join(), DECREE_TIMEOUT: '60s' },
+    env: {
+      ...process.env,
+      PATH: `${postgres.bin}:${process.env.PATH}`,
+      DECREE_SERVER_IP: cluster.addresses.join(),
+      DECREE_TIMEOUT: '60s',
+    },
   }
   const results: string[] = []
   for (const block of readPage(page).blocks.filter(({ language }) => language !== 'table')) {
@@ -25,10 +30,10 @@ async function follow(page: string): Promise<string[]> {
     else
       for (const command of commandsOf(block)) {
         const line = withCompiledScripts(command).replace(/postgres:\S+/, postgres.url('postgres', 'reports'))
-        expect(await runCommand(['sh', '-c', line], place)).toMatchObject({ status: 0 })
+        expect(await runCommand(['sh', '-c', line], place)).toMatchObject({ status: block.note === 'erase' ? 5 : 0 })
       }
   }
-  return results
+  return lastQuery === undefined ? results : [...results, postgres.query(lastQuery)]
 }
 
 test('the page leads from a table to Decree, and back to a report', async () => {
@@ -41,6 +46,11 @@ test('the page leads from a table to Decree, and back to a report', async () => 
   ])
 })
 
-test('the page on archives moves a record, which the view still shows', async () => {
-  expect(await follow('docs/archive.md')).toEqual([expect.stringMatching(/^250\nentry\|1\|90 days/), 'UPDATE 1'])
+test('the page on archives moves a record, which the view still shows, and moves it back', async () => {
+  const state = 'SELECT value, (SELECT count(*) FROM ledger._archive_entry), cents FROM ledger._raw_entry, ledger.entry'
+  expect(await follow('docs/archive.md', state)).toEqual([
+    expect.stringMatching(/^250\nentry\|1\|90 days/),
+    'UPDATE 1',
+    '{"at": 1767225600000, "cents": 250, "amount": 250}|0|250',
+  ])
 })

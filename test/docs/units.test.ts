@@ -9,7 +9,7 @@ const EXPOSURE_MAX = 2.5
 
 const UNITS = join(ROOT, 'docs/operating')
 
-describe.each(['decree.service', 'decree-backup.service'])('%s', (name) => {
+describe.each(['decree.service', 'decree-backup.service', 'decree-mirror.service'])('%s', (name) => {
   const file = join(UNITS, name)
   const unit = readFileSync(file, 'utf8')
 

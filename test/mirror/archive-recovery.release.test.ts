@@ -5,31 +5,19 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { connect, PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { leaderOf } from '../support/status.ts'
-import { Mirrors, runReleasedMirror } from './mirrors.ts'
+import { connectSql, Mirrors } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
 const ruleFor = (key: string) => ['--archive', key, '--by', 'at', '--older-than', '1h']
 const RULE = ruleFor('entry')
-const BOOK = 'for id in range($from, $to) { put key($module, "EUR", id) {at: id}; }'
+const BOOK = 'for id in range($from, $to) { put key($module, "EUR", id) {at: 1700000000000 + id}; }'
 const book = (module: string, from: number, to: number) => site.db.run(BOOK, { module, from, to })
 const entryOf = (module: string, name = 'entry', part = 'cur: "EUR" | "USD"') =>
   `key ${name}("${module}", ${part}, id: int): {at: int, key: string?};`
 const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
 
-test('a dump from before the upgrade notices that it lacks the archive', async () => {
-  const { postgres, mirrors, deploy } = site
-  await deploy('early', entryOf('early'))
-  await book('early', 0, 5)
-  await runReleasedMirror(mirrors, 'early')
-  const dump = postgres.dump('--schema', 'early')
-  await mirrors.once('early', ...RULE)
-  postgres.query(`DROP SCHEMA early CASCADE; ${dump}`)
-  expect(await mirrors.once('early')).toMatchObject(failure('Decree has moved 5 records'))
-  expect(postgres.query('SELECT count(*) FROM early.entry')).toBe('5')
-})
-
-test('rows that the operator inserts again repair a restored archive, and accepted losses leave the view', async () => {
+test('rows that the operator inserts again repair a restored archive, and an accepted loss stays visible', async () => {
   const { postgres, mirrors, deploy } = site
   await deploy('again', entryOf('again'))
   await book('again', 0, 5)
@@ -42,26 +30,108 @@ test('rows that the operator inserts again repair a restored archive, and accept
   expect(await mirrors.once('again', '--reload')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*) FROM again.entry')).toBe('8')
 
-  await deploy('again', 'key other("other"): int;')
   postgres.query('TRUNCATE again._archive_entry')
-  expect(await mirrors.once('again')).toMatchObject(failure('has 0 records'))
-  expect(await mirrors.once('again', '--accept-loss')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('again')).toMatchObject(failure('lacks 8 records'))
+  expect(await mirrors.once('again', '--accept-loss')).toMatchObject({ status: 5 })
+  postgres.query('UPDATE again._archives SET loss = NULL')
+  expect(await mirrors.once('again')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*) FROM again.entry')).toBe('0')
 })
 
-test('an archive follows renamed parts and declarations, and reports a part that its rows lack', async () => {
+test('a new column does not take values from rows that were changed behind the triggers', async () => {
   const { postgres, mirrors, deploy } = site
+  await deploy('quiet', entryOf('quiet'))
+  await book('quiet', 0, 5)
+  await mirrors.once('quiet', ...RULE)
+  postgres.query(`SET session_replication_role = replica; UPDATE quiet._archive_entry SET value = '{"at": 1}'`)
+  await deploy('quiet', entryOf('quiet').replace('at: int', 'at: int, note: string?'))
+  expect(await mirrors.once('quiet')).toMatchObject(failure('5 rows that SQL has changed'))
+  expect(postgres.query('SELECT min(at) FROM quiet.entry')).toBe('1700000000000')
+})
+
+test('an archive passes to another layout only with consent, and finds its records by their parts', async () => {
+  const { postgres, db, mirrors, deploy } = site
   await deploy('names', entryOf('names'))
   await book('names', 0, 5)
   await mirrors.once('names', ...RULE)
-  await deploy('names', entryOf('names', 'transfer', 'currency: "EUR" | "USD"'))
-  await mirrors.once('names')
   await deploy('names', entryOf('names', 'transfer', 'currency: "EUR" | "GBP"'))
+  expect(await mirrors.once('names')).toMatchObject(failure('run the mirror with --once --accept-changes'))
+  expect((await mirrors.once('names', '--accept-changes')).stdout).toContain('except for 5 records')
+  postgres.query(
+    `UPDATE names._archive_entry SET parts = parts - 'cur' || jsonb_build_object('currency', parts -> 'cur')`,
+  )
   await book('names', 5, 8)
-  expect(await mirrors.once('names', ...ruleFor('transfer'))).toMatchObject({ status: 0 })
+  expect(await mirrors.once('names', ...ruleFor('transfer'), '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(currency), max(records) FROM names.entry, names._archives')).toBe('8|8')
-  await deploy('names', entryOf('names', 'entry', 'region: int, currency: "EUR"'))
-  expect((await mirrors.once('names')).stdout).toContain('except for 8 records')
+
+  await deploy('names', 'key transfer("names", id: int, currency: "EUR"): {at: int};')
+  await db.run('put key("names", 1, "EUR") {at: 1700000000001};')
+  expect((await mirrors.once('names', ...ruleFor('transfer'))).stdout).toMatch(
+    /^0 records archived.* except for 1 record/,
+  )
+
+  await deploy('names', 'key other("other"): int;')
+  expect((await mirrors.once('names')).stdout).toContain('the view lacks the archived records')
+  expect(postgres.query('SELECT count(*), (SELECT count(*) FROM names.entry) FROM names._archive_entry')).toBe('8|0')
+})
+
+test('a running archive reports a rule whose key was renamed, and stops if the name returns for another key', async () => {
+  const { mirrors, deploy } = site
+  await deploy('moved', entryOf('moved'))
+  mirrors.start('mirror', 'moved', ...RULE)
+  await mirrors.prints('mirror', 'is current')
+  await deploy('moved', entryOf('moved', 'transfer'))
+  await mirrors.shows(
+    'SELECT problem FROM moved._problems',
+    'archiving is suspended, because the module moved declares no key entry',
+  )
+  await mirrors.kill('mirror')
+  await deploy('moved', entryOf('moved', 'transfer') + entryOf('journal'))
+  expect(await mirrors.once('moved', ...RULE)).toMatchObject(failure('entry now names another key'))
+})
+
+test("--keep-archive recreates Decree's key, and includes a batch that has just left Decree", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('kept', entryOf('kept'))
+  await book('kept', 0, 5)
+  mirrors.start('mirror', 'kept', ...RULE)
+  await mirrors.shows('SELECT records FROM kept._archives', '5')
+  await using blocker = await connectSql(postgres)
+  await blocker.query('BEGIN; LOCK kept._archive_entry IN SHARE MODE')
+  await book('kept', 5, 8)
+  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
+  await mirrors.kill('mirror')
+  await blocker.query('COMMIT')
+  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  await db.delete('archive-progress/kept/entry')
+  expect(await mirrors.once('kept')).toMatchObject(failure('run the mirror with --once --keep-archive'))
+  expect(await mirrors.once('kept', '--keep-archive')).toMatchObject({ status: 0 })
+  await book('kept', 8, 9)
+  await mirrors.once('kept', ...RULE)
+  expect(await mirrors.once('kept', '--verify')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*), max(records) FROM kept.entry, kept._archives')).toBe('9|9')
+})
+
+test("an archive can begin again after it was emptied and Decree's key was deleted", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('anew', entryOf('anew'))
+  await book('anew', 0, 5)
+  await mirrors.once('anew', ...RULE)
+  await mirrors.once('anew', '--erase', 'entry', '--where', 'true', '--yes')
+  await db.delete('archive-progress/anew/entry')
+  await book('anew', 0, 2)
+  expect(await mirrors.once('anew', ...RULE)).toMatchObject({ status: 0 })
+  expect(await mirrors.once('anew', '--verify')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*) FROM anew._archive_entry')).toBe('2')
+})
+
+test('nothing is archived to a PostgreSQL without fsync', async () => {
+  await using postgres = await PostgresServer.start('fsync = off')
+  await using mirrors = new Mirrors(site.cluster.addresses, postgres)
+  await site.deploy('unsafe', entryOf('unsafe'))
+  await book('unsafe', 0, 5)
+  expect(await mirrors.once('unsafe', ...RULE)).toMatchObject(failure('fsync = off'))
+  expect(await site.db.count('unsafe/')).toBe(5)
 })
 
 test('a batch whose commit has not reached the synchronous standby stays in Decree', async () => {
@@ -100,6 +170,7 @@ test('after a restore of Decree to before the first move, the view shows the res
   cluster.start(node)
   await leaderOf([node])
   await administer(node).restore(backup, PATIENT)
-  expect((await mirrors.once('back', ...RULE)).stdout).toMatch(/^5 records archived.*except for 3 records/)
-  expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|3')
+  const { stdout, stderr } = await mirrors.once('back', ...RULE, '--reload', '--yes')
+  expect(stderr + stdout).toMatch(/would remove 3 rows.*5 records archived/s)
+  expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|8')
 })

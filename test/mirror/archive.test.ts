@@ -10,12 +10,18 @@ import { shareSite } from './site.ts'
 
 const site = shareSite()
 const RULE = ['--archive', 'entry', '--by', 'at', '--older-than', '1h']
+const OLD = Date.UTC(2020, 0)
 const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
 const entryOf = (module: string, fields = 'cents: int, at: int') => `key entry("${module}", id: int): {${fields}};`
 
 /** Writes old entries, whose amounts are 1. */
 function book(module: string, from: number, to: number) {
-  return site.db.run('for id in range($from, $to) { put key($module, id) {cents: 1, at: id}; }', { module, from, to })
+  return site.db.run('for id in range($from, $to) { put key($module, id) {cents: 1, at: $old + id}; }', {
+    module,
+    from,
+    to,
+    old: OLD,
+  })
 }
 
 const countLive = (module: string) => site.db.count(`${module}/`)
@@ -24,24 +30,29 @@ test('old records move with all their fields, and those that the archive cannot 
   const { postgres, db, mirrors, deploy } = site
   await deploy('moves', entryOf('moves'))
   await book('moves', 0, 1_100)
-  await db.run(`put key("moves", 0) {cents: 1, at: 0, note: "undeclared"}; put key("moves", -1) {cents: 1, at: now()};
-    put key("moves", 1) {cents: 1, at: 1} ttl 1h; put "owned" 1 ttl key("moves", 2);`)
+  await db.run(`put key("moves", 0) {cents: 1, at: ${OLD}, note: "undeclared"}; put key("moves", -1) {cents: 1, at: now()};
+    put key("moves", 1) {cents: 1, at: ${OLD}} ttl 1h; put "owned" 1 ttl key("moves", 2);
+    put key("moves", -2) {cents: 1, at: 0}; put key("moves", -3) {cents: 1, at: ${Math.floor(Date.now() / 1_000)}};`)
   const dryRun = await mirrors.once('moves', ...RULE, '--dry-run')
-  expect(dryRun.stdout).toMatch(/^1,098 records of entry from before \S+ would be archived; 2 others cannot/)
-  expect(await countLive('moves')).toBe(1_101)
+  expect(dryRun.stdout).toMatch(/^1,098 records of entry from before \S+ would be archived; 4 others cannot/)
+  expect(await countLive('moves')).toBe(1_103)
   const { status, stdout } = await mirrors.once('moves', ...RULE)
   expect([status, stdout]).toEqual([
     5,
-    expect.stringMatching(/^1,098 records archived.*\n2 old records of entry cannot/),
+    expect.stringMatching(/^1,098 records archived.*\n2 old records of entry cannot.*at is before 1980/),
   ])
-  expect(await countLive('moves')).toBe(3)
+  expect(await countLive('moves')).toBe(5)
   expect(postgres.query(`SELECT value ->> 'note' FROM moves._archive_entry WHERE value ? 'note'`)).toBe('undeclared')
   expect(postgres.query(`SELECT records, now() - archived_before < '2 h' FROM moves._archives`)).toBe('1098|t')
 
-  // A reused id, a deletion by the application, and the documented ways to start over.
-  await db.run('put key("moves", 5) {cents: 500, at: 5}; delete key("moves", 1); delete key("moves", 2);')
+  // A reused id, a record that a restore has brought back, deletions by the application, and the documented ways to start over.
+  await db.run(`put key("moves", 5) {cents: 500, at: ${OLD}}; for id in [-3, -2, 1, 2] { delete key("moves", id); }`)
+  await book('moves', 6, 7)
   postgres.query('DROP TABLE moves._raw_entry CASCADE')
-  expect(await mirrors.once('moves', ...RULE)).toMatchObject({ status: 5 })
+  expect(await mirrors.once('moves', ...RULE)).toMatchObject({
+    status: 5,
+    stdout: expect.stringMatching(/^1 record archived/),
+  })
   expect(await mirrors.once('moves', '--reload')).toMatchObject({ status: 5 })
   expect(postgres.query('SELECT key FROM moves._problems')).toBe(key('moves', 5))
   expect(postgres.query('SELECT count(*), sum(cents) FROM moves.entry')).toBe('1099|1099')
@@ -52,12 +63,13 @@ test('old records move with all their fields, and those that the archive cannot 
   await deploy('moves', entryOf('moves', 'amount: int, at: int, note: string?'))
   expect((await mirrors.once('moves')).stdout).toContain('except for 1,098 records')
   postgres.query(`UPDATE moves._archive_entry SET value = value || jsonb_build_object('amount', value -> 'cents')`)
-  expect(await mirrors.once('moves', '--rebuild')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('moves', '--rebuild')).toMatchObject(failure('has 1,098 rows that SQL has changed'))
+  expect(await mirrors.once('moves', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*), sum(amount), max(note) FROM moves.entry')).toBe('1099|1099|undeclared')
   expect(await mirrors.once('moves', '--verify')).toMatchObject({ status: 0 })
 })
 
-test('a record that changes while its batch is committed is not deleted, and a kill loses no batch', async () => {
+test('a record that changes or becomes an owner during its batch is not deleted, and an erasure covers a batch', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('races', entryOf('races'))
   await using blocker = await connectSql(postgres)
@@ -68,18 +80,25 @@ test('a record that changes while its batch is committed is not deleted, and a k
     await book('races', from, to)
     await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE NOT granted`, '1')
   }
-  await stopAtLock('_moving', 0, 3)
-  await db.run('put key("races", 0) {cents: 10, at: 0}; delete key("races", 1);')
+  await stopAtLock('_moving', -1, 3)
+  await db.run(
+    `put key("races", 0) {cents: 10, at: ${OLD}}; delete key("races", 1); put "child" 1 ttl key("races", -1);`,
+  )
   await blocker.query('COMMIT')
-  await mirrors.shows('SELECT records, sum FROM races._archives, (SELECT sum(cents) FROM races.entry) s', '2|11')
+  await mirrors.shows('SELECT records, sum FROM races._archives, (SELECT sum(cents) FROM races.entry) s', '2|12')
+  expect(await db.get('child')).toBe(1)
+  await db.delete(key('races', -1))
 
   await stopAtLock('_archive_entry', 3, 5)
   expect(await countLive('races')).toBe(0)
   await mirrors.kill('mirror')
   await blocker.query('COMMIT')
   await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
-  expect(await mirrors.once('races')).toMatchObject({ status: 0 })
+  const erase = ['--erase', 'entry', '--where', `parts ->> 'id' IN ('2', '3')`]
+  expect(await mirrors.once('races', ...erase)).toMatchObject(failure('would erase 2 archived records'))
   expect(postgres.query('SELECT count(*), sum(cents) FROM races.entry')).toBe('4|13')
+  expect(await mirrors.once('races', ...erase, '--yes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*), sum(cents), max(records) FROM races.entry, races._archives')).toBe('2|11|2')
 })
 
 test('lost rows stop the mirror, and --accept-loss saves what an old dump still has', async () => {
@@ -91,45 +110,59 @@ test('lost rows stop the mirror, and --accept-loss saves what an old dump still 
   await book('losses', 5, 8)
   await db.put(key('losses', 9), { cents: 1, at: Date.now() })
   await mirrors.once('losses', ...RULE)
-  expect(await mirrors.once('losses', ...RULE, '--schema', 'other')).toMatchObject(failure('to another schema'))
+  expect(await mirrors.once('losses', ...RULE, '--schema', 'other')).toMatchObject(failure('only one archive'))
+  expect(await mirrors.once('losses', '--schema', 'other')).toMatchObject({ status: 5 })
+  expect(postgres.query('SELECT complete FROM other._status')).toBe('f')
 
   postgres.query(`DROP SCHEMA losses CASCADE; ${dump}`)
-  expect(await mirrors.once('losses')).toMatchObject(failure('has 0 records, but Decree has moved 8 records'))
+  expect(await mirrors.once('losses')).toMatchObject(failure('lacks 8 records'))
   expect(postgres.query('SELECT count(*) FROM losses.entry')).toBe('5')
-  expect((await mirrors.once('losses', ...RULE, '--accept-loss')).stderr).toContain('5 records of entry recovered')
-  expect(postgres.query('SELECT count(*) FROM losses.entry')).toBe('6')
+  expect((await mirrors.once('losses', ...RULE, '--accept-loss')).stdout).toContain('lacks 3 records')
+  expect(postgres.query('SELECT count(*), (SELECT complete FROM losses._status) FROM losses.entry')).toBe('6|f')
 
   mirrors.start('mirror', 'losses', ...RULE)
   await mirrors.prints('mirror', 'is current')
-  postgres.query(`DELETE FROM losses._archive_entry WHERE value -> 'at' = '0'`)
-  await expect(mirrors.died).rejects.toThrow(/exit status 1.*has 4 records, but Decree has moved 5/s)
+  postgres.query(`DELETE FROM losses._archive_entry WHERE parts -> 'id' = '0'`)
+  await expect(mirrors.died).rejects.toThrow(/exit status 1.*lacks 1 record/s)
   const { status, stdout } = await mirrors.once('losses', '--verify')
-  expect([status, stdout.includes('do not rebuild'), stdout.includes('--rebuild')]).toEqual([5, true, false])
+  expect([status, stdout.includes('--accept-loss'), stdout.includes('--rebuild')]).toEqual([5, true, false])
 })
 
-test('an archive needs rights for its prefix and its record, and consent if an index would ignore it', async () => {
+test('an archive needs rights and consent for indexes, deploy guards it, and another store cannot take it over', async () => {
   await using cluster = await ProcessCluster.start(1)
   await using mirrors = new Mirrors(cluster.addresses, site.postgres)
   const { secret: token } = await administer(cluster.addresses).tokens.add({ name: 'ops', admin: true })
   const { tokens, modules } = administer({ servers: cluster.addresses, token })
-  const source = `module m; ${entryOf('e')} unique index byCents of entry(cents); export program nothing() {}`
+  const moduleOf = (name: string, declarations: string) => `module ${name}; ${declarations} export program nothing() {}`
+  const source = moduleOf('m', entryOf('e'))
   await modules.deploy(source)
+  await modules.deploy(moduleOf('audit', `${entryOf('e')} unique index byCents of entry(cents);`))
   const path = join(mirrors.directory, 'm.decree')
   const tokenFile = join(mirrors.directory, 'token')
   writeFileSync(path, source)
   await using db = await connect({ servers: cluster.addresses, token })
-  await db.put(key('e', 1), { cents: 1, at: 1 })
-  const archive = async (prefixes: string[], ...options: string[]) => {
-    const { secret } = await tokens.add({
-      name: `t${prefixes.length}${options.length}`,
-      read: prefixes,
-      write: prefixes,
-    })
+  await db.put(key('e', 1), { cents: 1, at: OLD })
+  const archive = (secret: string, ...options: string[]) => {
     writeFileSync(tokenFile, secret)
     return mirrors.once(path, ...RULE, '--token-file', tokenFile, ...options)
   }
-  expect(await archive(['e/'])).toMatchObject(failure('the unique index byCents would ignore archived records'))
-  expect(await archive(['e/'], '--accept-partial-indexes')).toMatchObject(failure('"archive-progress/m/"'))
-  const done = await archive(['e/', 'archive-progress/m/'], '--accept-partial-indexes')
+  const tokenFor = async (...prefixes: string[]) =>
+    (await tokens.add({ name: `t${prefixes.length}`, read: prefixes, write: prefixes })).secret
+  const limited = await tokenFor('e/', 'archive-progress/')
+  expect(await archive(token)).toMatchObject(failure('the unique index audit.byCents would ignore archived records'))
+  expect(await archive(limited)).toMatchObject(failure('other modules may have indexes'))
+  expect(await archive(await tokenFor('e/'), '--accept-partial-indexes')).toMatchObject(failure('"archive-progress/"'))
+  const done = await archive(limited, '--accept-partial-indexes')
   expect(done).toMatchObject({ status: 0, stdout: expect.stringContaining('1 record archived') })
+
+  const counted = moduleOf('counts', `${entryOf('e')} index all of entry(at) count();`)
+  await expect(modules.deploy(counted)).rejects.toThrow('--allow-partial-indexes')
+  await modules.deploy(counted, { allowPartialIndexes: true })
+  const moved = moduleOf('m', entryOf('f'))
+  await expect(modules.deploy(moved, { allowPartialIndexes: true })).rejects.toThrow('--allow-layout-change')
+  await modules.deploy(moved, { allowLayoutChange: true })
+
+  expect(await site.mirrors.once(path)).toMatchObject(failure('run the mirror with --reload'))
+  expect(await site.mirrors.once(path, '--reload')).toMatchObject(failure('would remove 1 row'))
+  expect(site.postgres.query('SELECT count(*) FROM m.entry')).toBe('1')
 })

@@ -10,7 +10,7 @@ const ACCOUNTS = 4
 /** The columns that every version has. They must be right even while the status says that the copy is incomplete. */
 const STABLE_COLUMNS = ['id', 'currency', 'cents', 'at', 'value']
 /** Entries with this time are due for the archive immediately. */
-const OLD_MS = 1_000
+const OLD_MS = Date.UTC(2020, 0)
 
 type Row = Readonly<Record<string, string | number>>
 
@@ -134,8 +134,12 @@ export class LedgerModel {
     const [status] = (await sql.query(`SELECT revision::float8, complete, ${contents.join()} FROM bank._status`)).rows
     if (status.revision === null) return { revision: 0, complete: false }
     const state = this.#history.findLast(({ revision }) => revision <= status.revision)?.state
-    const declared = status.complete ? Object.keys(state?.version.fields ?? {}) : []
+    // The column of a removed field becomes NULL, at some time after the deployment.
+    const isCurrent = (name: string) => name in this.state.version.fields
+    const declared = status.complete ? Object.keys(state?.version.fields ?? {}).filter(isCurrent) : []
     for (const view of views) {
+      // The view of a removed key becomes empty, at some time after the deployment.
+      if (view.startsWith('fee') && status[view].length === 0 && !this.state.version.fees.includes(view)) continue
       const columns = [...STABLE_COLUMNS, ...declared].filter((name) => name in (status[view][0] ?? { id: 0 }))
       const textOf = (row: Row) => columns.map((name) => `${name}=${row[name] ?? null}`).join(' ')
       const actual: string[] = status[view].map(textOf)

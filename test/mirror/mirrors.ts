@@ -1,19 +1,18 @@
-import { mkdtempSync } from 'node:fs'
-import { join } from 'node:path'
 import { Client } from 'pg'
 import type { Database } from '../../client/index.ts'
-import { unpackMirror } from '../released/released.ts'
 import { Processes } from '../support/cluster.ts'
-import { CLIENT, run, runCommand } from '../support/commands.ts'
+import { CLIENT, runCommand } from '../support/commands.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import type { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
+
+export type Mutation = readonly [original: string, replacement: string]
 
 /** Runs `mirror` commands from a cluster to a PostgreSQL server. Each running command has a name. */
 export class Mirrors extends Processes {
   /** The database of the commands that start from now on. */
   url: string
-  /** Options for Node.js. */
-  nodeOptions: readonly string[] = []
+  #nodeOptions: readonly string[] = []
   readonly #postgres: PostgresServer
 
   constructor(servers: readonly string[], postgres: PostgresServer) {
@@ -22,12 +21,30 @@ export class Mirrors extends Processes {
     this.url = postgres.url()
   }
 
+  /** Replaces a piece of the built code in the commands that start from now on. */
+  mutate([original, replacement]: Mutation): void {
+    const asUrl = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`
+    const hooks = `export async function load(url, context, next) {
+      const loaded = await next(url, context)
+      return loaded.source ? { ...loaded, source: String(loaded.source).replace(...${JSON.stringify([original, replacement])}) } : loaded
+    }`
+    this.#nodeOptions = [
+      '--import',
+      asUrl(`import { register } from 'node:module'; register(${JSON.stringify(asUrl(hooks))})`),
+    ]
+  }
+
   start(name: string, module: string, ...options: string[]): void {
-    this.run(name, [process.execPath, ...this.nodeOptions, CLIENT, ...this.#arguments(module), ...options])
+    this.run(name, [process.execPath, ...this.#nodeOptions, CLIENT, ...this.#arguments(module), ...options])
   }
 
   once(module: string, ...options: string[]) {
-    return run(CLIENT, [...this.#arguments(module), '--once', ...options])
+    return this.untilExit(module, '--once', ...options)
+  }
+
+  untilExit(module: string, ...options: string[]) {
+    const command = [process.execPath, ...this.#nodeOptions, CLIENT, ...this.#arguments(module), ...options]
+    return runCommand(command, { msMax: 2 * PATIENCE_MS })
   }
 
   #arguments(module: string): string[] {
@@ -55,15 +72,4 @@ export async function connectSql(postgres: Pick<PostgresServer, 'url'>): Promise
   const client = new Client(postgres.url())
   await client.connect()
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() })
-}
-
-/** Runs `mirror --once` of release 0.8.0. */
-export function runReleasedMirror(mirrors: Mirrors, module: string) {
-  const library = unpackMirror('0.8.0', mkdtempSync(join(mirrors.directory, 'released-')))
-  const script = `const [library, module, server, url] = process.argv.slice(1)
-    const { mirror, clusterOf } = await import(library)
-    const source = { module, access: clusterOf({ serverIp: [server] }), timeoutMs: 60000 }
-    await mirror({ source, url, once: true, progress: { show() {}, clear() {} }, log() {} })`
-  const given = [library, module, ...mirrors.addresses, mirrors.url]
-  return runCommand([process.execPath, '--input-type=module', '--eval', script, ...given])
 }

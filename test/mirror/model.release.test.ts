@@ -46,7 +46,7 @@ const MUTANTS: readonly { bug: string; event: Event; mutation: [string, string] 
   {
     bug: 'the archive keeps the batches that a restore of Decree has discarded',
     event: 'Decree restored',
-    mutation: ['WHERE t._key = later.key', 'WHERE false'],
+    mutation: [' RETURNING *)', ' AND false RETURNING *)'],
   },
 ]
 

@@ -1,52 +1,45 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { withPoolerOf } from '../support/pooler.ts'
-import { connectSql, runReleasedMirror } from './mirrors.ts'
+import { connectSql } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
-
-test("a schema of 0.8.0 is upgraded without a reload, and keeps the user's views, grants and indexes", async () => {
-  const { postgres, db, mirrors, deploy } = site
-  await deploy('old', `key user("old", id: string): {name: string, at: int, "it's \\\\": int?}; key n("olds"): int;`)
-  await db.run('put "old/a" {name: "Ann", at: 1000}; put "old/b" {name: "Ben", at: 2000}; put "olds" 2;')
-  expect(await runReleasedMirror(mirrors, 'old')).toMatchObject({ status: 0 })
-  postgres.query(`CREATE VIEW report AS SELECT name, value FROM old.user, old.n;
-    CREATE INDEX ON old._raw_user (old._text(value -> 'name'), old._bigint(value -> 'it''s \\'));
-    CREATE INDEX ON old._raw_user (to_timestamp(old._bigint(value -> 'at') / 1000.0));
-    CREATE ROLE reader; GRANT USAGE ON SCHEMA old TO reader; GRANT SELECT ON report, old.user, old._raw_n TO reader`)
-  await db.delete('old/b')
-  const { status, stderr } = await mirrors.once('old')
-  expect([status, stderr]).toEqual([0, expect.stringContaining('to hide them, revoke SELECT from reader')])
-  expect(stderr).not.toContain('copying')
-  expect(postgres.query('SET ROLE reader; SELECT * FROM report, old.user')).toBe('SET\nAnn|2|a|Ann|1000|')
-  const plan = (filter: string) =>
-    postgres.query(`SET enable_seqscan = off; EXPLAIN SELECT * FROM old.user WHERE ${filter}`)
-  for (const filter of [`name = 'Ann'`, 'to_timestamp(at / 1000.0) = now()', `id = 'a'`])
-    expect(plan(filter)).toContain('Index Cond')
-  expect(await runReleasedMirror(mirrors, 'old')).toMatchObject({
-    stderr: expect.stringContaining('needs a newer decree-client'),
-  })
-})
 
 test('a service uses a prepared schema, whoever else runs the command, and readers see only declared fields', async () => {
   const { postgres, db, mirrors, deploy } = site
   const user = 'key user("app", id: string): {name: string, cards: [{[string]: {last: int}}]};'
   await deploy('app', user)
   await db.put('app/ann', { name: 'Ann', hash: 'secret', cards: [{ visa: { last: 4, number: 'secret' } }] })
+  await db.put('app/secret/token', 1)
   postgres.query(`CREATE USER service; CREATE USER analyst; CREATE SCHEMA app AUTHORIZATION service;
     GRANT USAGE ON SCHEMA app TO analyst;
     ALTER DEFAULT PRIVILEGES FOR ROLE service IN SCHEMA app GRANT SELECT ON TABLES TO analyst`)
   const runAs = (role: string) => Object.assign(mirrors, { url: postgres.url('postgres', role) }).once('app')
-  expect(await runAs('postgres')).toMatchObject({ status: 0 })
+  expect(await runAs('postgres')).toMatchObject({ status: 5, stdout: expect.stringContaining('except for 1 record') })
   expect(await runAs('analyst')).toMatchObject({ status: 1, stderr: expect.stringContaining('belongs to service') })
   await deploy('app', user.replace('name: string', 'name: string, age: int?'))
-  expect(await runAs('service')).toMatchObject({ status: 0 })
+  postgres.query('GRANT SELECT ON ALL TABLES IN SCHEMA app TO analyst')
+  expect(await runAs('service')).toMatchObject({ status: 5, stderr: expect.stringContaining('are revoked') })
   const readable =
     postgres.query(`SET ROLE analyst; SELECT query_to_xml(format('TABLE app.%I', table_name), false, true, '')
     FROM information_schema.tables WHERE table_schema = 'app'`)
   expect(readable).toContain('[{"visa": {"last": 4}}]')
   expect(readable).not.toContain('secret')
+})
+
+test('the schema remembers which keys are selected, and a copy uses no subtransaction', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('few', 'key kept("few", id: int): int; key seen("few", id: int, "seen"): int;')
+  await db.run('for id in range(3) { put key("few", id) 1; put key("few", id, "seen") 1; }')
+  expect(await mirrors.once('few', '--keys', 'kept,typo')).toMatchObject({ status: 1 })
+  expect(await mirrors.once('few', '--keys', 'kept')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('few', '--reload')).toMatchObject({ status: 0 })
+  expect(postgres.query(`SELECT count(*), to_regclass('few.seen') FROM few.kept`)).toBe('3|')
+  await mirrors.once('few', '--keys', '*')
+  // A subtransaction would have given these rows another xmin than the transaction's own changes.
+  const sameWriter = 'SELECT count(*) FROM few._raw_seen r, few._decree_mirror m WHERE r.xmin = m.xmin'
+  expect(postgres.query(sameWriter)).toBe('3')
 })
 
 test('a rejected row is named, and stops the copy only until its record is corrected', async () => {
@@ -86,7 +79,7 @@ test('a mirror works behind a pooler in transaction mode, and leaves nothing in 
   })
 })
 
-test('--verify finds each kind of difference, --rebuild repairs them, and TRUNCATE resets the status', async () => {
+test('--verify finds each kind of difference, --rebuild repairs them, and a write in SQL resets the status', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('audit', 'key n("n", id: int): int;')
   await db.run('for id in range(1200) { put key("n", id) id; }')
@@ -97,11 +90,13 @@ test('--verify finds each kind of difference, --rebuild repairs them, and TRUNCA
     return { ...JSON.parse(stdout), status }
   }
   expect(await verify()).toMatchObject({ status: 0, compared: 1_198, changed: 3, differences: 0 })
-  postgres.query(`DELETE FROM audit._raw_n WHERE value = '1199'; UPDATE audit._raw_n SET value = '0' WHERE value = '600';
+  postgres.query(`SET session_replication_role = replica; DELETE FROM audit._raw_n WHERE value = '1199';
+    UPDATE audit._raw_n SET value = '0' WHERE value = '600';
     INSERT INTO audit._raw_n VALUES ('n/9', '{}', '1'); DELETE FROM audit._typed_n WHERE id = 1`)
   const examples = [/600" differs/, /1199" is missing/, /"n\/9" is in the copy, but not/, /view n has 4 /]
   expect(await verify()).toMatchObject({ status: 5, examples: examples.map((text) => expect.stringMatching(text)) })
   expect(await mirrors.once('audit', '--rebuild')).toMatchObject({ status: 0 })
   expect(await verify()).toMatchObject({ status: 0, compared: 1_200 })
-  expect(postgres.query('TRUNCATE audit._raw_n; SELECT current_at, complete FROM audit._status')).toMatch(/\n\|f$/)
+  for (const write of ['TRUNCATE audit._raw_n', 'DELETE FROM audit.n WHERE id = 1'])
+    expect(postgres.query(`BEGIN; ${write}; SELECT current_at, complete FROM audit._status`)).toMatch(/\n\|f$/)
 })

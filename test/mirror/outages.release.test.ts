@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { CLIENT, run } from '../support/commands.ts'
 import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { Random } from '../support/random.ts'
@@ -52,44 +51,43 @@ test.each(['a cluster', 'servers on PostgreSQL'])(
   },
 )
 
-test.each(['name', 'path'])('with a %s, queries see the old copy until a new cluster has its data', async (kind) => {
+test.each(['name', 'path'])('with a %s, a running mirror stops at a new cluster, and keeps its copy', async (kind) => {
   await using postgres = await PostgresServer.start()
   await using cluster = await ProcessCluster.start(1)
   const servers = cluster.addresses
-  const [node = ''] = cluster.addresses
+  const [node = ''] = servers
   await using mirrors = new Mirrors(servers, postgres)
-  const backup = async (command: string) =>
-    expect(await run(CLIENT, ['--server-ip', node, command, join(mirrors.directory, 'backup')])).toMatchObject({
-      status: 0,
-    })
-  const recreate = async () => {
-    await cluster.kill(node)
-    cluster.loseDisk(node)
-    const { length } = mirrors.output('mirror')
-    cluster.start(node)
-    await leaderOf(servers)
-    await waitFor('the mirror to notice', () =>
-      mirrors.output('mirror').includes(kind === 'name' ? 'no module bank' : 'the old copy is kept', length),
-    )
-  }
-  {
+  const open = async () => {
     await using db = await connect({ servers })
     await openBank(servers, db)
-    await db.call('bank.transfer', { source: 1, target: 2 })
-    await backup('backup')
-    await db.call('bank.transfer', { source: 3, target: 4 })
   }
   const path = join(mirrors.directory, 'bank.decree')
   writeFileSync(path, BANK)
-  mirrors.start('mirror', kind === 'name' ? 'bank' : path)
-  await mirrors.shows(FEES, '-5998')
-  await withAudits(postgres, async () => {
-    await recreate()
-    await backup('restore')
-    await mirrors.shows(FEES, '-5999')
-    await recreate()
-  })
-  await using db = await connect({ servers })
-  await openBank(servers, db)
+  const module = kind === 'name' ? 'bank' : path
+  await open()
+  mirrors.start('mirror', module)
   await mirrors.shows(FEES, '-6000')
+  await withAudits(postgres, async () => {
+    await cluster.kill(node)
+    cluster.loseDisk(node)
+    cluster.start(node)
+    await leaderOf(servers)
+    await open()
+    await expect(mirrors.died).rejects.toThrow(/exit status 1.*run the mirror with --reload/s)
+    expect(await mirrors.once(module, '--reload', '--yes')).toMatchObject({ status: 0 })
+  })
+})
+
+test('a mirror that has missed deletions reloads without asking, because the history is the same', async () => {
+  await using postgres = await PostgresServer.start()
+  await using cluster = ProcessCluster.gateways(await freeAddresses(1), postgres.url())
+  await using db = await connect({ servers: cluster.addresses })
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  await openBank(cluster.addresses, db)
+  await mirrors.once('bank')
+  await db.put('fees', 7)
+  postgres.query(`UPDATE decree.collected SET revision = ${await db.revision()}`)
+  await db.put('other', 1)
+  expect(await mirrors.once('bank')).toMatchObject({ status: 0, stderr: expect.stringContaining('copying all') })
+  expect(postgres.query(FEES)).toBe('7')
 })

@@ -12,7 +12,7 @@ import { Relay } from '../support/relay.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { LedgerModel } from './ledger-model.ts'
-import { connectSql, Mirrors } from './mirrors.ts'
+import { connectSql, Mirrors, type Mutation } from './mirrors.ts'
 
 export const EVENTS = [
   'new key',
@@ -39,7 +39,7 @@ export interface Scenario {
   /** The directory of PostgreSQL's programs. */
   readonly bin?: string
   /** Replaces a piece of the mirror's built code. */
-  readonly mutation?: readonly [original: string, replacement: string]
+  readonly mutation?: Mutation
 }
 
 /** Returns the number of archived records. Throws if a query has seen a state that the store has not had. */
@@ -47,7 +47,7 @@ export async function runScenario(scenario: Scenario): Promise<number> {
   await using postgres = await PostgresServer.start('', undefined, scenario.bin)
   await using site = await startSite(scenario.lagMs)
   await using mirrors = new Mirrors(site.addresses, postgres)
-  if (scenario.mutation) mirrors.nodeOptions = ['--import', mutationHook(...scenario.mutation)]
+  if (scenario.mutation) mirrors.mutate(scenario.mutation)
   await using run = new Run(
     scenario,
     postgres,
@@ -64,15 +64,6 @@ export async function runScenario(scenario: Scenario): Promise<number> {
     const output = mirrors.output('mirror').slice(-2_000)
     throw new Error(`seed ${scenario.seed}, ${run.trace.join(', ')}: ${(cause as Error).message}\n${output}`, { cause })
   }
-}
-
-function mutationHook(original: string, replacement: string): string {
-  const asUrl = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`
-  const hooks = `export async function load(url, context, next) {
-    const loaded = await next(url, context)
-    return loaded.source ? { ...loaded, source: String(loaded.source).replace(...${JSON.stringify([original, replacement])}) } : loaded
-  }`
-  return asUrl(`import { register } from 'node:module'; register(${JSON.stringify(asUrl(hooks))})`)
 }
 
 /** A cluster that can be recreated. Its last node is behind a relay if it lags. */
@@ -251,7 +242,7 @@ class Run {
     const newer = dump()
     load(older)
     if (this.#options.length > 0) {
-      await this.#workDuring(this.#mirrors.once('bank'), 'the archive of entry has')
+      await this.#workDuring(this.#mirrors.once('bank'), 'the archive of entry lacks')
       load(newer)
     }
     this.#start()
@@ -262,7 +253,10 @@ class Run {
     const { addresses } = this.#site
     const { state } = this.#model
     await administer(addresses).backup(file, PATIENT)
+    await this.#mirrors.kill('mirror')
+    const running = this.#mirrors.untilExit('bank', ...this.#options)
     await this.#model.addCurrency()
+    await this.#catchUp()
     await this.#archiveMore()
     await this.#db.close()
     await this.#site.recreate()
@@ -272,8 +266,9 @@ class Run {
     const revision = Number(await this.#db.revision(PATIENT)) - 1_000
     this.#model.reach(revision, state)
     this.#site.lag()
-    await this.#workUntil('the reload', (status) => status.revision >= revision)
-    await this.#sql.query('DELETE FROM bank._set_aside')
+    await this.#workDuring(running, 'run the mirror with --reload')
+    await this.#workDuring(this.#mirrors.once('bank', '--reload', '--yes'), 'is current')
+    this.#start()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -94,20 +94,20 @@ test("a new version waits for reports without stopping the copy, and keeps the u
     'key item("item", sku: string): {colour: string, price: float}; key sale("sale", id: string): int;',
   )
   await mirrors.prints('mirror', 'when no query is using them')
-  await db.put('old', 2)
-  await mirrors.shows('SELECT *, (SELECT complete FROM shop._status) FROM shop.sale, shop.sale_2', '4|1|2|a|7|f')
+  await db.run('put "old" 2; put "item/tea" {price: 4, size: 2, colour: "green"};')
+  await mirrors.shows('SELECT *, (SELECT complete FROM shop._status) FROM shop.item, shop.sale_2', '|||a|7|f')
   await mirrors.kill('mirror')
   await report.query('COMMIT')
   expect(await mirrors.once('shop')).toMatchObject({ status: 5, stderr: expect.not.stringContaining('copying') })
   expect(postgres.query('SELECT problem FROM shop._problems ORDER BY 1').split('\n')).toEqual(
     ['item.price_old', 'item.size', 'old.value'].map(
-      (column) => `the view shop.sale reads ${column}, which the module no longer fills`,
+      (column) => `the view shop.sale reads ${column}, which the module no longer declares`,
     ),
   )
-  expect(mirrors.output('mirror').match(/(?<=copying all records of ).*/g)).toEqual(['item, old', 'sale_2'])
-  expect(postgres.query('SELECT * FROM shop.sale, shop.sale_2')).toBe('4|1|2|a|7')
+  expect(mirrors.output('mirror').match(/(?<=copying all records of ).*/g)).toEqual(['item, old', 'item', 'sale_2'])
+  expect(postgres.query('SELECT count(*) FROM shop.old')).toBe('0')
   expect(postgres.query('SET ROLE analyst; SELECT id, sku, colour, price / 8, price_old FROM shop.item')).toBe(
-    'SET\ntea|tea|green|0.5|4',
+    'SET\n|tea|green|0.5|',
   )
   expect(postgres.query('SET enable_seqscan = off; EXPLAIN SELECT * FROM shop.item WHERE size = 1')).toContain(
     'by_size',
@@ -135,7 +135,7 @@ test('expiry arrives, and the status follows writes to other keys', async () => 
   )
 })
 
-test('a foreign schema is rejected, and a token needs only the right to read until it is revoked', async () => {
+test('a foreign schema is rejected, and a token needs only rights to read until it is revoked', async () => {
   const { postgres } = site
   await using guarded = await ProcessCluster.start(1)
   await using own = new Mirrors(guarded.addresses, postgres)
@@ -144,7 +144,10 @@ test('a foreign schema is rejected, and a token needs only the right to read unt
     return join(own.directory, name)
   }
   const { secret: token } = await administer(guarded.addresses).tokens.add({ name: 'ops', admin: true })
-  const reader = await administer({ servers: guarded.addresses, token }).tokens.add({ name: 'reports', read: ['a/'] })
+  const reader = await administer({ servers: guarded.addresses, token }).tokens.add({
+    name: 'reports',
+    read: ['a/', 'archive-progress/'],
+  })
   const once = (source: string, ...options: string[]) =>
     own.once(file('m.decree', source), '--token-file', file('token', reader.secret), ...options)
   const rejection = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Database } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
@@ -9,7 +10,7 @@ const PATIENT = { timeoutMs: 60_000, callTimeoutMs: 60_000 }
 const OTHER_TRANSACTIONS = `SET synchronous_commit = off;
   DO $$ BEGIN FOR n IN 1..5000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`
 
-async function firstBatch(db: Database, after: bigint) {
+async function firstBatch(db: Database, after: bigint | string) {
   for await (const batch of db.watch('order', { after })) return batch
   throw new Error('the watch has ended')
 }
@@ -48,11 +49,37 @@ test.each([
   expect(await firstBatch(first, lost.revision), 'a watch that moves to a new process').toMatchObject(reloaded)
 })
 
+test.each(['dump', 'disk snapshot'])(
+  'a watch reloads after a %s has been restored on the same server',
+  async (kind) => {
+    await using server = await PostgresServer.start()
+    const write = async (value: string) => {
+      await using db = await connectPostgres(server.url(), PATIENT)
+      await db.put('order', value)
+      return (await firstBatch(db, 0n)).position
+    }
+    const whileStopped = async (script: string) => {
+      await server.kill('SIGINT')
+      execFileSync('sh', ['-c', script, server.data])
+      await server.start()
+    }
+    await write('open')
+    const dump = server.dump('--schema', 'decree')
+    if (kind !== 'dump') await whileStopped('cp -a "$0" "$0.old"')
+    const lost = await write('paid')
+    if (kind === 'dump') server.query(`DROP SCHEMA decree CASCADE; ${dump}`)
+    else await whileStopped('rm -r "$0" && mv "$0.old" "$0"')
+    server.query(OTHER_TRANSACTIONS)
+    await using db = await connectPostgres(server.url(), PATIENT)
+    expect(await firstBatch(db, lost)).toMatchObject({ reset: true, changes: [{ value: 'open' }] })
+  },
+)
+
 test('watches do not reload after a restart, or if a user connects who may not read the timeline', async () => {
   await using server = await PostgresServer.start()
   await using db = await connectPostgres(server.url(), PATIENT)
   await db.put('order', 'open')
-  const { revision } = await firstBatch(db, 0n)
+  const { revision, position } = await firstBatch(db, 0n)
   await server.kill('SIGINT')
   await server.start()
   await db.put('order', 'paid')
@@ -60,7 +87,8 @@ test('watches do not reload after a restart, or if a user connects who may not r
     `CREATE USER app IN ROLE pg_read_all_data, pg_write_all_data; REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC`,
   )
   await using _ = await connectPostgres(server.url('postgres', 'app'), PATIENT)
-  expect(await firstBatch(db, revision)).toMatchObject({ reset: false, changes: [{ value: 'paid' }] })
+  for (const after of [revision, position])
+    expect(await firstBatch(db, after)).toMatchObject({ reset: false, changes: [{ value: 'paid' }] })
 })
 
 test('after a failover, a user who may only read can connect, and follows the changes once a writer has connected', async () => {

@@ -10,7 +10,6 @@
 // - VERSION-etcd: import './client/frontends/etcd/thread.ts'
 // - VERSION-library: export { connect } from './client/index.ts'; export { administer } from './client/admin.ts'
 // - VERSION-interpreter: export { compile } from './lang/program.ts'; export { toEncoded } from './node/codec/encoded-value.ts'
-// - VERSION-mirror: export { mirror } from './client/cli/mirror/mirror.ts'; export { clusterOf } from './client/cli/shared-options.ts'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'

@@ -48,11 +48,6 @@ export function unpackInterpreter(directory: string): string {
   return unpackLibrary(`${PREVIOUS}-interpreter`, directory)
 }
 
-/** Like `unpackInterpreter`, for a script that exports `mirror` and `clusterOf`. */
-export function unpackMirror(version: '0.8.0', directory: string): string {
-  return unpackLibrary(`${version}-mirror`, directory)
-}
-
 function unpackLibrary(name: string, directory: string): string {
   const script = join(directory, 'library.mjs')
   unpack(name, script)

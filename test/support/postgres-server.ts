@@ -86,7 +86,14 @@ export class PostgresServer implements AsyncDisposable {
 
   /** Returns an SQL dump that `query` can load into another server. */
   dump(...options: string[]): string {
-    return execFileSync(join(this.bin, 'pg_dump'), [...options, this.#libpqUrl()], { encoding: 'utf8', stdio: 'pipe' })
+    return this.dumpDatabase('postgres', ...options)
+  }
+
+  dumpDatabase(database: string, ...options: string[]): string {
+    return execFileSync(join(this.bin, 'pg_dump'), [...options, this.#libpqUrl(database)], {
+      encoding: 'utf8',
+      stdio: 'pipe',
+    })
   }
 
   /** Enables TLS with the given certificate and key files. */

@@ -4,6 +4,7 @@ import { MODULE_LIMITS } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
+import type { DataModel } from './archives.ts'
 import { storedFormOf } from './stored-form.ts'
 
 export function normalizeSource(text: string): string {
@@ -20,16 +21,20 @@ export async function compile(source: string): Promise<Module> {
   return convertLanguageErrors(() => compileCached(source))
 }
 
-/** Returns a stored module's keys. A source that does not compile has none, so that the module can still be replaced. */
-export async function deployedKeys(source: string): Promise<readonly DeclaredKey[]> {
-  if (!source.includes('key')) return []
+/** Returns a stored module's keys and indexes. A source that does not compile has none, so that the module can still be replaced. */
+export async function deployedModel(source: string): Promise<DataModel> {
   try {
-    const { dataModelOf } = await import('../../../lang/module/data-model.ts')
-    return [...(convertLanguageErrors(() => dataModelOf(source))?.keys.values() ?? [])]
+    const { dataModelOf } = source.includes('key') ? await import('../../../lang/module/data-model.ts') : {}
+    const model = convertLanguageErrors(() => dataModelOf?.(source))
+    return { keys: [...(model?.keys.values() ?? [])], indexes: [...(model?.indexes.values() ?? [])] }
   } catch (error) {
-    if (error instanceof DecreeError) return []
+    if (error instanceof DecreeError) return { keys: [], indexes: [] }
     throw error
   }
+}
+
+export async function deployedKeys(source: string): Promise<readonly DeclaredKey[]> {
+  return (await deployedModel(source)).keys
 }
 
 /** Compiles a module, and rejects it if it contains probable mistakes. `purpose` completes "… was not". */

@@ -8,7 +8,7 @@ import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { AdminRejection, newRequestId } from '../leader-client.ts'
 import { compileChecked, normalizeSource } from './compile.ts'
-import { compareWithOthers, examineVersion, type ModuleContext } from './findings.ts'
+import { checkArchives, compareWithOthers, examineVersion, type ModuleContext } from './findings.ts'
 import {
   describeUnused,
   INDEX_OPTIONS,
@@ -35,6 +35,10 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly ifHash?: string | null | undefined
   /** Accepts signatures that could break existing callers. The stored records are still checked. Default false. */
   readonly allowBreaking?: boolean | undefined
+  /** Accepts a version that changes or removes the layout of an archived key. Default false. */
+  readonly allowLayoutChange?: boolean | undefined
+  /** Accepts a new unique index, count or sum that ignores archived records. Default false. */
+  readonly allowPartialIndexes?: boolean | undefined
   /** Accepts a version that cannot read some stored records, and reports them in `unreadable`. Default false. */
   readonly allowUnreadable?: boolean | undefined
   /** Skips the checks of signatures, stored records and other modules' keys. Default false. */
@@ -56,6 +60,8 @@ const DEPLOY_OPTIONS: OptionNames<DeployOptions> = {
   ...INDEX_OPTIONS,
   onProgress: true,
   ifHash: true,
+  allowLayoutChange: true,
+  allowPartialIndexes: true,
   allowBreaking: true,
   allowUnreadable: true,
   allowDisagreement: true,
@@ -120,6 +126,7 @@ export async function deployModule(context: ModuleContext, text: string, options
   }
   if (isUnchanged && module.indexes.length === 0) return finish(current.hash)
   if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
+  if (options.force !== true && !isUnchanged) await checkArchives(context, current, module, options)
   const checked =
     options.force === true || isUnchanged ? undefined : await checkCompatible(context, current, module, options)
   const { unreadable = [], omissions = [], risks = [], counter } = checked ?? {}

@@ -5,12 +5,15 @@ import { findDisagreements } from '../../../lang/module/disagreements.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
+import { createRequester } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
+import { findArchiveChanges, readArchives } from './archives.ts'
 import { breakingChanges } from './breaking-changes.ts'
-import { compile, deployedKeys } from './compile.ts'
+import { compile, deployedKeys, deployedModel } from './compile.ts'
 import { describedPrograms } from './description.ts'
 import { listIndexes, type Send } from './indexes.ts'
 import { OmissionCounter } from './omissions.ts'
@@ -63,6 +66,35 @@ export async function examineVersion(
   const counter = new OmissionCounter(added, { keys: previous, indexes, dropped })
   const { keys } = await cancellable(options, () => verifyRecords(withSession, next.keys, previous, options, [counter]))
   return { changes, unreadable: keys.filter((key) => key.misfits > 0), counter }
+}
+
+/** Throws if a version would harm an archive of any module, and no option allows that. */
+export async function checkArchives(
+  { withSession }: ModuleContext,
+  current: StoredModule | undefined,
+  next: Module,
+  options: CallOptions & {
+    readonly allowLayoutChange?: boolean | undefined
+    readonly allowPartialIndexes?: boolean | undefined
+  },
+): Promise<void> {
+  if (next.keys.length === 0 && current === undefined) return
+  const waiting = { timeoutMs: options.timeoutMs, signal: options.signal }
+  const { archives } = await withSession(waiting, (session) =>
+    readArchives((program) => createRequester(session)(program, waiting)),
+  )
+  if (archives.length === 0) return
+  const { layouts, indexes } = findArchiveChanges(archives, next.name, await deployedModel(current?.source ?? ''), next)
+  const unless = (isAllowed: boolean | undefined, problems: readonly string[], flag: string, option: string) =>
+    isAllowed === true || problems.length === 0
+      ? []
+      : [...problems, `To accept that, use deploy ${flag}, or the option ${option}.`]
+  const lines = [
+    ...unless(options.allowLayoutChange, layouts, '--allow-layout-change', 'allowLayoutChange'),
+    ...unless(options.allowPartialIndexes, indexes, '--allow-partial-indexes', 'allowPartialIndexes'),
+  ]
+  if (lines.length > 0)
+    throw invalid(escapeInvisible([`${next.name} was not deployed (see docs/archive.md):`, ...lines].join('\n')))
 }
 
 /** Returns a warning for each key that another deployed module declares differently. */

@@ -2,7 +2,6 @@
 import { countText, formatIsoSeconds } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { type CommandResult, INCOMPLETE_STATUS } from '../command-result.ts'
-import { readProgress } from './archive-progress.ts'
 import { dueRow, selectRules } from './archive-rules.ts'
 import { type MirrorOptions, mirror, openTarget } from './mirror.ts'
 import { scanRecords } from './records.ts'
@@ -26,8 +25,13 @@ function withProblems(
 }
 
 export async function runMirror(options: MirrorOptions): Promise<CommandResult> {
-  const { schema, archived, ...status } = await mirror(options)
+  const { schema, archived, erasure, ...status } = await mirror(options)
   const text = `${schema} is current at revision ${status.revision}`
+  if (erasure !== undefined) {
+    const live = erasure.live === 0 ? [] : [`Decree still has ${countText(erasure.live, 'matching record')}`]
+    const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
+    return withProblems(erased, schema, { ...status, others: [...status.others, ...live] }, erasure)
+  }
   if (options.archive.rules.length === 0) return withProblems(text, schema, status, {})
   return withProblems(`${countText(archived, 'record')} archived; ${text}`, schema, status, { archived })
 }
@@ -42,16 +46,13 @@ export function runVerification(options: MirrorOptions): Promise<CommandResult> 
     const target = await openTarget(source, options)
     const { schema } = target
     const { status, findings } = await verify(source, target, options.progress).finally(() => target.close())
-    const { compared, changed, differences, examples, isArchiveDamaged } = findings
+    const { compared, changed, differences, examples, advice } = findings
     const skipped = changed === 0 ? '' : `, and ${countText(changed, 'record')} changed meanwhile`
     const counts = `at revision ${status.revision} (${countText(compared, 'record')} compared${skipped})`
     const fields = { compared, changed, differences, examples }
     const outcome = withProblems(`${schema} matches the store ${counts}`, schema, status, fields)
     if (differences === 0) return outcome
-    const advice = isArchiveDamaged
-      ? 'do not rebuild, and see docs/archive.md'
-      : 'to repair the views, run mirror --rebuild'
-    const summary = `${schema} has ${countText(differences, 'difference')} ${counts}; ${advice}`
+    const summary = `${schema} has ${countText(differences, 'difference')} ${counts}. ${advice}`
     return { ...outcome, text: [...examples, summary].join('\n'), exitStatus: INCOMPLETE_STATUS }
   })
 }
@@ -60,16 +61,16 @@ export function runVerification(options: MirrorOptions): Promise<CommandResult> 
 export function runDryRun(options: MirrorOptions): Promise<CommandResult> {
   return withSource(options, async (source) => {
     await source.loadModule()
-    const { rules, problems } = selectRules(source.module, options.archive)
+    const { rules, problems } = await selectRules(source, source.module, options.archive)
     for (const problem of problems.values()) throw invalid(problem)
-    const nowMs = Math.min((await readProgress(source.request, source.module.name)).nowMs, Date.now())
+    const nowMs = Math.min((await source.readArchives()).nowMs, Date.now())
     const keys = []
     for (const rule of rules) {
       const counts = { key: rule.key, before: formatIsoSeconds(nowMs - rule.ageMs), due: 0, kept: 0 }
       const meter = options.progress.meter('record', `of ${rule.key} read`)
       let read = 0
       for await (const { records } of scanRecords(source.bulkRequest, rule.declared)) {
-        const rows = records.map((record) => dueRow(rule, rule.declared, record, nowMs - rule.ageMs))
+        const rows = records.map((record) => dueRow(rule, record, nowMs - rule.ageMs))
         counts.due += rows.filter((row) => typeof row === 'string').length
         counts.kept += rows.filter((row) => row === null).length
         read += records.length

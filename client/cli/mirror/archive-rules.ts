@@ -1,10 +1,11 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
+import { covers, describePartialIndexes, namedDefinition } from '../../admin/modules/archives.ts'
 import { invalid } from '../../arguments.ts'
 import type { Value } from '../../value.ts'
 import type { StoredRecord } from './records.ts'
-import { columnsOf, type Relation } from './relations.ts'
+import { columnsOf } from './relations.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
 
@@ -12,8 +13,10 @@ export interface ArchiveOptions {
   /** Each names a key declaration, and its part or field with the record's time. */
   readonly rules: readonly { readonly key: string; readonly by: string; readonly ageMs: number }[]
   readonly acceptsPartialIndexes: boolean
-  readonly acceptsLoss: boolean
 }
+
+/** An earlier time is probably in seconds, or stands for an unknown one, so it does not show that a record is old. */
+export const TIME_MIN_MS = Date.UTC(1980, 0)
 
 /** A rule that one version of the module supports. */
 export interface Rule {
@@ -26,7 +29,18 @@ export interface Rule {
 }
 
 /** Divides the rules into those that the module supports, and the reasons against the others, by key. */
-export function selectRules(module: Source['module'], options: ArchiveOptions) {
+export async function selectRules(source: Source, module: Source['module'], options: ArchiveOptions) {
+  const checksIndexes = options.rules.length > 0 && !options.acceptsPartialIndexes
+  const stored = checksIndexes ? await source.listIndexes() : []
+  const { archives } = await source.readArchives()
+  const findPartial = (declared: DeclaredKey) => {
+    const [partial] = describePartialIndexes(declared, [...module.indexes.map(namedDefinition), ...(stored ?? [])])
+    // Once Decree knows the archive, `deploy` guards it.
+    if (stored !== undefined || archives.some((archive) => covers(archive, module.name, declared))) return partial
+    const unknown =
+      "other modules may have indexes that would ignore archived records; to check that, start the archive with an administrator's token"
+    return partial ?? unknown
+  }
   const rules: Rule[] = []
   const problems = new Map<string, string>()
   for (const { key, by, ageMs } of options.rules) {
@@ -34,47 +48,35 @@ export function selectRules(module: Source['module'], options: ArchiveOptions) {
     const value = required(declared?.value ?? { kind: 'any' })
     const field = value.kind === 'record' ? value.fields.find(({ name }) => name === by) : undefined
     const time = field ?? declared?.parameters.find(({ name }) => name === by)
-    const partial = module.indexes.find(
-      (index) => index.key.name === key && (index.isUnique || index.count !== undefined || index.sum !== undefined),
-    )
+    const partial = checksIndexes && declared ? findPartial(declared) : undefined
     if (declared === undefined) problems.set(key, `the module ${module.name} declares no key ${key}`)
     else if (time === undefined || required(time.type).kind !== 'int')
       problems.set(key, `${key} has no part or field ${by} of the type int`)
-    else if (partial !== undefined && !options.acceptsPartialIndexes) {
-      const kind = partial.isUnique ? 'unique index' : 'counts and sums of the index'
-      problems.set(
-        key,
-        `the ${kind} ${partial.name} would ignore archived records; to accept that, add --accept-partial-indexes`,
-      )
-    } else rules.push({ key, declared, kind: field ? 'field' : 'part', by, ageMs })
+    else if (partial !== undefined) problems.set(key, `${partial}; to accept that, add --accept-partial-indexes`)
+    else rules.push({ key, declared, kind: field ? 'field' : 'part', by, ageMs })
   }
   return { rules, problems }
 }
 
 /** Returns the SQL expression for the time of a row in the raw table. */
-export function timeOf({ declared, kind, by }: Rule, relation: Relation): string {
-  const column = columnsOf(declared, relation.key, []).find(({ origin }) => origin === `${kind} ${by}`)
+export function timeOf({ declared, kind, by }: Rule): string {
+  const column = columnsOf(declared, []).find(({ origin }) => origin === `${kind} ${by}`)
   if (column === undefined) throw invalid(`${declared.name} has too many fields to be archived`)
   return `_bigint(${column.json})`
 }
 
 /**
  * Returns the record's row if the record is older than `before`, or null if it is but must stay in Decree, because the
- * archive could not replace it. `stored` is the declaration with the part names of the table.
+ * archive could not replace it.
  */
-export function dueRow(
-  rule: Rule,
-  stored: DeclaredKey,
-  record: StoredRecord,
-  before: number,
-): string | null | undefined {
-  const rows = new PendingRows([stored], () => undefined)
+export function dueRow(rule: Rule, record: StoredRecord, before: number): string | null | undefined {
+  const rows = new PendingRows([rule.declared], () => undefined)
   rows.add(record)
-  const row = rows.byRelation.get(stored.name)?.get(record.key)
+  const row = rows.byRelation.get(rule.key)?.get(record.key)
   if (typeof row !== 'string') return undefined
   const { kind, by } = rule
   const at = rule.declared.parts.findIndex((part) => typeof part !== 'string' && part.name === by)
   const time = kind === 'part' ? parseKey(record.key)[at] : (record.value as Record<string, Value> | null)?.[by]
   if (!(typeof time === 'number' || typeof time === 'bigint') || time >= before) return undefined
-  return record.isTied || rows.hasProblems ? null : row
+  return record.isTied || rows.hasProblems || time < TIME_MIN_MS ? null : row
 }

@@ -1,110 +1,196 @@
+import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { LIMITS } from '../../limits.ts'
 import type { Request } from '../../program/requests.ts'
-import { type Batch, NO_TOTALS, type Totals } from './archive-progress.ts'
-import type { Layout } from './layout.ts'
 import { readRecords } from './records.ts'
-import type { Relation } from './relations.ts'
-import { ROW_HASH, tablesOf } from './statements.ts'
+import { literal, type Relation } from './relations.ts'
+import { rowHash, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
+import type { Basis, Batch, Count } from './verdict.ts'
 
-export type DueRecord = Omit<Batch['records'][number], 'hash'>
+export type DueRecord = Pick<Batch['records'][number], 'key' | 'revision' | 'row'>
 type Rows = readonly { readonly row: string }[]
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
+const CURRENT_HASH = rowHash('jsonb_build_array(key, parts, value)')
 
-export async function readTotals(target: Target): Promise<ReadonlyMap<string, Totals>> {
-  const rows = await target.query<Totals & { relation: string }>(
-    'SELECT relation, batch::float8, records::float8, checksum::float8 FROM _archives',
-  )
-  return new Map(rows.map(({ relation, ...totals }) => [relation, totals]))
+/** Returns the condition for the rows of a history's batches. */
+function inHistory({ batch, skipped = [] }: Totals): string {
+  const gaps = skipped.map(([first, last]) => ` AND batch NOT BETWEEN ${Number(first)} AND ${Number(last)}`)
+  return `(batch <= ${Number(batch)}${gaps.join('')})`
 }
 
 /** PostgreSQL's side of one archive. `Archives` decides when each change is right. */
 export class ArchiveTable {
-  readonly relation: Relation
   readonly #target: Target
-  readonly #layout: Layout
+  readonly #relation: Relation
+  /** The relation's name as an SQL literal. */
+  readonly #name: string
+  readonly #tables: ReturnType<typeof tablesOf>
 
-  constructor(target: Target, layout: Layout, relation: Relation) {
+  constructor(target: Target, relation: Relation) {
     this.#target = target
-    this.#layout = layout
-    this.relation = relation
+    this.#relation = relation
+    this.#name = literal(relation.name)
+    this.#tables = tablesOf(relation)
   }
 
   #run<Row>(text: string, values: unknown[] = []): Promise<Row[]> {
     return this.#target.query<Row>(text, values, WHOLE_TABLE_MS_MAX)
   }
 
-  async totals(): Promise<Totals> {
-    return (await readTotals(this.#target)).get(this.relation.name) ?? NO_TOTALS
+  async update(assignments: string, values: unknown[] = []): Promise<void> {
+    await this.#target.query(`UPDATE _archives SET ${assignments} WHERE relation = ${this.#name}`, values)
   }
 
-  /** Commits the next batch durably to `_moving`. */
-  async prepare(before: number, due: readonly DueRecord[]): Promise<Batch> {
-    const hashes = await this.#target.query<{ hash: number }>(
-      `SELECT ${ROW_HASH} AS hash FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, at) ORDER BY at`,
+  /** Commits the next batch durably to `_moving`. It omits the records that differ from an archived row with their key. */
+  async prepare(progress: ArchiveRecord, before: number, due: readonly DueRecord[]): Promise<Batch> {
+    const { batch: last, skipped = [], checksum, revision } = progress
+    const found = await this.#target.query<{ hash: number; isRepeat: boolean | null; next: number }>(
+      `SELECT ${rowHash('r')} AS hash, (SELECT next::float8 FROM _archives WHERE relation = ${this.#name}),
+          (SELECT (parts, value) = (r -> 1, r -> 2) FROM ${this.#tables.archive} WHERE key = r ->> 0) AS "isRepeat"
+        FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, at) ORDER BY at`,
       [jsonOf(due)],
     )
-    const records = due.map((record, at) => ({ ...record, hash: hashes[at]?.hash ?? 0 }))
-    const batch = { from: await this.totals(), before, records }
-    await this.#target.query('INSERT INTO _moving VALUES ($1, $2)', [this.relation.name, JSON.stringify(batch)])
+    const records = due.flatMap((record, at) => {
+      const { hash = 0, isRepeat } = found[at] ?? {}
+      return isRepeat === false ? [] : { ...record, hash, ...(isRepeat && { isRepeat }) }
+    })
+    const next = Math.max(last + 1, found[0]?.next ?? 0)
+    const to = { batch: next, skipped: next > last + 1 ? [...skipped, [last + 1, next - 1] as const] : skipped }
+    const batch = { from: { batch: last, skipped, records: progress.records, checksum, revision }, to, before, records }
+    await this.#target.query(`INSERT INTO _moving VALUES (${this.#name}, $1)`, [JSON.stringify(batch)])
     await this.#target.commitDurably()
     return batch
   }
 
-  /** Adds the rows, and removes the prepared batch. `batch` becomes the number of the last batch. */
-  async append(rows: Rows, batch: number): Promise<void> {
-    const { archive } = tablesOf(this.relation)
+  /** Adds the rows that Decree has deleted, and removes the pending batch. */
+  async settle(rows: Rows, totals: Totals): Promise<void> {
+    await this.#insert(rows, totals.batch)
+    await this.#target.query(`DELETE FROM _moving WHERE relation = ${this.#name}`)
+    await this.#agree(totals, `records = records + ${rows.length}`)
+  }
+
+  async #insert(rows: Rows, batch: number): Promise<void> {
     await this.#target.query(
-      `INSERT INTO ${archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${ROW_HASH} FROM jsonb_array_elements($1) r`,
+      `INSERT INTO ${this.#tables.archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')} FROM jsonb_array_elements($1) r`,
       [jsonOf(rows), batch],
     )
-    await this.#target.query(
-      'WITH ended AS (DELETE FROM _moving WHERE relation = $1) UPDATE _archives SET batch = $2 WHERE relation = $1',
-      [this.relation.name, batch],
+  }
+
+  #agree({ batch, skipped = [], records, checksum }: Totals, assignments: string): Promise<void> {
+    const values = [batch, JSON.stringify(skipped), records, checksum]
+    return this.update(`batch = $1, skipped = $2, moved = $3, checksum = $4, ${assignments}`, values)
+  }
+
+  /** Returns a query for the rows in `_set_aside` that the archive needs for the basis. */
+  #returning(basis: Basis): string {
+    const isMoved = `place IS NULL OR (batch = ${Number(basis.batch)} AND substr(${literal(basis.moved)}, place, 1) = '1')`
+    return `SELECT DISTINCT ON (key) ctid AS id, key, parts, value, batch, hash FROM _set_aside s
+      WHERE relation = ${this.#name} AND ${inHistory(basis)} AND (${isMoved})
+        AND NOT EXISTS (SELECT FROM ${this.#tables.archive} WHERE key = s.key AND ${inHistory(basis)} OFFSET 0)`
+  }
+
+  /** Reads every row, and computes its hash again. */
+  async count(basis: Basis): Promise<Count> {
+    if (!this.#relation.isArchived) return { records: 0, checksum: 0, changed: 0, outside: 0 }
+    const rowsOf = (table: string) =>
+      `SELECT batch, 1 AS records, hash AS checksum, hash <> ${CURRENT_HASH} AS is_changed FROM ${table} t`
+    const sum = (column: string) =>
+      `coalesce(sum(${column}) FILTER (WHERE ${inHistory(basis)}), 0)::float8 AS ${column}`
+    const [count] = await this.#run<Count>(
+      `SELECT ${sum('records')}, ${sum('checksum')}, count(*) FILTER (WHERE is_changed)::float8 AS changed,
+          count(*) FILTER (WHERE NOT ${inHistory(basis)})::float8 AS outside
+        FROM (${rowsOf(this.#tables.archive)} UNION ALL ${rowsOf(`(${this.#returning(basis)})`)} UNION ALL
+          SELECT batch, records, checksum, false FROM _amendments WHERE relation = ${this.#name} AND ${inHistory(basis)}) rows`,
     )
+    return count as Count
   }
 
-  /** Whether the archive is empty, or the copy has one of its records again. */
-  async isFromSameStore(): Promise<boolean> {
-    const { raw, archive } = tablesOf(this.relation)
-    const shared = await this.#run(`SELECT FROM ${raw} JOIN ${archive} USING (key, value) LIMIT 1`)
-    return shared.length > 0 || (await this.totals()).records === 0
-  }
-
-  /** Takes the batches after `batch` out of the archive, and sets aside those of their records that the copy lacks. */
-  async rollBackTo(batch: number): Promise<void> {
-    const { name } = this.relation
-    const { raw, typed, archive } = tablesOf(this.relation)
+  /** Keeps a batch whose outcome is unknown. A backup of the right moment would show which of its records were moved. */
+  async setAside({ to, records }: Batch): Promise<void> {
     await this.#run(
-      `WITH later AS (DELETE FROM ${archive} WHERE batch > $2 RETURNING *),
-        shown AS (DELETE FROM ${typed} t USING later WHERE t._key = later.key)
-      INSERT INTO _set_aside SELECT $1, key, parts, value FROM later
-        WHERE NOT EXISTS (SELECT FROM ${raw} WHERE key = later.key AND value = later.value)`,
-      [name, batch],
+      `WITH ended AS (DELETE FROM _moving WHERE relation = ${this.#name})
+      INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')}, place
+        FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, place) WHERE NOT ($3::boolean[])[place]`,
+      [jsonOf(records), to.batch, records.map(({ isRepeat }) => isRepeat === true)],
     )
-    await this.#layout.refill(this.relation, (column) => `${column} IN (SELECT key FROM ${raw})`)
-    await this.#run('UPDATE _archives SET archived_before = NULL WHERE relation = $1', [name])
-    await this.append([], batch)
+  }
+
+  /** Exchanges rows with `_set_aside`, until the archive has those of the basis. */
+  async show(basis: Basis): Promise<void> {
+    const { archive } = this.#tables
+    await this.#target.query(`INSERT INTO _archives (relation) VALUES (${this.#name}) ON CONFLICT DO NOTHING`)
+    await this.#run(`WITH hidden AS (DELETE FROM ${archive} WHERE NOT ${inHistory(basis)} RETURNING *)
+      INSERT INTO _set_aside SELECT ${this.#name}, key, parts, value, batch, hash FROM hidden`)
+    await this.#run(`WITH shown AS (DELETE FROM _set_aside s USING (${this.#returning(basis)}) r WHERE s.ctid = r.id RETURNING s.*)
+      INSERT INTO ${archive} SELECT key, parts, value, batch, hash FROM shown`)
+  }
+
+  /** Records that the rows match the basis. A restored table has another oid, so it is counted again. */
+  markCounted(basis: Basis): Promise<void> {
+    const { archive } = this.#tables
+    return this.#agree(basis, `records = (SELECT count(*) FROM ${archive}), counted = ${literal(archive)}::regclass`)
+  }
+
+  /** Continues with a batch number from the clock, which no other history has used. */
+  branch(): Promise<void> {
+    const highest = `(SELECT max(batch) FROM _set_aside WHERE relation = ${this.#name})`
+    return this.update(`next = greatest($1, ${highest} + 1), archived_before = NULL`, [Date.now()])
+  }
+
+  /** Gives the changed rows new hashes. Decree's totals stay valid, including those in its backups. */
+  async acceptChanges(): Promise<void> {
+    const { archive } = this.#tables
+    await this.#run(`WITH accepted AS (UPDATE ${archive} SET hash = ${CURRENT_HASH} WHERE hash <> ${CURRENT_HASH})
+      INSERT INTO _amendments SELECT ${this.#name}, batch, 0, sum(hash::bigint - ${CURRENT_HASH}) FROM ${archive}
+        WHERE hash <> ${CURRENT_HASH} GROUP BY batch`)
+  }
+
+  async acceptLoss(basis: Basis, { records, checksum }: Count, notice: string): Promise<void> {
+    const difference = [basis.batch, basis.records - records, basis.checksum - checksum]
+    await this.#run(`INSERT INTO _amendments VALUES (${this.#name}, $1, $2, $3)`, difference)
+    await this.update('loss = $1', [notice])
   }
 
   /** Archives the copy's rows that Decree lacks, if the SQL expression `time` is below `before`. */
   async salvage(request: Request, time: string, before: number, batch: number): Promise<void> {
-    const { raw, archive } = tablesOf(this.relation)
+    const { raw, archive } = this.#tables
     for (let after = ''; ; ) {
-      const rows = await this.#run<{ key: string; row: string }>(
+      const rows = await this.#target.query<{ key: string; row: string }>(
         `SELECT key, jsonb_build_array(key, parts, value)::text AS row FROM ${raw} r
           WHERE key > $1 AND ${time} < $2 AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key)
           ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`,
         [after, before],
+        WHOLE_TABLE_MS_MAX,
       )
       const keys = rows.map(({ key }) => key)
       if (keys.length === 0) return
       const { records, count } = await readRecords(request, keys)
       const live = new Set(records.map(({ key }) => key))
       const gone = rows.slice(0, count).filter(({ key }) => !live.has(key))
-      await this.append(gone, batch)
+      await this.#insert(gone, batch)
       after = keys[count - 1] ?? after
     }
+  }
+
+  /**
+   * Deletes the rows for which the SQL `condition` is true, including those that are set aside, and their typed rows.
+   * Returns their number, and that of the live records for which it is true. No batch may be pending.
+   */
+  async erase(condition: string, own: Totals): Promise<{ erased: number; live: number }> {
+    const { raw, typed, archive } = this.#tables
+    const matches = `(${condition}\n)`
+    const [counts] = await this.#run<{ erased: number; live: number }>(
+      `WITH shown AS (DELETE FROM ${archive} WHERE ${matches} RETURNING key, batch, hash),
+        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${matches} RETURNING key, batch, hash),
+        typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
+        counted AS (UPDATE _archives SET records = records - (SELECT count(*) FROM shown) WHERE relation = $1),
+        amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
+          FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
+      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches})::float8 AS live
+        FROM (TABLE shown UNION ALL TABLE hidden) rows`,
+      [this.#relation.name],
+    )
+    return counts ?? { erased: 0, live: 0 }
   }
 }

@@ -1,14 +1,14 @@
 import { countText, formatIsoSeconds } from '../../admin/words.ts'
 import { LIMITS } from '../../limits.ts'
 import type { Meter } from '../meter.ts'
-import { dueRow, type Rule, timeOf } from './archive-rules.ts'
+import { dueRow, type Rule, TIME_MIN_MS, timeOf } from './archive-rules.ts'
 import type { Archives } from './archives.ts'
 import type { Layout } from './layout.ts'
 import type { Reporter } from './part-writer.ts'
 import { readRecords } from './records.ts'
-import { declarationOf, type Relation } from './relations.ts'
+import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
-import { hashOf, tablesOf } from './statements.ts'
+import { hashOf, hasOldKey, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 const PASS_INTERVAL_MS = 1_000
@@ -83,18 +83,15 @@ export class Archiver {
 
   async #prepare(rule: Rule, relation: Relation): Promise<void> {
     const { raw } = tablesOf(relation)
-    const definition = `${raw} (${timeOf(rule, relation)}, key)`
+    const definition = `${raw} (${timeOf(rule)}, key)`
     const index = `CREATE INDEX IF NOT EXISTS _due_${hashOf(definition)} ON ${definition}; ANALYZE ${raw}`
     await this.#target.query(index, [], WHOLE_TABLE_MS_MAX)
-    const unsafe = await this.#target.query(`SELECT WHERE current_setting('fsync') = 'off'`)
-    if (unsafe.length > 0)
-      this.#reporter.log('warning: PostgreSQL runs without fsync, so a crash can destroy the archive')
   }
 
   #begin({ ageMs }: Rule, { name }: Relation): Pass {
     // If either clock is ahead, records would leave before the module rejects their repeated requests.
     const before = Math.min(this.#archives.nowMs, Date.now()) - ageMs
-    const after = [`${-(2n ** 63n)}`, ''] as const
+    const after = [`${TIME_MIN_MS}`, ''] as const
     const meter = this.#reporter.progress.meter('record', `of ${name} archived`)
     const pass = { before, after, isExhausted: false, isRaced: false, moved: 0, kept: 0, meter }
     this.#passes.set(name, pass)
@@ -104,11 +101,11 @@ export class Archiver {
   /** Returns false if no record is left. The batch is read from Decree, so the archive does not depend on the copy. */
   async #moveBatch(rule: Rule, relation: Relation, pass: Pass): Promise<boolean> {
     const { raw, archive } = tablesOf(relation)
-    const time = timeOf(rule, relation)
-    const stored = declarationOf(relation, rule.declared.value)
+    const time = timeOf(rule)
     const candidates = await this.#target.query<{ key: string; time: string }>(
-      `SELECT key, ${time} AS time FROM ${raw} r WHERE ${time} < $1 AND (${time}, key) > ($2, $3)
-          AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key OFFSET 0) ORDER BY ${time}, key LIMIT ${LIMITS.pageEntriesMax}`,
+      `SELECT key, ${time} AS time FROM ${raw} own WHERE ${time} < $1 AND (${time}, key) > ($2, $3) AND NOT ${hasOldKey(relation)}
+          AND NOT EXISTS (SELECT FROM ${archive} WHERE key = own.key AND (parts, value) <> (own.parts, own.value) OFFSET 0)
+        ORDER BY ${time}, key LIMIT ${LIMITS.pageEntriesMax}`,
       [pass.before, ...pass.after],
     )
     if (candidates.length === 0) return false
@@ -119,7 +116,7 @@ export class Archiver {
     // The earlier batches of this pass have been moved.
     if (pass.moved > 0 && !pass.isRaced)
       await this.#target.query(
-        `UPDATE _archives SET archived_before = greatest(archived_before, to_timestamp(greatest($2::bigint, 0) / 1000.0))
+        `UPDATE _archives SET archived_before = greatest(archived_before, to_timestamp($2::bigint / 1000.0))
           WHERE relation = $1`,
         [relation.name, pass.after[0]],
       )
@@ -128,7 +125,7 @@ export class Archiver {
     pass.isExhausted = count === candidates.length && count < LIMITS.pageEntriesMax
     const records = found.flatMap((record) => {
       const { key, revision } = record
-      const row = dueRow(rule, stored, record, pass.before)
+      const row = dueRow(rule, record, pass.before)
       if (row === null) pass.kept += 1
       return typeof row === 'string' ? { key, revision: Number(revision), row } : []
     })
@@ -139,17 +136,23 @@ export class Archiver {
 
   #showProgress({ moved, meter, after, isExhausted }: Pass): void {
     if (isExhausted || moved === 0) return
-    const time = new Date(Number(after[0]))
-    const reached = Number.isNaN(time.getTime()) ? after[0] : formatIsoSeconds(time.getTime())
-    meter(moved, undefined, `up to ${reached}`)
+    meter(moved, undefined, `up to ${formatIsoSeconds(Number(after[0]))}`)
   }
 
-  async #finish(rule: Rule, { name }: Relation, { before, kept, isRaced }: Pass): Promise<void> {
+  async #finish(rule: Rule, relation: Relation, { before, kept, isRaced }: Pass): Promise<void> {
+    const { name } = relation
     this.#passes.set(name, performance.now() + PASS_INTERVAL_MS + kept * KEPT_RECORD_MS)
     this.#reporter.progress.clear()
     if (isRaced) return
-    const problem =
-      kept === 0 ? null : `${countText(kept, 'old record')} of ${name} cannot be archived, because ${KEPT}`
+    const early = await this.#target.query(
+      `SELECT FROM ${tablesOf(relation).raw} WHERE ${timeOf(rule)} < ${TIME_MIN_MS} LIMIT 1`,
+    )
+    const problems = [
+      kept > 0 && `${countText(kept, 'old record')} of ${name} cannot be archived, because ${KEPT}`,
+      early.length > 0 &&
+        `records of ${name} stay in Decree, because ${rule.by} is before 1980; it must be in milliseconds`,
+    ]
+    const problem = problems.filter(Boolean).join('; ') || null
     await this.#target.query(
       'UPDATE _archives SET archived_before = to_timestamp($2 / 1000.0), problem = $3 WHERE relation = $1',
       [name, before, problem],

@@ -1,49 +1,44 @@
-import { quoted } from '../../../lang/tools/visible.ts'
-import { countText } from '../../admin/words.ts'
-import { DecreeError } from '../../errors.ts'
-import {
-  type Batch,
-  deleteBatch,
-  hasSameTotals,
-  NO_TOTALS,
-  overwriteProgress,
-  type Progress,
-  progressKey,
-  progressPrefix,
-  readProgress,
-  type Totals,
-} from './archive-progress.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { ARCHIVES_PREFIX, type ArchiveRecord } from '../../admin/modules/archives.ts'
+import { key } from '../../key.ts'
+import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
-import { ArchiveTable, type DueRecord, readTotals } from './archive-table.ts'
+import { describeForeign, type RelationSides, readSides } from './archive-sides.ts'
+import { ArchiveTable, type DueRecord } from './archive-table.ts'
+import type { History } from './history.ts'
 import type { Layout } from './layout.ts'
+import { Refusal } from './refusal.ts'
 import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
-import { ALL_KEYS, GIVEN_KEYS } from './statements.ts'
+import { GIVEN_KEYS, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
-
-/** How often a schema without an archive looks for one in Decree. */
-const LOOK_INTERVAL_MS = 5_000
-
-/** PostgreSQL and Decree disagree about an archive. The mirror stops, because its next commit could delete the last copies. */
-export class ArchiveMismatch extends DecreeError {
-  constructor(relation: string, problem: string) {
-    const advice = 'the copy is unchanged. See "After a restore" in docs/archive.md'
-    super('invalid_argument', `the archive of ${relation} ${problem}; ${advice}`)
-  }
-}
+import {
+  type Basis,
+  type Batch,
+  basisOf,
+  describeFaults,
+  type Fault,
+  judge,
+  NO_TOTALS,
+  newRecords,
+  REPAIR_ADVICE,
+  remediesFor,
+  totalsAfter,
+} from './verdict.ts'
 
 interface Options {
   readonly rules: readonly Rule[]
-  readonly acceptsLoss: boolean
+  /** By key, the reasons against the rules that this version of the module does not allow. */
+  readonly problems: ReadonlyMap<string, string>
+  readonly accepted: readonly Fault[]
 }
 
-/** One archive, as each side sees it. */
-interface Comparison {
-  readonly relation: Relation
-  readonly own: Totals
-  readonly progress: (Progress & { readonly revision: number }) | undefined
-  readonly pending: Batch | undefined
+/** What the user has asked for. It counts only before the copy changes. */
+interface Consent extends Pick<History, 'isReloading' | 'isReplaced'> {
+  readonly accepted: readonly Fault[]
 }
+
+const NO_CONSENT: Consent = { accepted: [], isReloading: false, isReplaced: false }
 
 /**
  * Keeps the schema's archives in agreement with Decree. A batch is first committed to `_moving`, and then deleted from
@@ -57,201 +52,188 @@ export class Archives {
   readonly #source: Source
   readonly #target: Target
   readonly #layout: Layout
+  readonly #history: History
   readonly #options: Options
-  readonly #log: (line: string) => void
-  readonly #pending = new Map<string, Batch>()
-  readonly #foreign = new Set<string>()
+  /** The relations whose rows have been counted for the next filling of their typed tables. */
+  readonly #counted = new Set<string>()
+  #sides: readonly RelationSides[] = []
   #id = ''
-  #lookAtMs = 0
-  /** The records in Decree that last disagreed with the schema, and the revision at which they were first read. */
-  #disagreement = { text: '', revision: 0n }
+  #notices: string | undefined
 
-  static async open(source: Source, target: Target, layout: Layout, options: Options, log: (line: string) => void) {
-    const archives = new Archives(source, target, layout, options, log)
-    const [schema] = await target.query<{ id: string }>('SELECT id FROM _decree_mirror')
-    archives.#id = schema?.id ?? ''
+  /** Call this before the copy changes, because it may still have rows that an archive has lost. */
+  static async open(source: Source, target: Target, layout: Layout, history: History, options: Options) {
+    const archives = new Archives(source, target, layout, history, options)
+    if (options.rules.length > 0) await archives.#requireFsync()
     await target.query('UPDATE _archives SET problem = NULL WHERE problem IS NOT NULL')
-    const pending = await target.query<{ relation: string; batch: Batch }>('SELECT relation, batch::json FROM _moving')
-    for (const { relation, batch } of pending) await archives.#delete(layout.relation(relation), batch)
-    for (const comparison of (await archives.#compare()).differing)
-      if (archives.#isBehind(comparison)) await archives.#recover(comparison)
+    const { isReloading, isReplaced } = history
+    await archives.reconcile({ accepted: options.accepted, isReloading, isReplaced })
     return archives
   }
 
-  private constructor(source: Source, target: Target, layout: Layout, options: Options, log: (line: string) => void) {
+  private constructor(source: Source, target: Target, layout: Layout, history: History, options: Options) {
     this.#source = source
     this.#target = target
     this.#layout = layout
+    this.#history = history
     this.#options = options
-    this.#log = log
   }
 
-  /** Reports that a new version of the module does not allow a rule. The copy continues. */
-  async suspend(key: string, reason: string): Promise<void> {
-    const problem = `archiving is suspended, because ${reason}`
-    this.#log(`warning: ${problem}`)
-    const name = this.#layout.names.get(key)
-    await this.#target.query('UPDATE _archives SET problem = $2 WHERE relation = $1', [name, problem])
+  async #requireFsync(): Promise<void> {
+    if ((await this.#target.query(`SELECT WHERE current_setting('fsync') = 'off'`)).length > 0)
+      throw new Refusal('PostgreSQL runs with fsync = off, so a crash could destroy the archive; turn fsync on')
   }
 
   /** Commits a batch durably, and then deletes its records from Decree. Call this just after a commit. */
   async move(relation: Relation, before: number, due: readonly DueRecord[]): Promise<void> {
-    await this.#delete(relation, await this.#tableOf(relation).prepare(before, due))
+    await this.#requireFsync()
+    const { progress } = this.#sidesOf(relation)
+    if (progress === undefined) throw new Refusal(`Decree has lost its record of the archive of ${relation.name}`)
+    const batch = await new ArchiveTable(this.#target, relation).prepare(progress, before, due)
+    await deleteBatch(this.#source.bulkRequest, progress, batch)
   }
 
-  #delete(relation: Relation, batch: Batch): Promise<void> {
-    this.#pending.set(relation.name, batch)
-    return deleteBatch(this.#source.bulkRequest, this.#keyOf(relation), this.#id, batch).catch((error) =>
-      this.#explain(error),
+  /** Stores the archives' layouts in Decree, where `deploy` and other mirrors find them. Call this just after a commit. */
+  async announce(): Promise<void> {
+    const outdated = this.#sides.filter(
+      ({ relation, progress }) =>
+        (progress ? relation.isArchived : this.#ruleOf(relation)) &&
+        !isDeepStrictEqual(progress?.parts, relation.key.parts),
     )
+    for (const sides of outdated) await this.#writeProgress(sides, sides.progress ?? NO_TOTALS)
+    if (outdated.length > 0) await this.#read()
   }
 
-  #tableOf(relation: Relation): ArchiveTable {
-    return new ArchiveTable(this.#target, this.#layout, relation)
+  #writeProgress({ relation, progress }: RelationSides, { batch, skipped = [], records, checksum, moved }: Basis) {
+    const name = progress?.key ?? ARCHIVES_PREFIX + key(this.#source.module.name, relation.key.name)
+    const { parts } = relation.key
+    const value = { copy: this.#id, parts, batch, skipped, records, checksum, moved, before: progress?.before ?? 0 }
+    return writeProgress(this.#source.request, name, progress?.revision, value)
   }
 
-  #keyOf({ key }: Relation): string {
-    return progressKey(this.#source.module.name, key.name)
+  #ruleOf({ name }: Relation): Rule | undefined {
+    return this.#options.rules.find(({ key }) => this.#layout.names.get(key) === name)
   }
 
-  #explain(cause: unknown): never {
-    const { code, message } = DecreeError.from(cause)
-    const prefix = quoted(progressPrefix(this.#source.module.name))
-    const advice = `an archive needs --read and --write for its records and for ${prefix}`
-    throw code === 'not_allowed' ? new DecreeError(code, `${message.replace(/\.$/, '')}; ${advice}`, { cause }) : cause
+  #sidesOf({ name }: Relation): RelationSides {
+    return this.#sides.find(({ relation }) => relation.name === name) as RelationSides
   }
 
-  async #compare(): Promise<{ readonly differing: readonly Comparison[]; readonly revision: bigint }> {
-    const relations = [...this.#layout.relations.values()]
-    const hasArchive = relations.some(({ isArchived }) => isArchived)
-    if (!hasArchive && performance.now() < this.#lookAtMs) return { differing: [], revision: 0n }
-    const read = await readProgress(this.#source.request, this.#source.module.name).catch((error) => {
-      // The token of a mirror that has never archived needs no right to these records.
-      if (hasArchive || DecreeError.from(error).code !== 'not_allowed') return this.#explain(error)
-      return { byKey: new Map<string, never>(), revision: 0n, nowMs: 0 }
-    })
-    this.nowMs = read.nowMs
-    const totals = await readTotals(this.#target)
-    const differing = relations.flatMap((relation) => {
-      const own = totals.get(relation.name) ?? NO_TOTALS
-      const progress = read.byKey.get(this.#keyOf(relation))
-      const pending = this.#pending.get(relation.name)
-      if (this.#isForeign(progress) && !relation.isArchived) {
-        if (!this.#foreign.has(relation.name))
-          this.#log(`warning: ${relation.name} lacks the records that another mirror moves to its archive`)
-        this.#foreign.add(relation.name)
-        return []
-      }
-      const agrees = pending === undefined && !this.#isForeign(progress) && hasSameTotals(own, progress ?? NO_TOTALS)
-      return agrees ? [] : { relation, own, progress, pending }
-    })
-    if (differing.length === 0) this.#lookAtMs = performance.now() + LOOK_INTERVAL_MS
-    return { differing, revision: read.revision }
-  }
-
-  #isForeign(progress: Progress | undefined): boolean {
-    return progress !== undefined && progress.copy !== this.#id
-  }
-
-  /** Whether Decree has deleted batches that this schema has never had, or has lost. */
-  #isBehind({ own, progress, pending }: Comparison): boolean {
-    return this.#isForeign(progress) || (progress?.batch ?? 0) > own.batch + (pending ? 1 : 0)
+  async #read(): Promise<void> {
+    // SQL that changes an archive needs this lock, so the rows stay as they are until the commit.
+    await this.#target.query('SELECT FROM _archives FOR UPDATE')
+    const { archives, nowMs } = await this.#source.readArchives()
+    const { id, sides } = await readSides(this.#target, [...this.#layout.relations.values()], archives)
+    this.nowMs = nowMs
+    this.#id = id
+    this.#sides = sides
   }
 
   /**
-   * Call this before a commit of the copy at `revision`. Returns the revision that the copy must reach first, if that
-   * is higher. Otherwise the archives then agree with Decree. `flush` writes the changes up to `revision`.
+   * Brings the archives to Decree's current state, or throws a Refusal. Call this before each commit. Returns the revision
+   * that the copy must reach first.
    */
-  async reconcile(revision: bigint, flush: () => Promise<void>): Promise<bigint> {
-    const { differing, revision: current } = await this.#compare()
-    const isMoved = ({ own, progress, pending }: Comparison) =>
-      pending !== undefined && progress?.batch === own.batch + 1 && !this.#isForeign(progress)
-    const text = JSON.stringify(differing.map(({ progress }) => progress))
-    if (text !== this.#disagreement.text) this.#disagreement = { text, revision: current }
-    // Any other difference may come from a new or restored cluster, which the watch must reach first.
-    if (current < revision && !differing.every(isMoved))
-      throw new DecreeError('unreachable', 'the cluster has been replaced by one with a lower revision')
-    for (const each of differing) {
-      const needed = isMoved(each) ? BigInt(each.progress?.revision ?? 0) : this.#disagreement.revision
-      if (revision < needed) return needed
+  async reconcile(consent: Consent = NO_CONSENT): Promise<bigint> {
+    await this.#read()
+    for (const { relation } of this.#sides) await this.#reconcile(relation, consent)
+    await this.#writeNotices()
+    return BigInt(Math.max(0, ...this.#sides.map(({ progress }) => progress?.revision ?? 0)))
+  }
+
+  async #reconcile(relation: Relation, consent: Consent): Promise<void> {
+    const { name } = relation
+    const found = this.#sidesOf(relation)
+    if (found.foreign !== undefined && this.#ruleOf(relation))
+      throw new Refusal(`${describeForeign(found.foreign, relation)}, and a key can have only one archive`)
+    // A filling replaces the values in the view, which may be the last good ones.
+    const isFillDue = this.#layout.isFillDue(name)
+    if (!relation.isArchived && (!found.progress?.records || (relation.isRetired && !isFillDue))) return
+    if (!isFillDue) this.#counted.delete(name)
+    const mustCount = (isFillDue && !this.#counted.has(name)) || consent.accepted.length > 0
+    const sides = { ...found, isCounted: found.isCounted && !mustCount, isReplaced: consent.isReplaced }
+    const verdict = judge(sides)
+    if (verdict.type === 'agree') return
+    if (verdict.type === 'settle') return this.#settle(relation, verdict.batch, verdict.progress)
+    let left = NO_CONSENT
+    if (verdict.type === 'count') left = await this.#adopt(sides, consent)
+    else await deleteBatch(this.#source.bulkRequest, verdict.progress, verdict.batch)
+    await this.#read()
+    await this.#reconcile(relation, left)
+  }
+
+  async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
+    const added = newRecords(batch, progress.moved)
+    await new ArchiveTable(this.#target, relation).settle(added, progress)
+    await this.#layout.refill(relation, GIVEN_KEYS, [added.map(({ key }) => key)])
+    const moved = progress.moved.replaceAll('0', '').length
+    this.onSettled(relation.name, moved, batch.records.length - moved)
+  }
+
+  /** Counts the rows, and shows those of Decree's state. Returns the consent that it has not used. */
+  async #adopt(sides: RelationSides, consent: Consent): Promise<Consent> {
+    const { relation, own, progress, pending } = sides
+    const { accepted, isReloading } = consent
+    await this.#history.check()
+    const table = new ArchiveTable(this.#target, relation)
+    const basis = basisOf(sides)
+    const count = await table.count(basis)
+    const { faults, setsPendingAside, isBehind } = judge(sides, count)
+    if (faults.includes('rewound') && accepted.includes('rewound')) {
+      // A pending batch counts as moved where Decree lacks its records.
+      const moved = pending === undefined ? '' : await readAbsent(this.#source.request, pending)
+      await this.#writeProgress(sides, { ...(pending === undefined ? own : totalsAfter(pending, moved)), moved })
+      await table.branch()
+      return { ...consent, accepted: accepted.filter((fault) => fault !== 'rewound') }
     }
-    // Settling comes first, so that the deletions leave the typed rows in place.
-    const refills: [Relation, string[]][] = []
-    for (const each of differing.filter(isMoved)) refills.push([each.relation, await this.#settle(each)])
-    if (differing.length > 0) await flush()
-    for (const [relation, keys] of refills) await this.#layout.refill(relation, GIVEN_KEYS, [keys])
-    for (const each of differing) {
-      if (!isMoved(each) && !this.#isBehind(each)) await this.#rollBack(each)
-      this.#pending.delete(each.relation.name)
-      await this.#check(each)
+    const rule = this.#ruleOf(relation)
+    const open = faults.filter((fault) => !(fault === 'rewound' ? isReloading : accepted.includes(fault)))
+    if (open.length > 0 || (isBehind && !rule)) {
+      const problem = describeFaults(relation.name, open.length > 0 ? open : faults, basis, count)
+      const remedies = remediesFor([...accepted, ...open], isBehind && !rule ? relation.declared : undefined)
+      const advice = this.#history.position === '0' ? 'A second mirror needs another --schema' : REPAIR_ADVICE
+      throw new Refusal(`${problem}; the copy is unchanged. ${advice}`, [
+        isReloading ? '--reload' : '--once',
+        ...remedies,
+      ])
     }
-    return revision
+    if (faults.includes('rewound')) await this.#history.noteRows(this.#layout)
+    if (pending !== undefined && setsPendingAside) await table.setAside(pending)
+    await table.show(basis)
+    if (faults.includes('changed')) await table.acceptChanges()
+    if (isBehind && rule)
+      await table.salvage(this.#source.bulkRequest, timeOf(rule), progress?.before ?? 0, basis.batch)
+    const saved = isBehind ? await table.count(basis) : count
+    if (judge(sides, saved).faults.includes('lost'))
+      await table.acceptLoss(basis, saved, describeFaults(relation.name, ['lost'], basis, saved))
+    if (sides.isReplaced || faults.includes('rewound') || basis.batch < own.batch) await table.branch()
+    await table.markCounted(basis)
+    if (own.records + basis.records > 0) await this.#layout.invalidate(relation.name)
+    this.#counted.add(relation.name)
+    return NO_CONSENT
   }
 
-  /** Moves the records that Decree has deleted to the archive, and returns their keys. */
-  async #settle({ relation, progress, pending }: Comparison): Promise<string[]> {
-    const moved = pending?.records.filter((_, at) => progress?.moved[at] === '1') ?? []
-    await this.#tableOf(relation).append(moved, progress?.batch ?? 0)
-    this.onSettled(relation.name, moved.length, (pending?.records.length ?? 0) - moved.length)
-    return moved.map(({ key }) => key)
+  /** Erases the archived rows of a view or key for which the SQL `condition` is true. Call this just after a commit. */
+  async erase(name: string, condition: string): Promise<{ erased: number; live: number }> {
+    await this.reconcile()
+    const relation = this.#layout.relations.get(this.#layout.names.get(name) ?? name)
+    if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
+    const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
+    await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM ${tablesOf(relation).raw})`)
+    return counts
   }
 
-  /** After a restore of Decree, takes the later batches out of the archive. */
-  async #rollBack({ relation, own, progress, pending }: Comparison): Promise<void> {
-    const { batch } = progress ?? NO_TOTALS
-    if (batch === own.batch && pending === undefined) return
-    const table = this.#tableOf(relation)
-    if (pending !== undefined) await table.append(pending.records, own.batch + 1)
-    // An empty or unrelated cluster must not take the whole history out of the view.
-    if (progress === undefined && !(await table.isFromSameStore())) return
-    await table.rollBackTo(batch)
-    this.#log(`Decree was restored, so the archive of ${relation.name} has returned to batch ${batch}`)
-  }
-
-  /** Throws unless both sides now have the same totals, or the user accepts the archive as it is. */
-  async #check(comparison: Comparison): Promise<void> {
-    const { relation, progress } = comparison
-    const table = this.#tableOf(relation)
-    const own = await table.totals()
-    if (!this.#isForeign(progress) && hasSameTotals(own, progress ?? NO_TOTALS)) return
-    const problem = this.#describe({ ...comparison, own })
-    if (!this.#options.acceptsLoss || !relation.isArchived) throw new ArchiveMismatch(relation.name, problem)
-    const batch = Math.max(own.batch, progress?.batch ?? 0) + 1
-    await table.append([], batch)
-    await this.#layout.refill(relation, ALL_KEYS)
-    const accepted = { ...own, batch, copy: this.#id, before: progress?.before ?? 0, moved: '' }
-    await overwriteProgress(this.#source.request, this.#keyOf(relation), accepted).catch((error) =>
-      this.#explain(error),
-    )
-    this.#log(`warning: the archive of ${relation.name} ${problem}; it continues with these records`)
-  }
-
-  #describe({ relation, own, progress }: Comparison): string {
-    const has = `has ${countText(own.records, 'record')}`
-    if (progress === undefined) return `${has}, but Decree has no ${quoted(this.#keyOf(relation))}`
-    const moved = `${has}, but Decree has moved ${countText(progress.records, 'record')}`
-    if (this.#isForeign(progress)) return `${moved} to another schema`
-    return progress.records === own.records ? 'has other records than Decree has moved' : moved
-  }
-
-  /** Handles a schema that lacks batches, before catching up deletes the rows that it may still have of them. */
-  async #recover(comparison: Comparison): Promise<void> {
-    const { relation, own, progress } = comparison
-    const table = this.#tableOf(relation)
-    const batch = Math.max(own.batch, progress?.batch ?? 0)
-    const isReinserted = !this.#isForeign(progress) && hasSameTotals({ ...own, batch }, progress ?? NO_TOTALS)
-    const rule = this.#options.rules.find(({ key }) => this.#layout.names.get(key) === relation.name)
-    const isDeclared = [...this.#layout.names.values()].includes(relation.name)
-    if (!isReinserted) {
-      // Only the rule says which rows can be saved. A key that is no longer declared cannot have one.
-      const mayAccept = this.#options.acceptsLoss && relation.isArchived && (rule !== undefined || !isDeclared)
-      if (!mayAccept) throw new ArchiveMismatch(relation.name, this.#describe(comparison))
-      if (rule) await table.salvage(this.#source.bulkRequest, timeOf(rule, relation), progress?.before ?? 0, batch)
-      const recovered = (await table.totals()).records - own.records
-      this.#log(`${countText(recovered, 'record')} of ${relation.name} recovered from the copy`)
-    }
-    await table.append([], batch)
-    this.#pending.delete(relation.name)
-    await this.#layout.refill(relation, ALL_KEYS)
+  /** Lists in `_problems` why a view lacks records or an archive stands still. */
+  async #writeNotices(): Promise<void> {
+    const notices = [...this.#options.problems].map(([key, reason]) => [
+      key,
+      `archiving is suspended, because ${reason}`,
+    ])
+    for (const { relation, foreign } of this.#sides)
+      if (foreign?.records && !relation.isRetired)
+        notices.push([relation.name, `${describeForeign(foreign, relation)}, so this view lacks them`])
+    const text = JSON.stringify(notices)
+    if (text === this.#notices) return
+    await this.#target.query('DELETE FROM _notices')
+    await this.#target.query('INSERT INTO _notices SELECT r ->> 0, r ->> 1 FROM jsonb_array_elements($1) r', [text])
+    this.#notices = text
   }
 }

@@ -1,6 +1,6 @@
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { parseValidity } from '../../admin/tokens.ts'
-import { createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport } from '../command-result.ts'
+import { confirm, createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { ArchiveOptions } from './archive-rules.ts'
@@ -16,6 +16,12 @@ interface Options extends SharedOptions {
   readonly olderThan?: readonly string[]
   readonly acceptPartialIndexes?: boolean
   readonly acceptLoss?: boolean
+  readonly acceptChanges?: boolean
+  readonly keepArchive?: boolean
+  readonly keys?: string
+  readonly erase?: string
+  readonly where?: string
+  readonly yes?: boolean
 }
 
 export function addMirrorCommand(define: Define, streams: Streams): void {
@@ -35,18 +41,45 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     }
     const source = { module, access: clusterOf(given), timeoutMs: explicitTimeoutOf(given) }
     const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
-    const once = given.once === true || reload !== undefined
+    const erase = given.erase === undefined ? undefined : { key: given.erase, where: given.where ?? '' }
+    const once = given.once === true || reload !== undefined || erase !== undefined
+    const flags = { changed: given.acceptChanges, rewound: given.keepArchive, lost: given.acceptLoss }
+    const accepted = (['changed', 'rewound', 'lost'] as const).filter((fault) => flags[fault])
+    if (accepted.length > 0 && !once)
+      throw new UsageError(
+        '--accept-loss, --accept-changes and --keep-archive need --once, so that they cannot hide a later fault.',
+      )
+    const keys = given.keys === '*' ? null : given.keys?.split(',')
+    const ask = async (warning: string, act: string) => {
+      progress.clear()
+      if (given.yes) log(warning)
+      else await confirm(warning, act, given.json === true, streams)
+    }
     const run = given.dryRun ? runDryRun : given.verify ? runVerification : runMirror
-    const options = { source, url, schema: given.schema, once, reload, archive, progress, log } as const
+    const options = {
+      source,
+      url,
+      schema: given.schema,
+      once,
+      reload,
+      keys,
+      archive,
+      accepted,
+      erase,
+      confirm: ask,
+      progress,
+      log,
+    } as const
     return runAndReport(given, streams, () => run(options).finally(progress.clear))
   })
     .argument('<module>', "the name of a deployed module, or the path of a module's file or directory")
     .argument('<url>', 'postgres://user@host:port/database; the password can be in PGPASSWORD')
     .option('--schema <name>', "the schema to use, which must be new or empty at first (default: the module's name)")
+    .option('--keys <names>', 'copy only these keys from now on, separated by commas; * selects all keys again')
     .option('--timeout <time>', 'how long Decree may take to respond (default: 10s)')
     .option('--once', 'exit when the copy is current, and all old records are archived')
     .option('--verify', `compare the copy with the store; exit with ${INCOMPLETE_STATUS} if they differ`)
-    .option('--reload', 'copy all records again, and exit')
+    .option('--reload', 'copy all records again, even from a restored or another store, and exit')
     .option('--rebuild', 'like --reload, but also recompute the columns of archived records')
     .option('--archive <key>', "move this key's old records from Decree to PostgreSQL; can be repeated", collect)
     .option('--by <field>', "with --archive: the field or part that has a record's time in milliseconds", collect)
@@ -56,10 +89,15 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       'with --archive: accept that counts, sums and unique indexes ignore the archive',
     )
     .option('--accept-loss', 'with --once: continue although archived records are missing')
+    .option('--accept-changes', "with --once: accept an archive's rows that SQL has changed, or its key's new layout")
+    .option('--keep-archive', 'with --once or --reload: keep showing archived records that Decree does not know of')
+    .option('--erase <key>', "delete this key's archived records that meet the condition of --where, and exit")
+    .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value')
+    .option('--yes', 'do not ask before a reload removes rows, or before an erasure')
 }
 
 function archiveOptionsOf(given: Options): ArchiveOptions {
-  const { archive = [], by = [], olderThan = [], acceptPartialIndexes = false, acceptLoss = false } = given
+  const { archive = [], by = [], olderThan = [], acceptPartialIndexes = false } = given
   const flags = {
     by: by[0],
     'older-than': olderThan[0],
@@ -68,10 +106,11 @@ function archiveOptionsOf(given: Options): ArchiveOptions {
   }
   for (const [name, value] of Object.entries(flags))
     if (value && archive.length === 0) throw new UsageError(`--${name} needs --archive.`)
-  if (acceptLoss && !given.once)
-    throw new UsageError('--accept-loss needs --once, so that it cannot hide a later loss.')
-  const actions = [given.verify, given.reload || given.rebuild, archive.length > 0]
-  if (actions.filter(Boolean).length > 1) throw new UsageError('--verify, --reload and --archive need separate runs.')
+  if ((given.erase === undefined) !== (given.where === undefined))
+    throw new UsageError('--erase and --where need each other.')
+  const copies = given.reload || given.rebuild || archive.length > 0
+  if ([given.verify, given.erase, copies].filter(Boolean).length > 1 || (given.verify && given.keys))
+    throw new UsageError('--verify and --erase each need a separate run.')
   if (new Set(archive).size < archive.length) throw new UsageError('--archive names a key twice.')
   const rules = archive.map((key, at) => {
     const ownValue = (name: string, values: readonly string[]) => {
@@ -84,5 +123,5 @@ function archiveOptionsOf(given: Options): ArchiveOptions {
       throw new UsageError(`--older-than takes a time such as 5m, 12h or 90d, not ${quoted(age)}.`)
     return { key, by: ownValue('--by', by), ageMs }
   })
-  return { rules, acceptsPartialIndexes: acceptPartialIndexes, acceptsLoss: acceptLoss }
+  return { rules, acceptsPartialIndexes: acceptPartialIndexes }
 }

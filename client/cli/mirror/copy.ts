@@ -1,5 +1,6 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { sqlStateOf } from '../../../node/postgres/failures.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import type { Layout } from './layout.ts'
@@ -17,12 +18,16 @@ const STATEMENT_ROWS_MAX = 5_000
 /** A key, with the JSON text of its row, or null for a deletion. */
 type Change = readonly [key: string, row: string | null]
 
+/** PostgreSQL has rejected a row, and has aborted the transaction. Only savepoints can find that row. */
+export class SavepointsNeeded extends Error {}
+
 /** Writes records to the tables of a `Layout`. Nothing is visible before `commit`. */
 export class Copy {
   readonly layout: Layout
   /** Where the watch resumes. */
   position: string
   readonly #target: Target
+  readonly #usesSavepoints: boolean
   readonly #cleared = new Set<Relation>()
   /** By relation and key, the changes that PostgreSQL has rejected. A later change of the key replaces its entry. */
   readonly #rejected = new Map<
@@ -30,12 +35,14 @@ export class Copy {
     { readonly name: string; readonly change: Change; readonly error: DecreeError }
   >()
 
-  static async open(target: Target, layout: Layout): Promise<Copy> {
+  /** A session caches only 64 subtransactions, and more would slow down all queries, so `usesSavepoints` is the exception. */
+  static async open(target: Target, layout: Layout, usesSavepoints: boolean): Promise<Copy> {
     const [status] = await target.query<{ position: string }>('SELECT position FROM _status')
-    return new Copy(target, layout, status?.position ?? '0')
+    return new Copy(target, layout, status?.position ?? '0', usesSavepoints)
   }
 
-  private constructor(target: Target, layout: Layout, position: string) {
+  private constructor(target: Target, layout: Layout, position: string, usesSavepoints: boolean) {
+    this.#usesSavepoints = usesSavepoints
     this.#target = target
     this.layout = layout
     this.position = position
@@ -80,6 +87,10 @@ export class Copy {
 
   /** Finds the changes that PostgreSQL rejects, and holds them back. The record may have been corrected since. */
   async #writeOrHold(name: string, changes: readonly Change[]): Promise<void> {
+    if (!this.#usesSavepoints)
+      return this.#apply(this.layout.relation(name), changes).catch((error) => {
+        throw REJECTIONS.test(sqlStateOf(DecreeError.from(error).cause) ?? '') ? new SavepointsNeeded() : error
+      })
     const apply = (changes: readonly Change[]) =>
       this.#target.attempt(REJECTIONS, () => this.#apply(this.layout.relation(name), changes))
     const error = await apply(changes)
@@ -133,11 +144,11 @@ export class Copy {
       await this.#target.query(`ANALYZE ${raw}, ${typed}`, [], WHOLE_TABLE_MS_MAX)
     this.#cleared.clear()
     const updated = await this.#target.query(
-      `UPDATE _status SET position = $1, revision = $2,
+      `UPDATE _status SET position = $1, history = $1, revision = $2,
         current_at = coalesce(clock_timestamp() - $3 * interval '1 ms', current_at) WHERE position = $4 RETURNING 1`,
       [position, revision, currentAtMs === undefined ? null : performance.now() - currentAtMs, this.position],
     )
-    if (updated.length === 0) throw new DecreeError('unreachable', 'a reload was requested, or a table was truncated')
+    if (updated.length === 0) throw new DecreeError('unreachable', 'a reload was requested, or SQL has changed a table')
     this.position = position
   }
 

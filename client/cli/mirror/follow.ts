@@ -3,6 +3,7 @@ import { DecreeError } from '../../errors.ts'
 import { isSameCluster, parsePosition } from '../../watch/position.ts'
 import type { Archives } from './archives.ts'
 import type { Copy } from './copy.ts'
+import type { History } from './history.ts'
 import { PartWriter, type Reporter } from './part-writer.ts'
 import type { Source } from './source.ts'
 
@@ -20,6 +21,7 @@ export async function* follow(
   module: Source['module'],
   copy: Copy,
   archives: Archives,
+  history: History,
   reporter: Reporter,
 ): AsyncGenerator<bigint> {
   const { keys, unloaded } = copy.layout
@@ -41,19 +43,19 @@ export async function* follow(
       next = parts.next()
       // The next iteration handles the error.
       next.catch(() => undefined)
+      if (part.reset) await history.check()
       await writer.add(part)
       isListing ||= part.reset
       if (!part.last) continue
       if (isListing) {
-        // This may be a new cluster. Keep the old copy until the cluster has the module, and has finished any restore.
+        if (isOtherCluster(history.position, part.position))
+          throw new DecreeError('unreachable', 'the servers belong to different clusters')
         await source.loadModule()
-        if (writer.records === 0 && source.readsFile && isOtherCluster(copy.position, part.position))
-          throw new DecreeError('unreachable', 'the cluster is a new one without records, so the old copy is kept')
         consistentFrom = await source.sampleRevision()
         isListing = false
       }
       if (part.revision < consistentFrom || (await settlesBefore(next, dueMs))) continue
-      consistentFrom = await archives.reconcile(part.revision, () => writer.flush())
+      consistentFrom = await archives.reconcile()
       if (part.revision < consistentFrom) continue
       await writer.flush()
       const rejection = await copy.retryRejected()
@@ -68,6 +70,7 @@ export async function* follow(
       writer.hasProblems = false
       await copy.advance(part, source.currentAtMs(part.revision))
       if (source.module !== module) return
+      await history.advance(part.position, copy.layout)
       await copy.commit()
       dueMs = performance.now() + COMMIT_INTERVAL_MS
       yield part.revision
@@ -94,7 +97,7 @@ async function load(source: Source, declared: DeclaredKey, copy: Copy, reporter:
 }
 
 function isOtherCluster(before: string, now: string): boolean {
-  return before !== '0' && !isSameCluster(parsePosition(before), parsePosition(now))
+  return parsePosition(before)?.revision !== 0 && !isSameCluster(parsePosition(before), parsePosition(now))
 }
 
 function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<boolean> | false {

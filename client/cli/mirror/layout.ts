@@ -1,19 +1,21 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { hasSameLayout } from '../../admin/modules/archives.ts'
 import { inheritFromRaw } from './inherit.ts'
+import { Refusal } from './refusal.ts'
 import {
+  type ArchiveChoice,
   claimName,
   columnsOf,
   declarationOf,
   hasSameKeys,
   identifier,
   literal,
+  matchRelations,
   type Relation,
-  staleColumns,
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { granteesOf, restrict } from './schema.ts'
+import { PRIVATE_TABLES, readRelations, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -42,8 +44,10 @@ const RETRY_MS = 3_000
  * `alterTables` adds it in a short transaction, and `complete` fills it and then adds it to the view.
  */
 export class Layout {
-  /** The declarations, renamed to their relations. Includes those of earlier versions whose tables still exist. */
+  /** The selected declarations, renamed to their relations. */
   readonly keys: DeclaredKey[] = []
+  /** The module's other declarations. */
+  readonly ignored: DeclaredKey[] = []
   /** Those of `keys` whose tables do not have their records yet. */
   readonly unloaded: DeclaredKey[] = []
   /** The relations by name, with the columns that their typed tables have now. */
@@ -71,44 +75,68 @@ export class Layout {
   static async open(
     target: Target,
     keys: readonly DeclaredKey[],
-    archived: readonly string[],
+    { archived, acceptsChanges }: ArchiveChoice,
     log: (line: string) => void,
   ): Promise<Layout> {
     const layout = new Layout(target, log)
-    const stored = await layout.#load()
+    const { stored, selected } = await layout.#load()
+    const isSelected = (name: string) => keys.some((key) => key.name === name) && (selected?.includes(name) ?? true)
+    for (const name of [...(selected ?? []), ...archived])
+      if (!isSelected(name)) throw new Refusal(`${name} is not a declared and selected key`, ['--keys KEY,…'])
     const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
-    const retired = new Set(stored.filter(({ key }) => !keys.some(({ name }) => name === key.name)))
-    for (const declared of keys) {
-      // A renamed declaration continues its archive. In a new relation, it would lack its history.
-      const isRenamed = (old: Relation) =>
-        old.isArchived && retired.has(old) && canBeSameKey(declarationOf(old), declared)
-      const old = stored.find(({ key }) => key.name === declared.name) ?? stored.find(isRenamed)
-      if (old !== undefined && retired.delete(old))
+    const matches = matchRelations(stored, keys, { archived, acceptsChanges })
+    layout.ignored.push(...keys.filter(({ name }) => !isSelected(name)))
+    for (const declared of keys.filter(({ name }) => isSelected(name))) {
+      const old = matches.get(declared)
+      const namesake = stored.find((each) => each !== old && each.key.name === declared.name)
+      const isArchived = old?.isArchived === true || archived.includes(declared.name)
+      if (isArchived && !old?.isArchived && namesake?.isArchived && !acceptsChanges)
+        throw new Refusal(
+          `${declared.name} now names another key than the archived one. To archive ${namesake.declared}, change --archive`,
+          ['--once', '--accept-changes'],
+        )
+      if (old !== undefined && old.declared !== declared.name)
         log(`the view of ${declared.name} is called ${old.name}, like its archive`)
-      await layout.#adopt(old?.name ?? layout.#chooseName(declared, taken), declared, old, archived)
+      const name = old?.name ?? layout.#chooseName(declared, taken)
+      const key = { ...storedKeyOf(declared), name: old?.key.name ?? (namesake ? name : declared.name) }
+      await layout.#adopt({ name, declared: declared.name, key, isArchived }, declared, old)
     }
-    for (const old of retired) {
-      const columns = old.columns.map(undeclared)
-      if (layout.#has('raw', old) || old.isArchived) await layout.#register(old, { ...old, columns })
+    for (const old of stored.filter(({ name }) => !layout.relations.has(name))) {
+      const retired = { ...old, isRetired: true, columns: old.columns.map(undeclared) }
+      if (!old.isRetired) log(`${old.declared} is no longer declared or selected, so its view becomes empty`)
+      if (layout.#has('raw', old) || old.isArchived) await layout.#register(old, retired)
       else await layout.#dropTyped(old)
     }
+    for (const table of PRIVATE_TABLES) await layout.#restrict(table)
     await layout.#save()
     return layout
   }
 
-  async #load(): Promise<readonly Relation[]> {
+  async #load() {
     const names = await this.#target.query<{ name: string; options: string | null }>(
       `SELECT relname AS name, array_to_string(reloptions, ',') AS options FROM pg_class WHERE pg_table_is_visible(oid)
         UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
-    const [state] = await this.#target.query<{ relations: Relation[]; problems: string | null; rebuild: boolean }>(
-      'SELECT relations::json, problems, rebuild FROM _decree_mirror FOR UPDATE',
+    const [state] = await this.#target.query<{ keys: string[] | null; problems: string | null; rebuild: boolean }>(
+      'SELECT keys, problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
     this.#problems = state?.problems ?? null
-    if (!state?.rebuild) return state?.relations ?? []
-    await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
-    return state.relations.map(({ filled, ...relation }) => relation)
+    const stored = await readRelations(this.#target)
+    if (state?.rebuild) await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
+    return { stored: state?.rebuild ? stored.map((each) => ({ ...each, filled: '' })) : stored, selected: state?.keys }
+  }
+
+  /** Whether `complete` will compute all rows of the view again. */
+  isFillDue(name: string): boolean {
+    return this.relation(name).filled !== fillingOf(this.relation(name))
+  }
+
+  /** Makes `complete` compute all rows of the view again. */
+  async invalidate(name: string): Promise<void> {
+    this.relations.set(name, { ...this.relation(name), filled: '' })
+    this.isComplete = false
+    await this.#save()
   }
 
   relation(name: string): Relation {
@@ -130,27 +158,28 @@ export class Layout {
     return name
   }
 
-  async #adopt(name: string, declared: DeclaredKey, old: Relation | undefined, archived: readonly string[]) {
-    const key =
-      old && hasSameKeys(old.key, declared) ? old.key : storedKeyOf(declared, old?.isArchived ? old.key : undefined)
+  async #adopt(relation: Omit<Relation, 'columns'>, declared: DeclaredKey, old: Relation | undefined) {
+    const { name } = relation
     this.names.set(declared.name, name)
-    const columns = columnsOf(declared, key, old?.columns ?? [])
-    const wanted = { ...old, name, key, columns, ...(archived.includes(declared.name) && { isArchived: true }) }
-    for (const column of staleColumns(wanted)) {
-      const before = old?.columns[columns.indexOf(column)]
-      if (before === undefined || (before.name === column.name && !before.isDeclared)) continue
+    const columns = columnsOf(declared, old?.columns ?? [])
+    for (const [at, column] of columns.entries()) {
+      const before = old?.columns[at]
+      if (!before?.isDeclared || column.isDeclared) continue
       const change = before.name === column.name ? 'is no longer declared' : `has a new type, and is now ${column.name}`
-      this.#log(`${name}.${before.name} ${change}; _problems lists the views that still read it`)
+      this.#log(`${name}.${before.name} ${change}; it becomes NULL, and _problems lists the views that still read it`)
     }
-    await this.#register(old, wanted, declared)
+    const hasOldKeys = old !== undefined && relation.isArchived && !hasSameLayout(old.key, declared)
+    const wanted = { ...old, ...relation, isRetired: false, columns, ...(hasOldKeys && { hasOldKeys }) }
+    this.keys.push(declarationOf(wanted, declared.value))
+    if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#has('raw', old))
+      this.unloaded.push(declarationOf(wanted))
+    await this.#register(old, wanted)
   }
 
-  async #register(old: Relation | undefined, relation: Relation, declared?: DeclaredKey): Promise<void> {
-    const { name } = relation
-    this.keys.push(declarationOf(relation, declared?.value))
-    if (relation.key !== old?.key || !this.#has('raw', relation)) this.unloaded.push(declarationOf(relation))
+  async #register(old: Relation | undefined, relation: Relation): Promise<void> {
+    const { name, isRetired } = relation
     // Dropping the view is the user's way to remove the columns of earlier versions.
-    const isKept = ({ isDeclared }: Relation['columns'][number]) => isDeclared || !declared || this.#existing.has(name)
+    const isKept = ({ isDeclared }: Relation['columns'][number]) => isDeclared || isRetired || this.#existing.has(name)
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
     const isIntact = this.#has('raw', kept) && this.#has('typed', kept)
     const filled = old === undefined ? fillingOf(kept) : isIntact ? old.filled : undefined
@@ -164,7 +193,11 @@ export class Layout {
       ]
       if (statements.length > 0) {
         this.#alterations.set(name, { statements, result: { ...result, filled: '' } })
-        this.relations.set(name, { ...result, columns: old.columns })
+        // Until then, the old columns must not receive what is no longer declared.
+        const columns = old.columns.map((column, at) =>
+          relation.columns[at]?.isDeclared ? relation.columns[at] : undeclared(column),
+        )
+        this.relations.set(name, { ...result, columns })
       }
     }
     await this.#createTables(result)
@@ -180,36 +213,32 @@ export class Layout {
       else if (this.#has('raw', relation)) await inheritFromRaw(target, relation, this.#log)
     }
     for (const table of [tables.raw, tables.typed]) {
-      if (await this.#hasTrigger(table, 'truncated')) continue
-      await target.query(`CREATE TRIGGER truncated AFTER TRUNCATE ON ${table} EXECUTE FUNCTION _truncated()`)
+      // A write through the view also reaches the typed table.
+      await this.#watchWrites(table, '_truncated()')
     }
-    if (relation.isArchived && !(await this.#hasTrigger(tables.archive, 'count_insert')))
-      await this.#countArchive(relation)
-    for (const table of relation.isArchived ? [tables.raw, tables.archive] : [tables.raw]) {
-      const readers = await granteesOf(target, table, 'SELECT')
-      if (readers.length === 0) continue
-      this.#log(`warning: ${table} includes undeclared fields; to hide them, revoke SELECT from ${readers.join(', ')}`)
-    }
-  }
-
-  async #hasTrigger(table: string, name: string): Promise<boolean> {
-    const query = 'SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = $2'
-    return (await this.#target.query(query, [table, name])).length > 0
-  }
-
-  /** Triggers keep an archive's totals, so that any loss of rows shows without a scan. */
-  async #countArchive(relation: Relation): Promise<void> {
-    const { archive } = tablesOf(relation)
+    await this.#restrict(tables.raw)
+    if (!relation.isArchived) return
+    await this.#restrict(tables.archive)
+    const byParts = `CREATE INDEX IF NOT EXISTS _named_${hashOf(relation.name)} ON ${tables.archive} USING hash (parts)`
+    if (relation.hasOldKeys) await target.query(byParts, [], WHOLE_TABLE_MS_MAX)
     const name = literal(relation.name)
-    const events = { insert: 'REFERENCING NEW TABLE changed', delete: 'REFERENCING OLD TABLE changed', truncate: '' }
-    const triggers = Object.entries(events).map(
-      ([event, rows]) => `DROP TRIGGER IF EXISTS count_${event} ON ${archive};
-        CREATE TRIGGER count_${event} AFTER ${event} ON ${archive} ${rows} EXECUTE FUNCTION _count_archived(${name})`,
-    )
-    const count = `INSERT INTO _archives (relation, records, checksum)
-      SELECT ${name}, count(*), coalesce(sum(hash), 0) FROM ${archive}
-      ON CONFLICT (relation) DO UPDATE SET records = excluded.records, checksum = excluded.checksum`
-    await this.#target.query([...triggers, count].join(';'), [], WHOLE_TABLE_MS_MAX)
+    if (await this.#watchWrites(tables.archive, `_changed(${name})`))
+      await target.query(`UPDATE _archives SET counted = NULL WHERE relation = ${name}`)
+  }
+
+  async #restrict(table: string): Promise<void> {
+    const roles = await restrict(this.#target, table)
+    if (roles.length > 0)
+      this.#log(`${table} includes undeclared data, so the rights of ${roles.join(', ')} on it are revoked`)
+  }
+
+  /** Makes each statement that is not the mirror's own call a function. Returns false if the table already does so. */
+  async #watchWrites(table: string, call: string): Promise<boolean> {
+    const query = `SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
+    if ((await this.#target.query(query, [table])).length > 0) return false
+    await this.#target.query(`CREATE TRIGGER written AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
+      WHEN (current_setting('decree.mirror', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION ${call}`)
+    return true
   }
 
   /** Finishes the removal of a key whose raw table the user has dropped. This also drops `_problems`. */
@@ -227,7 +256,8 @@ export class Layout {
       await this.#target.query(`DELETE ${surplusRows(relation, filter)}`, values, WHOLE_TABLE_MS_MAX)
       await this.#target.query(upsertTyped(relation, wrongRows(relation, filter)), values, WHOLE_TABLE_MS_MAX)
     }
-    await (filter === ALL_KEYS ? this.#target.withScans(run) : run())
+    // Archiving leaves a large raw table with few rows, which the planner would scan once for each archived row.
+    await (filter === ALL_KEYS && !relation.isArchived ? this.#target.withScans(run) : run())
   }
 
   /** Fills the new columns and updates the views. Call this just before a commit. */
@@ -254,6 +284,10 @@ export class Layout {
     const filled = fillingOf(relation)
     if (relation.filled !== filled) {
       this.#log(`updating the columns of ${relation.name}`)
+      if (relation.isRetired) {
+        const forget = `DELETE FROM ${tablesOf(relation).raw}; DELETE FROM _unstorable WHERE relation = ${literal(relation.name)}`
+        await this.#target.query(forget, [], WHOLE_TABLE_MS_MAX)
+      }
       await this.refill(relation, ALL_KEYS)
       await this.#target.query(`ANALYZE ${tablesOf(relation).typed}`, [], WHOLE_TABLE_MS_MAX)
       this.relations.set(relation.name, { ...relation, filled })

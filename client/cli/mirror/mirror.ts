@@ -1,20 +1,24 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { sqlStateOf } from '../../../node/postgres/failures.ts'
+import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import { UsageError } from '../usage.ts'
 import { type ArchiveOptions, selectRules } from './archive-rules.ts'
 import { Archiver } from './archiver.ts'
-import { ArchiveMismatch, Archives } from './archives.ts'
-import { Copy } from './copy.ts'
+import { Archives } from './archives.ts'
+import { Copy, SavepointsNeeded } from './copy.ts'
 import { follow } from './follow.ts'
+import { type Confirm, History } from './history.ts'
 import { Layout } from './layout.ts'
 import type { Reporter } from './part-writer.ts'
-import { claimSchema, enterExistingSchema, readStatus, requestReload, type Status } from './schema.ts'
+import { Refusal } from './refusal.ts'
+import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
+import type { Fault } from './verdict.ts'
 
 const RETRY_MS = 1_000
 /** The delay grows while PostgreSQL rejects statements, because each attempt can leave a reload's dead rows behind. */
@@ -33,19 +37,28 @@ export interface MirrorOptions extends Omit<Reporter, 'problem'> {
   readonly once: boolean
   /** Needs `once`. `rebuild` also recomputes the columns of archived records. */
   readonly reload: 'reload' | 'rebuild' | undefined
+  /** Replaces the schema's selection of keys. Null selects all keys. */
+  readonly keys: readonly string[] | null | undefined
   readonly archive: ArchiveOptions
+  /** The faults of archives that the user accepts. Needs `once`. */
+  readonly accepted: readonly Fault[]
+  /** The archived records to erase, with an SQL condition. Needs `once`. */
+  readonly erase: { readonly key: string; readonly where: string } | undefined
+  readonly confirm: Confirm
 }
 
 export interface MirrorResult extends Status {
   readonly schema: string
   /** The number of records that this run has archived. */
   readonly archived: number
+  /** After an erasure, the number of erased records, and of the live ones that meet its condition. */
+  readonly erasure?: { readonly erased: number; readonly live: number } | undefined
 }
 
 /**
  * Keeps the copy current. With `once`, it returns when the copy is current, and throws on any failure. Otherwise it
  * throws only for a mistake in its settings, that is, if access is denied or the first attempt fails permanently, and
- * for an archive that has lost records.
+ * for a `Refusal`.
  */
 export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const reporter = { ...options, problem: problemLog(options.log) }
@@ -53,6 +66,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   let retryMs = RETRY_MS
   const run: Run = {
     isStarting: true,
+    usesSavepoints: false,
     archived: 0,
     committed() {
       run.isStarting = false
@@ -65,9 +79,11 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
     try {
       return await connectAndFollow(options, reporter, run)
     } catch (error) {
+      run.usesSavepoints ||= error instanceof SavepointsNeeded
+      if (error instanceof SavepointsNeeded) continue
       const { code, cause } = DecreeError.from(error)
       const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
-      const isFatal = code === 'not_allowed' || error instanceof ArchiveMismatch
+      const isFatal = code === 'not_allowed' || error instanceof Refusal
       if (options.once || isFatal || (run.isStarting && !isTemporary)) throw error
       run.isStarting = false
       const longerMs = Math.min(2 * retryMs, RETRY_FACTOR_MAX * (performance.now() - beganMs), RETRY_MS_MAX)
@@ -81,6 +97,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
 /** What outlasts a connection. */
 interface Run {
   isStarting: boolean
+  usesSavepoints: boolean
   archived: number
   committed(): void
 }
@@ -93,7 +110,7 @@ export async function openTarget(source: Source, { url, schema }: Pick<MirrorOpt
 }
 
 async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run: Run): Promise<MirrorResult> {
-  const { once, reload, log } = options
+  const { once, log } = options
   const source = await Source.connect(options.source)
   const stop = new AbortController()
   let target: Target | undefined
@@ -109,20 +126,8 @@ async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run:
   }
   try {
     target = await openTarget(source, options)
-    const { name } = source.module
-    if (reload !== undefined) {
-      await enterExistingSchema(target, name)
-      await requestReload(target, reload === 'rebuild')
-    }
-    while (!(await claimSchema(target, name))) {
-      if (reload === undefined) throw target.inUse()
-      const status = await readStatus(target)
-      if (status.position !== '0') return { ...status, schema: target.schema, archived: 0 }
-      await target.commit()
-      await pause(RETRY_MS)
-    }
     return await Promise.race([
-      followVersions(source, target, options, reporter, run),
+      claimAndFollow(source, target, options, reporter, run),
       repeat(SAMPLE_INTERVAL_MS, 'contacting the cluster', () => source.sampleRevision()),
       repeat(MODULE_INTERVAL_MS, `looking for a new version of ${options.source.module}`, () => source.loadModule()),
     ])
@@ -132,10 +137,43 @@ async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run:
   }
 }
 
+async function claimAndFollow(
+  source: Source,
+  target: Target,
+  options: MirrorOptions,
+  reporter: Reporter,
+  run: Run,
+): Promise<MirrorResult> {
+  const { reload, keys, accepted } = options
+  const { name } = source.module
+  const isLocked = await target.lock()
+  const format = await enterSchema(target, name)
+  if (format === 0 && (reload || options.erase))
+    throw invalid(`${target.subject} is missing; run mirror without this option first`)
+  const history = new History(source, target, options.confirm)
+  if (format > 0) await history.load(reload !== undefined)
+  if (!isLocked) {
+    // The running mirror can reload, but it must not act on this user's consent.
+    const needsConsent = history.isReplaced || accepted.length > 0 || keys !== undefined
+    if (reload === undefined || needsConsent || format !== FORMAT) throw target.inUse()
+    await requestReload(target, reload === 'rebuild')
+    for (await target.commit(); !(await target.lock()); await pause(RETRY_MS)) {
+      const status = await readStatus(target)
+      if (status.position !== '0') return { ...status, schema: target.schema, archived: 0 }
+      await target.commit()
+    }
+  }
+  await prepareSchema(target, name, format)
+  if (reload !== undefined) await requestReload(target, reload === 'rebuild')
+  if (keys !== undefined) await target.query('UPDATE _decree_mirror SET keys = $1', [keys])
+  return followVersions(source, target, history, options, reporter, run)
+}
+
 async function followVersions(
   source: Source,
   target: Target,
-  { once, archive }: MirrorOptions,
+  history: History,
+  { once, archive, accepted, erase, confirm }: MirrorOptions,
   reporter: Reporter,
   run: Run,
 ): Promise<MirrorResult> {
@@ -144,24 +182,32 @@ async function followVersions(
     const { module } = source
     const beganMs = performance.now()
     await source.sampleRevision()
-    const { rules, problems } = selectRules(module, archive)
+    const { rules, problems } = await selectRules(source, module, archive)
     if (run.isStarting || once) for (const problem of problems.values()) throw invalid(problem)
-    const archived = rules.map(({ key }) => key)
-    const layout = await Layout.open(target, module.keys, archived, reporter.log)
-    const copy = await Copy.open(target, layout)
-    const archives = await Archives.open(source, target, layout, { ...archive, rules }, reporter.log)
-    for (const [key, problem] of problems) await archives.suspend(key, problem)
+    for (const problem of problems.values()) reporter.log(`archiving is suspended, because ${problem}`)
+    const wanted = { archived: rules.map(({ key }) => key), acceptsChanges: accepted.includes('changed') }
+    const layout = await Layout.open(target, module.keys, wanted, reporter.log)
+    if (history.isReplaced) await history.noteRows(layout)
+    const copy = await Copy.open(target, layout, run.usesSavepoints)
+    const archives = await Archives.open(source, target, layout, history, { rules, problems, accepted })
     const archiver = new Archiver(source, target, layout, archives, rules, reporter, (records) => {
       run.archived += records
     })
     let hasCaughtUp = false
     let isCurrent = false
-    for await (const revision of follow(source, module, copy, archives, reporter)) {
+    for await (const revision of follow(source, module, copy, archives, history, reporter)) {
       run.committed()
+      await archives.announce()
       hasCaughtUp ||= (source.currentAtMs(revision) ?? 0) >= beganMs
       if (!hasCaughtUp) continue
-      if (once && layout.isComplete && archiver.isDone)
-        return { ...(await readStatus(target)), schema, archived: run.archived }
+      if (once && layout.isComplete && archiver.isDone) {
+        const erasure = erase && (await archives.erase(erase.key, erase.where))
+        if (erasure?.erased) {
+          await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
+          await copy.commit()
+        }
+        return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
+      }
       if (!once && layout.isComplete && !isCurrent)
         reporter.log(`${schema} is current at revision ${revision}, and follows further changes`)
       isCurrent = layout.isComplete

@@ -16,8 +16,6 @@ export interface Reporter {
 
 /** Writes the parts of one watch, and shows the progress of large batches. */
 export class PartWriter {
-  /** The number of records in the latest batch. */
-  records = 0
   /** Set when a record that does not fit has been written. */
   hasProblems = false
   readonly #source: Source
@@ -32,6 +30,8 @@ export class PartWriter {
    */
   #held: PendingRows
   #throttle: ListingThrottle | undefined
+  /** The number of records in the latest batch. */
+  #records = 0
   #isMidBatch = false
   /** Clearing a large table is slow, so it waits until there is something to write. */
   #isClearDue = false
@@ -47,13 +47,13 @@ export class PartWriter {
   }
 
   #noRows(): PendingRows {
-    return new PendingRows(this.#copy.layout.keys, this.#reporter.problem)
+    return new PendingRows(this.#copy.layout.keys, this.#reporter.problem, this.#copy.layout.ignored)
   }
 
   async add({ first, last, reset, changes }: WatchBatch): Promise<void> {
     if (first && this.#isMidBatch && !reset) throw new DecreeError('unreachable', 'a batch of changes was interrupted')
     if (first) {
-      this.records = 0
+      this.#records = 0
       this.#throttle = last ? undefined : new ListingThrottle(() => this.#source.sampleRevision())
     }
     if (reset) {
@@ -66,14 +66,14 @@ export class PartWriter {
     for (const change of changes) {
       const isBusy = this.#throttle?.count(change.revision) && (change.version > 0n || change.value === null)
       const isHeld = isBusy || this.#held.has(change.key)
-      if ((isHeld ? this.#held : this.#rows).add(change)) this.records += 1
+      if ((isHeld ? this.#held : this.#rows).add(change)) this.#records += 1
       if (this.#held.isTooLargeToHold) await this.flush()
       if (!this.#rows.isFull) continue
       await this.#writeRows()
       await this.#throttle?.rest()
     }
     if (last && !first) this.#reporter.progress.clear()
-    if (!last) this.#meter(this.records)
+    if (!last) this.#meter(this.#records)
   }
 
   /** Writes all changes that have been added. */

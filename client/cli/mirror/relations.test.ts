@@ -16,7 +16,7 @@ function columnsAfter(...versions: readonly string[]): readonly string[] {
   let columns: readonly Column[] = []
   for (const fields of versions) {
     const declared = declare(`key k("k"): {${fields}};`)
-    columns = columnsOf(declared, storedKeyOf(declared), JSON.parse(JSON.stringify(columns)))
+    columns = columnsOf(declared, JSON.parse(JSON.stringify(columns)))
   }
   return columns.map(({ name, json }) => `${name}=${/'(.*)'/.exec(json)?.[1]}`)
 }
@@ -37,4 +37,12 @@ test('a field with a new type keeps its SQL name in later versions', () => {
 
 test('a renamed field takes over the column that has its SQL name', () => {
   expect(columnsAfter('aB: int', 'a_b: int')).toEqual(['a_b=a_b'])
+})
+
+test('a column is NULL beyond 200 nested types, where undeclared fields could not be removed', () => {
+  const fields = Array.from({ length: 201 }, (_, n) => `f${n}: {a: int}`)
+  const filteredWith = (count: number) =>
+    columnsOf(declare(`key k("k"): {all: {${fields.slice(0, count)}}};`), [])[0]?.filtered
+  expect(filteredWith(199)).not.toContain('NULL')
+  expect(filteredWith(201)).toContain("WHEN E'f200' THEN NULL")
 })

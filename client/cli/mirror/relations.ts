@@ -1,7 +1,11 @@
 // Maps key declarations to SQL columns. `statements.ts` describes the tables that contain them.
 import type { DeclaredKey, Type } from '../../../lang/ast.ts'
 import { required } from '../../../lang/module/conform.ts'
+import { formatKey } from '../../../lang/module/signature.ts'
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { hasSameLayout, type KeyLayout } from '../../admin/modules/archives.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
+import { Refusal } from './refusal.ts'
 
 /** PostgreSQL allows 63 bytes. The rest is for our prefixes and suffixes. */
 const NAME_BYTES_MAX = 52
@@ -14,20 +18,25 @@ const NESTED_CHECKS_MAX = 200
 export interface Relation {
   /** The name of the view. */
   readonly name: string
-  /** Determines which keys are in the table. It keeps the original names of the parts. */
+  /** The current name of the declaration. */
+  readonly declared: string
+  /** Determines which keys are in the table. Its name never changes, because Decree knows the archive by it. */
   readonly key: StoredKey
   readonly columns: readonly Column[]
   /** Whether the relation has, or has had, a table of archived records. */
   readonly isArchived?: boolean
+  /** Whether the layout has changed, so that an archived record can have another key than it would have now. */
+  readonly hasOldKeys?: boolean
+  /** Whether the key is no longer declared or selected. The view is then empty. */
+  readonly isRetired?: boolean
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
 }
 
 /** A declaration without its value, and without the compiler's details. */
-interface StoredKey {
+interface StoredKey extends KeyLayout {
   readonly name: string
-  readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
 }
 
 export interface Column {
@@ -39,7 +48,7 @@ export interface Column {
   readonly json: string
   /** Like `json`, but without the undeclared fields of nested records. Absent if the type contains no record. */
   readonly filtered?: string
-  /** Absent for a column that only earlier versions of the module declare. */
+  /** Absent for a column that only earlier versions of the module declare, which is NULL. */
   readonly isDeclared?: true
   /** An SQL condition, which is true if the value has its declared type. */
   readonly fits?: string
@@ -69,20 +78,63 @@ const SQL_TYPES: Partial<Record<Type['kind'], Column['type']>> = {
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
 
-/** Archived rows are not reloaded, so the names of an `earlier` key remain if it has parts in the same places. */
-export function storedKeyOf({ name, parts }: DeclaredKey, earlier?: StoredKey): StoredKey {
+export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
   const unnamed = ({ name, ...type }: Type): Type => type
-  const placesOf = (key: Pick<StoredKey, 'parts'>) => key.parts.map((part) => typeof part).join()
-  const names = earlier && placesOf(earlier) === placesOf({ parts }) ? earlier.parts : parts
   return {
-    name: earlier?.name ?? name,
-    parts: parts.map((part, at) => {
-      const named = names[at]
-      return typeof part === 'string' || typeof named !== 'object'
-        ? part
-        : { name: named.name, type: unnamed(part.type) }
-    }),
+    name,
+    parts: parts.map((part) => (typeof part === 'string' ? part : { name: part.name, type: unnamed(part.type) })),
   }
+}
+
+export interface ArchiveChoice {
+  /** The declarations whose old records this run archives. */
+  readonly archived: readonly string[]
+  readonly acceptsChanges: boolean
+}
+
+/**
+ * Finds the stored relation that each declaration continues. An archive belongs to a layout: its fixed strings, and its
+ * parts by name. It passes to a declaration with another layout only if `acceptsChanges` is set.
+ */
+export function matchRelations(
+  stored: readonly Relation[],
+  keys: readonly DeclaredKey[],
+  { archived, acceptsChanges }: ArchiveChoice,
+) {
+  const matches = new Map<DeclaredKey, Relation>()
+  const free = new Set(stored)
+  const match = (fits: (old: Relation, declared: DeclaredKey) => boolean | undefined) => {
+    for (const declared of keys) {
+      const old = matches.has(declared) ? undefined : [...free].find((old) => fits(old, declared))
+      if (old !== undefined && free.delete(old)) matches.set(declared, old)
+    }
+  }
+  const signatureOf = ({ parts }: KeyLayout) => {
+    const names = parts.flatMap((part) => (typeof part === 'string' ? [] : part.name))
+    return JSON.stringify([parts.filter((part) => typeof part === 'string'), names.toSorted()])
+  }
+  match(
+    (old, declared) =>
+      old.declared === declared.name && hasSameLayout(old.key, declared) && (old.isArchived || !old.isRetired),
+  )
+  match((old, declared) => old.isArchived && hasSameLayout(old.key, declared))
+  match((old, declared) => old.isArchived && signatureOf(old.key) === signatureOf(declared))
+  // A schema that was restored to a point before its first batch may have the last copies under an earlier name.
+  match(
+    (old, declared) =>
+      archived.includes(declared.name) && !old.isRetired && signatureOf(old.key) === signatureOf(declared),
+  )
+  match((old, declared) => {
+    const resembles = old.isArchived && (old.declared === declared.name || canBeSameKey(old.key, declared))
+    if (!resembles || acceptsChanges) return resembles
+    const problem = `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
+    throw new Refusal(`${problem}. If that is another key, declare the archived one too`, [
+      '--once',
+      '--accept-changes',
+    ])
+  })
+  match((old, declared) => old.declared === declared.name)
+  return matches
 }
 
 /** Returns a declaration of a relation's keys, under the relation's name. */
@@ -91,11 +143,11 @@ export function declarationOf({ name, key }: Relation, value: Type = { kind: 'an
   return { name, parts, parameters: parts.filter((part) => typeof part !== 'string'), value, at: 0, end: 0 }
 }
 
-/** Whether two declarations produce the same keys. */
+/** Whether two declarations produce the same keys, and name their parts alike. */
 export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   const valuesOf = (type: Type) => (type.kind === 'union' ? type.values.toSorted() : { kind: type.kind })
   const layoutOf = ({ parts }: StoredKey) =>
-    parts.map((part) => (typeof part === 'string' ? part : valuesOf(part.type)))
+    parts.map((part) => (typeof part === 'string' ? part : [part.name, valuesOf(part.type)]))
   return JSON.stringify(layoutOf(a)) === JSON.stringify(layoutOf(b))
 }
 
@@ -118,8 +170,8 @@ export function claimName(wanted: string, taken: Set<string>): string {
  * Returns the columns for a declaration. The `earlier` ones keep their positions and types, because the user's views
  * may depend on them. If a column's type has changed, the earlier column gets another name.
  */
-export function columnsOf(declared: DeclaredKey, stored: StoredKey, earlier: readonly Column[]): readonly Column[] {
-  const wanted = assignNames(declaredColumns(declared, stored), earlier)
+export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): readonly Column[] {
+  const wanted = assignNames(declaredColumns(declared), earlier)
   const taken = new Set([...wanted.keys(), ...earlier.map(({ name }) => name)])
   const kept = earlier.map(undeclared).map((old) => {
     const { name, origin, ...content } = old
@@ -136,13 +188,6 @@ export function undeclared({ fits, isDeclared, ...column }: Column): Column {
   return column
 }
 
-/** Returns the columns that programs may no longer fill. The earlier name of a renamed part is not among them. */
-export function staleColumns({ columns }: Relation): readonly Column[] {
-  const contentOf = ({ type, json }: Column) => `${type} ${json}`
-  const filled = new Set(columns.filter(({ isDeclared }) => isDeclared).map(contentOf))
-  return columns.filter((column) => !filled.has(contentOf(column)))
-}
-
 /** Returns the columns by their SQL names. Names can collide, so each part or field keeps the name that it had. */
 function assignNames(columns: readonly Column[], earlier: readonly Column[]): Map<string, Column> {
   const earlierNames = new Map(earlier.map(({ origin, name }) => [origin, name]))
@@ -156,15 +201,14 @@ function assignNames(columns: readonly Column[], earlier: readonly Column[]): Ma
 }
 
 /** The columns still have their declared names. */
-function declaredColumns({ parameters, value }: DeclaredKey, stored: StoredKey): readonly Column[] {
+function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] {
   const column = (kind: 'part' | 'field', name: string, type: Type, json: string): Column => {
     const filtered = withoutUndeclared(json, type)
     const origin = `${kind} ${name}`
     return { name, origin, type: sqlType(type), json, isDeclared: true, ...(filtered !== json && { filtered }) }
   }
-  const storedParameters = stored.parts.filter((part) => typeof part !== 'string')
-  const parts = parameters.map(({ name, type }, at) => {
-    const json = `parts -> ${literal(storedParameters[at]?.name ?? name)}`
+  const parts = parameters.map(({ name, type }) => {
+    const json = `parts -> ${literal(name)}`
     // Only an archived row can lack a part. Its value stays valid if a union loses it.
     return { ...column('part', name, type, json), fits: `_${sqlType(type)}(${json}) IS NOT NULL` }
   })
@@ -209,14 +253,15 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
   }
 }
 
-/** Returns an SQL expression that removes the undeclared fields from `json`, or `json` itself if it cannot have any. */
+/** Returns an SQL expression that removes the undeclared fields from `json`, or `json` itself if it cannot have any. It is NULL where it cannot tell. */
 function withoutUndeclared(json: string, declared: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
-  if (budget.checks-- <= 0) return json
   const type = required(declared)
+  if (type.kind !== 'record' && type.kind !== 'list' && type.kind !== 'map') return json
+  if (budget.checks-- <= 0) return 'NULL::jsonb'
   const alias = `e${budget.checks}`
   const element = `${alias}.value`
   const rebuilt = (kind: string, aggregate: string, empty: string, from: string) =>
-    `CASE WHEN jsonb_typeof(${json}) = '${kind}' THEN (SELECT coalesce(${aggregate}, '${empty}') FROM ${from}) ELSE ${json} END`
+    `CASE WHEN jsonb_typeof(${json}) = '${kind}' THEN (SELECT coalesce(${aggregate}, '${empty}') FROM ${from}) END`
   const object = (value: string, filter = '') =>
     rebuilt('object', `jsonb_object_agg(${alias}.key, ${value})`, '{}', `jsonb_each(${json}) ${alias} ${filter}`)
   if (type.kind === 'record') {
@@ -228,7 +273,6 @@ function withoutUndeclared(json: string, declared: Type, budget = { checks: NEST
     const value = cases.length === 0 ? element : `CASE ${alias}.key ${cases.join(' ')} ELSE ${element} END`
     return object(value, `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`)
   }
-  if (type.kind !== 'list' && type.kind !== 'map') return json
   const value = withoutUndeclared(element, type.of, budget)
   if (value === element) return json
   if (type.kind === 'map') return object(value)

@@ -6,8 +6,8 @@ import type { Value as LanguageValue } from '../../../lang/value.ts'
 import type { Value } from '../../value.ts'
 import type { WatchChange } from '../../watch/options.ts'
 import { storable } from './relations.ts'
+import { REPLACED } from './statements.ts'
 
-const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
 /** Rows are written once their text has this length. */
 const LENGTH_MAX = 512 * 1024
 /** The same for rows that are held back, because their keys may change again. It covers about 200,000 small records. */
@@ -22,11 +22,17 @@ export class PendingRows {
   /** Whether a record does not fit its declaration, possibly because the module has a newer version. */
   hasProblems = false
   readonly #keys: readonly DeclaredKey[]
+  readonly #ignored: readonly DeclaredKey[]
   readonly #report: (key: string, problem: string) => void
   #length = 0
 
-  /** Each of the `keys` has the name of its relation. */
-  constructor(keys: readonly DeclaredKey[], report: (key: string, problem: string) => void) {
+  /** Each of the `keys` has the name of its relation. The records of `ignored` are not reported, even if they resemble those. */
+  constructor(
+    keys: readonly DeclaredKey[],
+    report: (key: string, problem: string) => void,
+    ignored: readonly DeclaredKey[] = [],
+  ) {
+    this.#ignored = ignored
     this.#keys = keys
     this.#report = (key, problem) => {
       this.hasProblems = true
@@ -57,7 +63,8 @@ export class PendingRows {
       this.#length -= rows.get(key)?.length ?? 0
       rows.set(key, value === null ? null : this.#rowOf(declared, key, parts, value))
     }
-    const stray = matching.length === 0 ? matchRecord(this.#keys, key, () => null) : undefined
+    const isUnknown = matching.length === 0 && !this.#ignored.some((declared) => canBuild(declared, parts))
+    const stray = isUnknown ? matchRecord(this.#keys, key, () => null) : undefined
     if (stray !== undefined) this.#note(key, stray.declared, value === null ? undefined : stray.problem)
     return matching.length > 0
   }

@@ -1,10 +1,13 @@
 // Creates, checks and upgrades the objects that belong to no single relation. See docs/internals/formats.md.
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { CONVERSIONS, identifier, literal } from './relations.ts'
+import { CONVERSIONS, identifier, literal, type Relation } from './relations.ts'
+import { STRAY } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
-const FORMAT = 2
+export const FORMAT = 3
+/** Like the `_raw_` and `_archive_` tables, these contain undeclared fields or keys. */
+export const PRIVATE_TABLES = ['_moving', '_set_aside', '_unstorable']
 
 interface Found {
   /** The owner of the mirror's tables, or else of the schema. */
@@ -47,28 +50,17 @@ export async function enterSchema(target: Target, module: string): Promise<numbe
   return stored.format
 }
 
-/** Like `enterSchema`, for commands that run beside the mirror. */
-export async function enterExistingSchema(target: Target, module: string): Promise<void> {
-  if ((await enterSchema(target, module)) !== FORMAT)
-    throw invalid(`${target.subject} is missing or needs an upgrade; run mirror without this option first`)
-}
-
-/** Locks the schema, and creates or upgrades it. Returns false if another mirror is using it. */
-export async function claimSchema(target: Target, module: string): Promise<boolean> {
-  const isLocked = await target.lock()
-  const format = await enterSchema(target, module)
-  if (!isLocked) return false
+/** Creates or upgrades a schema that has the given format. The caller must hold its lock. */
+export async function prepareSchema(target: Target, module: string, format: number): Promise<void> {
   if (format === 0) await createFormat1(target, module)
-  if (format < FORMAT) {
-    if (!(await target.alter(upgradeStatements(target.schema))))
-      throw new DecreeError('unreachable', `${target.subject} needs an upgrade, but a query is using _status`)
-    await restrict(target, '_moving')
-    await restrict(target, '_set_aside')
-  }
+  const upgrades = [...(format < 2 ? toFormat2(target.schema) : []), ...(format < 3 ? TO_FORMAT_3 : [])]
+  if (upgrades.length > 0 && !(await target.alter(upgrades)))
+    throw new DecreeError('unreachable', `${target.subject} needs an upgrade, but a query is using it`)
+  // Default privileges may have opened the new tables.
+  if (format < 2) for (const table of PRIVATE_TABLES) await restrict(target, table)
   // A commit that was interrupted while it waited for a standby is visible, but a failover can still lose it.
   await target.query('UPDATE _moving SET batch = batch')
   await target.commitDurably()
-  return true
 }
 
 async function createFormat1(target: Target, module: string): Promise<void> {
@@ -89,15 +81,17 @@ async function createFormat1(target: Target, module: string): Promise<void> {
     ${functions.join(';')}`)
 }
 
-function upgradeStatements(schema: string): readonly string[] {
-  const trigger = (name: string, body: string) =>
-    `CREATE FUNCTION ${name}() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$ BEGIN
-      PERFORM set_config('search_path', quote_ident(TG_TABLE_SCHEMA), true); ${body}; RETURN NULL; END $$`
+function trigger(name: string, body: string): string {
+  return `CREATE FUNCTION ${name}() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$ BEGIN
+    PERFORM set_config('search_path', quote_ident(TG_TABLE_SCHEMA), true); ${body}; RETURN NULL; END $$`
+}
+
+function toFormat2(schema: string): readonly string[] {
   return [
     'ALTER TABLE _status ADD complete boolean NOT NULL DEFAULT false',
     'ALTER TABLE _decree_mirror ADD id text, ADD problems text, ADD rebuild boolean NOT NULL DEFAULT false',
     // A random id would make a restored schema of format 1 look like a second copy, which may delete archived records.
-    `UPDATE _decree_mirror SET format = ${FORMAT}, id = ${literal(schema)}`,
+    `UPDATE _decree_mirror SET id = ${literal(schema)}`,
     `CREATE TABLE _archives (relation text PRIMARY KEY, records bigint NOT NULL DEFAULT 0, archived_before timestamptz,
       problem text, checksum bigint NOT NULL DEFAULT 0, batch bigint NOT NULL DEFAULT 0)`,
     'CREATE TABLE _moving (relation text PRIMARY KEY, batch text NOT NULL)',
@@ -107,15 +101,28 @@ function upgradeStatements(schema: string): readonly string[] {
       `UPDATE _status SET position = '0', revision = NULL, current_at = NULL, complete = false;
         UPDATE _decree_mirror SET rebuild = true`,
     ),
-    trigger(
-      '_count_archived',
-      `IF TG_OP = 'TRUNCATE' THEN UPDATE _archives SET records = 0, checksum = 0 WHERE relation = TG_ARGV[0];
-        ELSE UPDATE _archives SET records = records + sign * count, checksum = checksum + sign * sum
-          FROM (SELECT count(*), coalesce(sum(hash), 0) AS sum FROM changed) totals,
-            (SELECT CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END AS sign) signs WHERE relation = TG_ARGV[0];
-        END IF`,
-    ),
   ]
+}
+
+const TO_FORMAT_3 = [
+  'ALTER TABLE _status ADD history text; UPDATE _status SET history = position',
+  'ALTER TABLE _decree_mirror ADD keys text[]; UPDATE _decree_mirror SET format = 3',
+  `ALTER TABLE _archives ADD loss text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
+    ADD next bigint NOT NULL DEFAULT 0, ADD counted oid; UPDATE _archives SET moved = records`,
+  'ALTER TABLE _set_aside ADD batch bigint, ADD hash int, ADD place int; CREATE INDEX ON _set_aside (batch)',
+  'CREATE TABLE _amendments (relation text NOT NULL, batch bigint, records bigint NOT NULL, checksum bigint NOT NULL)',
+  'CREATE TABLE _notices (relation text NOT NULL, problem text NOT NULL)',
+  'DROP FUNCTION IF EXISTS _count_archived CASCADE',
+  trigger('_changed', 'UPDATE _archives SET counted = NULL WHERE relation = TG_ARGV[0]'),
+]
+
+export async function readRelations(target: Target): Promise<readonly Relation[]> {
+  const [schema] = await target.query<{ relations: Relation[] }>('SELECT relations::json FROM _decree_mirror')
+  // Format 2 has not stored a declaration's later names.
+  return (schema?.relations ?? []).map((relation) => ({
+    ...relation,
+    declared: relation.declared ?? relation.key.name,
+  }))
 }
 
 /** Returns the roles besides the owner that have `privilege` on a table, or any privilege, as SQL names. */
@@ -128,10 +135,11 @@ export async function granteesOf(target: Target, table: string, privilege = '%')
   return rows.map(({ role }) => role)
 }
 
-/** Revokes the default privileges on a new table that contains whole records, including their undeclared fields. */
-export async function restrict(target: Target, table: string): Promise<void> {
+/** Revokes all grants on a table that contains undeclared fields or keys, and returns the roles that had any. */
+export async function restrict(target: Target, table: string): Promise<readonly string[]> {
   const roles = await granteesOf(target, table)
   if (roles.length > 0) await target.query(`REVOKE ALL ON ${table} FROM ${roles.join()}`)
+  return roles
 }
 
 /** The state of the copy, as its queries see it. */
@@ -145,9 +153,9 @@ export interface Status {
 
 export async function readStatus(target: Target): Promise<Status> {
   const [status] = await target.query<Status>(
-    `SELECT position, revision::float8, records, others FROM _status, (SELECT count(DISTINCT key)::float8 AS records,
-      coalesce(array_agg(problem) FILTER (WHERE key IS NULL), '{}') AS others FROM _problems) problems`,
-    [],
+    `SELECT position, revision::float8, records, others FROM _status, (SELECT (count(DISTINCT key) + count(*) FILTER (WHERE problem = $1))::float8 AS records,
+      coalesce(array_agg(problem) FILTER (WHERE key IS NULL AND problem <> $1), '{}') AS others FROM _problems) problems`,
+    [STRAY],
     WHOLE_TABLE_MS_MAX,
   )
   if (status === undefined) throw invalid(`_status is empty in ${target.subject}`)
@@ -158,5 +166,4 @@ export async function readStatus(target: Target): Promise<Status> {
 export async function requestReload(target: Target, rebuild: boolean): Promise<void> {
   await target.query('UPDATE _decree_mirror SET rebuild = rebuild OR $1', [rebuild], WHOLE_TABLE_MS_MAX)
   await target.query(`UPDATE _status SET position = '0'`, [], WHOLE_TABLE_MS_MAX)
-  await target.commit()
 }

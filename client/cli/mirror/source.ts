@@ -2,7 +2,11 @@ import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { epochAt } from '../../../proto/wire/epochs.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { ARCHIVES_PREFIX, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
+import { listIndexesIfSupported } from '../../admin/modules/indexes.ts'
+import { sendToLeader } from '../../admin/modules/transports.ts'
 import { createBulkRequester } from '../../admin/prefix/programs.ts'
 import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
@@ -12,9 +16,12 @@ import { createRequester, type Request } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
+import { type FeedConsumer, openFeed } from '../../watch/feed.ts'
 import type { WatchBatch } from '../../watch/options.ts'
+import { formatPosition, isSameCluster, parsePosition, splitLineage } from '../../watch/position.ts'
 import { isPath, loadSource } from '../selected-module.ts'
 
+const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 const TIMEOUT_MS = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000
@@ -33,6 +40,7 @@ export class Source {
   readonly request: Request
   /** Like `request`, but rests between programs. Its calls must not overlap. */
   readonly bulkRequest: Request
+  readonly #session: Session
   readonly #db: Database
   readonly #options: SourceOptions
   /** Revisions of the cluster, with the times at which they were requested. */
@@ -52,6 +60,7 @@ export class Source {
     const send = createRequester(session)
     this.request = (program) => send(program, { timeoutMs: options.timeoutMs })
     this.bulkRequest = createBulkRequester(session, { timeoutMs: options.timeoutMs }).request
+    this.#session = session
     this.#db = new Database(session)
     this.#options = options
   }
@@ -93,15 +102,64 @@ export class Source {
     return this.#samples.findLast((sample) => sample.revision <= revision)?.atMs
   }
 
+  readArchives(): ReturnType<typeof readArchives> {
+    return readArchives(this.request).catch((error) => explainRejection(error, READ_ADVICE))
+  }
+
+  /** Returns the indexes of all modules, or undefined unless the token is an administrator's. */
+  listIndexes(): Promise<readonly NamedDefinition[] | undefined> {
+    const { access, timeoutMs } = this.#options
+    return listIndexesIfSupported((request) => sendToLeader(access, request, timeoutMs), {}).catch((error) => {
+      if (DecreeError.from(error).code !== 'not_allowed') throw error
+      return undefined
+    })
+  }
+
+  /**
+   * Returns the store's `current` position, and whether its history certainly contains `position`. A watch is also reset
+   * after a long absence, which only the epochs can tell from a rollback.
+   */
+  async compareHistory(position: string): Promise<{ readonly isSame: boolean; readonly current: string }> {
+    const old = parsePosition(position) ?? { revision: 0 }
+    const feed = openFeed(this.#session)
+    const consumer = {
+      prefix: ARCHIVES_PREFIX,
+      after: old.revision,
+      lineage: old.lineage,
+      progressed() {},
+      interrupted() {},
+    }
+    let isReset = false
+    let stop = () => {}
+    const revision = await new Promise<number>((resolve, end) => {
+      const timer = setTimeout(end, this.#options.timeoutMs, new DecreeError('timeout', 'no server has served a watch'))
+      const received: FeedConsumer['received'] = (part) => {
+        isReset ||= part.reset
+        if (!part.more) resolve(part.revision)
+      }
+      const id = feed.add(Object.assign(consumer, { received, end }))
+      stop = () => {
+        clearTimeout(timer)
+        feed.remove(id)
+      }
+    })
+      .catch((error) => explainRejection(error, READ_ADVICE))
+      .finally(() => stop())
+    const current = { revision, lineage: consumer.lineage }
+    const { epoch } = splitLineage(old.lineage)
+    const hasEpoch = epoch !== undefined && epoch === epochAt(feed.epochs, old.revision) && revision >= old.revision
+    const isRestored = this.#session.routes.clusters.restore.revision > old.revision
+    const isSame = old.revision === 0 || (!isRestored && (!isReset || (hasEpoch && isSameCluster(old, current))))
+    return { isSame, current: formatPosition(current) }
+  }
+
   /** Uses a single watch for all `keys`, because separate watches would split transactions. */
   async *watch(keys: readonly DeclaredKey[], after: string, signal?: AbortSignal): AsyncGenerator<WatchBatch, never> {
     const prefix = commonPrefix(keys)
     try {
       yield* this.#db.watch(prefix, { after, parts: true, progress: true, signal })
     } catch (cause) {
-      const { code, message } = DecreeError.from(cause)
-      const advice = `${message.replace(/\.$/, '')}; mirror needs a valid token with --read ${quoted(prefix)}`
-      throw code === 'not_allowed' ? new DecreeError(code, advice, { cause }) : cause
+      explainRejection(cause, `mirror needs a valid token with --read ${quoted(prefix)}`)
     }
     throw new DecreeError('closed', 'the watch has ended')
   }
@@ -109,6 +167,12 @@ export class Source {
   close(): Promise<void> {
     return this.#db.close({ timeoutMs: 1 })
   }
+}
+
+/** Throws `cause`, with the `advice` if a token lacks a right. */
+export function explainRejection(cause: unknown, advice: string): never {
+  const { code, message } = DecreeError.from(cause)
+  throw code === 'not_allowed' ? new DecreeError(code, `${message.replace(/\.$/, '')}; ${advice}`, { cause }) : cause
 }
 
 function commonPrefix(keys: readonly DeclaredKey[]): string {

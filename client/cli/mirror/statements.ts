@@ -1,16 +1,22 @@
 // The SQL for a relation's tables. `raw` has the records that are in Decree, and `archive` those that were moved out of it,
 // both as JSON. `typed` is computed from these two, and has one row per key. The view selects its columns.
 import { hash } from 'node:crypto'
-import { type Column, identifier, literal, type Relation, staleColumns } from './relations.ts'
+import { type Column, identifier, literal, type Relation } from './relations.ts'
 
 /** A view may use these names, but the typed table cannot. */
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
-const REUSED = 'Decree has a record with the key of an archived one; the view shows the archived record'
+const REUSED = 'Decree has another record with the key or the parts of an archived one'
 const SET_ASIDE = 'the record was archived in a history that a restore of Decree has discarded; see _set_aside'
 
-/** A 32-bit hash of `r`, which is `[key, parts, value]` as jsonb. An archive's checksum is the sum of these hashes. */
-export const ROW_HASH = `('x' || encode(substr(sha256(convert_to(r::text, 'UTF8')), 1, 4), 'hex'))::bit(32)::int`
+const RETIRED = 'the view lacks the archived records, because their key is no longer declared or selected'
+/** The problem of a record that is in the copy. Any other problem in `_unstorable` concerns an undeclared key. */
+export const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
+export const STRAY = 'a key does not match its declaration; the table _unstorable names it'
+
+/** A 32-bit hash of `[key, parts, value]` as jsonb. An archive's checksum is the sum of these hashes. */
+export const rowHash = (row: string): string =>
+  `('x' || encode(substr(sha256(convert_to(${row}::text, 'UTF8')), 1, 4), 'hex'))::bit(32)::int`
 
 export type TableKind = 'raw' | 'typed' | 'archive'
 
@@ -65,10 +71,11 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
   const { raw, archive } = tablesOf(relation)
   // `#>` fetches a large value once, instead of once for each mention. OFFSET prevents a scan of the other table.
   const select = (table: string, isReused: string) =>
-    `SELECT key, parts, value #> '{}' AS value, ${isReused} AS is_reused FROM ${table} own WHERE ${filter('key')}`
-  const has = (table: string) => `EXISTS (SELECT FROM ${table} WHERE key = own.key OFFSET 0)`
+    `SELECT key, parts, value #> '{}' AS value, ${isReused} AS is_reused FROM ${table} own WHERE ${filter('key')}${relation.isRetired ? ' AND false' : ''}`
+  const has = (table: string, condition = '') =>
+    `EXISTS (SELECT FROM ${table} WHERE key = own.key ${condition} OFFSET 0)`
   const records = relation.isArchived
-    ? `${select(archive, has(raw))} UNION ALL ${select(raw, 'false')} AND NOT ${has(archive)}`
+    ? `${select(archive, has(raw, 'AND (parts, value) <> (own.parts, own.value)'))} UNION ALL ${select(raw, hasOldKey(relation))} AND NOT ${has(archive)}`
     : select(raw, 'false')
   const misfits = relation.columns.flatMap(({ name, fits }) =>
     fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
@@ -76,9 +83,18 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
   const columns = [
     'key AS _key',
     `CASE WHEN is_reused THEN ${literal(REUSED)} ${misfits.join(' ')} END AS _problem`,
-    ...relation.columns.map((column) => `_${column.type}(${column.filtered ?? column.json}) AS ${columnName(column)}`),
+    ...relation.columns.map(
+      (column) =>
+        `${column.isDeclared ? `_${column.type}(${column.filtered ?? column.json})` : `NULL::${column.type}`} AS ${columnName(column)}`,
+    ),
   ]
   return `SELECT ${columns.join()} FROM (${records} OFFSET 0) records`
+}
+
+/** Returns the condition that the record `own` was archived under the key of an earlier layout. */
+export function hasOldKey(relation: Relation): string {
+  const twins = `SELECT FROM ${tablesOf(relation).archive} WHERE parts = own.parts AND key <> own.key OFFSET 0`
+  return relation.hasOldKeys ? `EXISTS (${twins})` : 'false'
 }
 
 /** A hash of everything that determines the typed rows of given records. */
@@ -104,7 +120,7 @@ export function surplusRows(relation: Relation, filter: KeyFilter): string {
   const absent = (relation.isArchived ? [raw, archive] : [raw]).map(
     (table) => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`,
   )
-  return `FROM ${typed} t WHERE ${filter('t._key')} AND ${absent.join(' AND ')}`
+  return `FROM ${typed} t WHERE ${[filter('t._key'), ...(relation.isRetired ? [] : absent)].join(' AND ')}`
 }
 
 /** Returns a statement that writes the typed rows that `query` selects. */
@@ -126,10 +142,18 @@ export function problemsQuery(relations: readonly Relation[]): string {
     (relation) =>
       `SELECT ${literal(relation.name)}, _key, _problem FROM ${tablesOf(relation).typed} WHERE _problem IS NOT NULL`,
   )
+  const isCopied = `problem = ${literal(REPLACED)}`
+  const retired = relations.flatMap(({ name, isRetired }) => (isRetired ? literal(name) : []))
   return [
-    'SELECT relation, key, problem FROM _unstorable',
+    // With WHERE instead of CASE, a reader's own condition could see the hidden keys first.
+    `SELECT relation, CASE WHEN ${isCopied} THEN key END AS key,
+      CASE WHEN ${isCopied} THEN problem ELSE ${literal(STRAY)} END AS problem FROM _unstorable`,
+    'SELECT relation, NULL, problem FROM _notices',
     'SELECT relation, NULL, problem FROM _archives WHERE problem IS NOT NULL',
-    `SELECT relation, key, ${literal(SET_ASIDE)} FROM _set_aside`,
+    'SELECT relation, NULL, loss FROM _archives WHERE loss IS NOT NULL',
+    `SELECT relation, NULL, ${literal(RETIRED)} FROM _archives WHERE records > 0 AND relation = ANY(ARRAY[${retired.join()}]::text[])`,
+    // Version 0.9.0 has not kept the batch, so no restore can show these rows again.
+    `SELECT relation, key, ${literal(SET_ASIDE)} FROM _set_aside WHERE batch IS NULL`,
     ...selects,
     ...relations.flatMap(staleViewsQuery),
   ].join(' UNION ALL ')
@@ -137,10 +161,10 @@ export function problemsQuery(relations: readonly Relation[]): string {
 
 /** Finds the user's views that read a stale column. It reads the catalog, so that it also finds later views. */
 function staleViewsQuery(relation: Relation): string[] {
-  const stale = staleColumns(relation).map(({ name }) => literal(name))
+  const stale = relation.columns.flatMap(({ name, isDeclared }) => (isDeclared ? [] : literal(name)))
   if (stale.length === 0) return []
   const name = literal(relation.name)
-  const message = 'the view %s.%I reads %s.%s, which the module no longer fills'
+  const message = 'the view %s.%I reads %s.%s, which the module no longer declares'
   return [
     `(SELECT DISTINCT ${name}, NULL, format('${message}', v.relnamespace::regnamespace, v.relname, ${name}, attname) COLLATE "default"
       FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid

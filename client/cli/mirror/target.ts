@@ -26,12 +26,12 @@ const IDLE_INTERVAL_MS = 5_000
 
 /**
  * A reload is one long transaction, so timeouts for reports must not apply. The TCP settings release the lock of a
- * mirror whose machine has failed. All settings are local, because a pooler may lend the session to other clients.
+ * mirror whose machine has failed. The tables' triggers read `decree.mirror`. All settings are local, because a pooler may lend the session to other clients.
  */
 const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;
   SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL tcp_keepalives_count = 4;
-  SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off`
+  SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off; SET LOCAL decree.mirror = on`
 
 /**
  * A connection to the mirror's schema. Its settings and its lock belong to a transaction, so nothing remains in a

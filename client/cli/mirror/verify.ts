@@ -1,18 +1,22 @@
 // Compares a snapshot of the copy with Decree. Records that have changed since the snapshot cannot be compared, but the
 // mirror rewrites their rows anyway.
+
+import { isDeepStrictEqual } from 'node:util'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { Progress } from '../command-result.ts'
-import { hasSameTotals, NO_TOTALS, progressKey, readProgress } from './archive-progress.ts'
-import { readTotals } from './archive-table.ts'
+import { describeForeign, readSides } from './archive-sides.ts'
+import { ArchiveTable } from './archive-table.ts'
+import { History } from './history.ts'
 import { scanRecords } from './records.ts'
 import { declarationOf, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
-import { enterExistingSchema, readStatus, type Status } from './schema.ts'
+import { enterSchema, FORMAT, readRelations, readStatus, type Status } from './schema.ts'
 import type { Source } from './source.ts'
 import { ALL_KEYS, fillingOf, surplusRows, tablesOf, wrongRows } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
+import { basisOf, describeFaults, judge, REPAIR_ADVICE, remediesFor } from './verdict.ts'
 
 const EXAMPLES_MAX = 10
 
@@ -21,8 +25,8 @@ export class Findings {
   /** The records that were written or deleted after the snapshot. */
   changed = 0
   differences = 0
-  /** If set, the view may have the only copy of some records, which a rebuild would delete. */
-  isArchiveDamaged = false
+  /** What repairs the differences. If an archive is damaged, the view may have the last good values. */
+  advice = 'To repair the views, run mirror --rebuild'
   readonly examples: string[] = []
 
   add(text: string, count = 1): void {
@@ -33,26 +37,40 @@ export class Findings {
 
 /** Takes no lock, and changes nothing. */
 export async function verify(source: Source, target: Target, progress: Progress) {
-  await enterExistingSchema(target, source.module.name)
-  const load = async () => {
-    const [schema] = await target.query<{ relations: Relation[] }>('SELECT relations::json FROM _decree_mirror')
-    return schema?.relations ?? []
-  }
-  // Decree is read first, so that it is ahead of the snapshot only by a batch that is being moved.
-  const hasArchive = (await load()).some(({ isArchived }) => isArchived)
-  const archives = hasArchive ? (await readProgress(source.request, source.module.name)).byKey : undefined
-  await target.beginSnapshot()
-  const relations = await load()
+  if ((await enterSchema(target, source.module.name)) !== FORMAT)
+    throw invalid(`${target.subject} is missing or needs an upgrade; run mirror without this option first`)
+  await new History(source, target, () => Promise.resolve()).load(false)
+  const { relations, sides } = await takeSnapshot(source, target)
   const status = await readStatus(target)
   if (status.position === '0') throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
   const findings = new Findings()
-  await compareRecords(source, target, relations, status, findings, progress)
-  const totals = await readTotals(target)
+  for (const each of sides) {
+    const { relation, foreign } = each
+    if (relation.isRetired && !relation.isArchived) continue
+    if (foreign?.records && !relation.isRetired && status.others.length === 0)
+      findings.add(describeForeign(foreign, relation))
+    progress.show(`checking the archive of ${relation.name}`)
+    const basis = basisOf(each)
+    const count = await new ArchiveTable(target, relation).count(basis)
+    const { faults, isBehind } = judge(each, count)
+    if (faults.length === 0) continue
+    findings.add(describeFaults(relation.name, faults, basis, count))
+    const remedies = remediesFor(faults, isBehind ? relation.declared : undefined)
+    findings.advice = `${REPAIR_ADVICE}. To continue anyway, run the mirror with --once ${remedies.join(' ')}`
+  }
+  await compareRecords(
+    source,
+    target,
+    relations.filter(({ isRetired }) => !isRetired),
+    status,
+    findings,
+    progress,
+  )
   for (const relation of relations) {
     const { name } = relation
     const count = async (query: string) => {
       const run = () => target.query<{ n: number }>(`SELECT (${query})::float8 AS n`, [], WHOLE_TABLE_MS_MAX)
-      return (await target.withScans(run))[0]?.n ?? 0
+      return (await (relation.isArchived ? run() : target.withScans(run)))[0]?.n ?? 0
     }
     progress.show(`checking the columns of ${name}`)
     if (relation.filled === fillingOf(relation)) {
@@ -63,19 +81,19 @@ export async function verify(source: Source, target: Target, progress: Progress)
         wrong + surplus,
       )
     }
-    if (!relation.isArchived) continue
-    const { archive } = tablesOf(relation)
-    const own = totals.get(name) ?? NO_TOTALS
-    const records = await count(`SELECT count(*) FROM ${archive}`)
-    const checksum = await count(`SELECT coalesce(sum(hash), 0) FROM ${archive}`)
-    const moving = (await target.query('SELECT FROM _moving WHERE relation = $1', [name])).length
-    const expected = archives?.get(progressKey(source.module.name, relation.key.name)) ?? NO_TOTALS
-    const isIntact = hasSameTotals({ ...own, records, checksum }, expected.batch === own.batch ? expected : own)
-    if (isIntact && expected.batch <= own.batch + moving) continue
-    findings.isArchiveDamaged = true
-    findings.add(`the archive of ${name} lacks records that Decree has moved`)
   }
   return { status, findings }
+}
+
+/** Begins a snapshot during which no batch has been moved in Decree, so that both sides describe the same moment. */
+async function takeSnapshot(source: Source, target: Target) {
+  for (;;) {
+    const { archives } = await source.readArchives()
+    await target.beginSnapshot()
+    const relations = await readRelations(target)
+    if (isDeepStrictEqual(archives, (await source.readArchives()).archives))
+      return { relations, ...(await readSides(target, relations, archives)) }
+  }
 }
 
 async function compareRecords(
@@ -124,7 +142,7 @@ async function compareRecords(
       position,
       stop.signal,
     )) {
-      if (part.reset) throw invalid(`${target.subject} is too old, or is a copy of another cluster; run mirror first`)
+      if (part.reset) throw invalid(`${target.subject} is too old; run mirror first`)
       for (const { key, value } of part.changes) if (value === null) deleted.add(key)
       if (part.last && endRevision !== undefined && part.revision >= endRevision) return
     }

@@ -18,6 +18,8 @@ import { showChecked } from './verify.ts'
 interface ModuleCommandOptions extends SharedOptions {
   readonly ifHash?: string
   readonly force?: boolean
+  readonly allowLayoutChange?: boolean
+  readonly allowPartialIndexes?: boolean
   readonly allowBreaking?: boolean
   readonly allowUnreadable?: boolean
   readonly allowDisagreement?: boolean
@@ -45,6 +47,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       const deployment = await modules
         .deploy(source, {
           ...options,
+          allowLayoutChange: given.allowLayoutChange,
+          allowPartialIndexes: given.allowPartialIndexes,
           allowBreaking,
           allowUnreadable,
           allowDisagreement,
@@ -69,6 +73,8 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     }
   })
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
+    .option('--allow-layout-change', 'accept a version that changes or removes the layout of an archived key')
+    .option('--allow-partial-indexes', 'accept a new unique index, count or sum that ignores archived records')
     .option('--allow-breaking', 'accept signatures that could break existing callers')
     .option('--allow-unreadable', 'accept a version that cannot read some stored records')
     .option('--allow-disagreement', 'accept keys that another deployed module declares differently')

@@ -1,0 +1,125 @@
+// The records with which Decree describes its archives, and the changes of modules that would harm an archive. The mirror
+// writes these records; see docs/internals/formats.md.
+import type { DeclaredIndex, DeclaredKey, Type } from '../../../lang/ast.ts'
+import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
+import { parseKey } from '../../../lang/key-parts.ts'
+import { formatKey } from '../../../lang/module/signature.ts'
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { programOf, type Request } from '../../program/requests.ts'
+import { decodeValue, encodeValue } from '../../value.ts'
+
+export const ARCHIVES_PREFIX = 'archive-progress/'
+
+/** A declaration's fixed strings and parts. */
+export interface KeyLayout {
+  readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
+}
+
+/** The batches that one history of the store has moved. */
+export interface Totals {
+  /** The number of the last batch. */
+  readonly batch: number
+  /** The ranges of lower numbers that belong to other histories. */
+  readonly skipped?: readonly (readonly [first: number, last: number])[]
+  readonly records: number
+  readonly checksum: number
+}
+
+/** The value of `archive-progress/MODULE/NAME`. Version 0.9.0 has not stored the `parts`. */
+export interface Progress extends Totals, Partial<KeyLayout> {
+  /** The id of the schema that has the archive. */
+  readonly copy: string
+  /** Only records from before this time, in milliseconds, have been moved. */
+  readonly before: number
+  /** For each record of the last batch, 1 if it was deleted. */
+  readonly moved: string
+}
+
+export interface ArchiveRecord extends Progress {
+  readonly key: string
+  readonly revision: number
+  readonly module: string
+  readonly name: string
+}
+
+const READ = 'return {now: now(), found: [[key, value, revision key] for key, value in scan $prefix]};'
+
+/** Returns the archives of all modules, and the cluster's time. */
+export async function readArchives(request: Request) {
+  const response = await request(programOf(READ, { prefix: encodeValue(ARCHIVES_PREFIX, 'prefix') }))
+  const { now, found } = decodeValue(response.value.value) as unknown as {
+    now: number
+    found: [string, Progress, number][]
+  }
+  const archives = found.flatMap(([key, value, revision]): ArchiveRecord | [] => {
+    const [, module, name] = parseKey(key)
+    return typeof value.copy === 'string' ? { ...value, key, revision, module: `${module}`, name: `${name}` } : []
+  })
+  return { archives, nowMs: now }
+}
+
+/** Whether an archive can contain records of a key that `module` declares. */
+export function covers(archive: ArchiveRecord, module: string, key: KeyLayout & { readonly name: string }): boolean {
+  const { parts } = archive
+  return parts === undefined ? archive.module === module && archive.name === key.name : canBeSameKey({ parts }, key)
+}
+
+/** Whether two declarations have the same strings and parts in the same places. A union can have other values. */
+export function hasSameLayout(a: KeyLayout, b: KeyLayout): boolean {
+  const kindOf = ({ kind }: Type) => (kind === 'union' ? 'string' : kind)
+  const textOf = ({ parts }: KeyLayout) =>
+    JSON.stringify(parts.map((part) => (typeof part === 'string' ? part : [part.name, kindOf(part.type)])))
+  return textOf(a) === textOf(b) && canBeSameKey(a, b)
+}
+
+export interface NamedDefinition {
+  readonly name: string
+  readonly definition: string
+}
+
+export const namedDefinition = (index: DeclaredIndex) => ({ name: index.name, definition: definitionOf(index) })
+
+/** Describes each unique index, count and sum that depends on the records of `key`. */
+export function describePartialIndexes(key: KeyLayout, indexes: readonly NamedDefinition[]): readonly string[] {
+  return indexes.flatMap(({ name, definition }) => {
+    const { layout, isUnique, count } = parseDefinition(definition)
+    const parts = layout.map((kind) => {
+      const type =
+        typeof kind === 'object' ? { kind: 'union', values: kind } : { kind: kind === 'number' ? 'int' : kind }
+      return { type: type as Type }
+    })
+    if (!(isUnique || count !== undefined) || !canBeSameKey({ parts }, key)) return []
+    return `the ${isUnique ? 'unique index' : 'counts and sums of the index'} ${name} would ignore archived records`
+  })
+}
+
+export interface DataModel {
+  readonly keys: readonly DeclaredKey[]
+  readonly indexes: readonly DeclaredIndex[]
+}
+
+/** Describes the archived layouts that the version `next` of a module changes, and its new indexes that would miss records. */
+export function findArchiveChanges(
+  archives: readonly ArchiveRecord[],
+  module: string,
+  previous: DataModel,
+  next: DataModel,
+) {
+  const layouts: string[] = []
+  const indexes: string[] = []
+  const added = next.indexes.filter((index) => !previous.indexes.map(definitionOf).includes(definitionOf(index)))
+  for (const archive of archives) {
+    const parts = archive.parts ?? previous.keys.find((key) => covers(archive, module, key))?.parts
+    if (parts === undefined) continue
+    const subject = `the archive of ${archive.module}.${archive.name}`
+    const old = previous.keys.find((key) => hasSameLayout(key, { parts }))
+    const isGone = old !== undefined && !next.keys.some((key) => hasSameLayout(key, old))
+    const changed = next.keys
+      .filter((key) => canBeSameKey(key, { parts }) || (isGone && key.name === old.name))
+      .filter((key) => ![{ parts }, ...previous.keys].some((known) => hasSameLayout(known, key)))
+    for (const key of changed) layouts.push(`${formatKey(key)} has another layout than ${subject}`)
+    if (isGone && changed.length === 0 && archive.module === module) layouts.push(`no key has the layout of ${subject}`)
+    indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
+  }
+  return { layouts, indexes }
+}

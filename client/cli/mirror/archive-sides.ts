@@ -1,0 +1,48 @@
+import { type ArchiveRecord, covers, type Totals } from '../../admin/modules/archives.ts'
+import type { Relation } from './relations.ts'
+import type { Target } from './target.ts'
+import { type Batch, NO_TOTALS, type Sides } from './verdict.ts'
+
+export interface RelationSides extends Sides {
+  readonly relation: Relation
+  /** An archive that takes the relation's records elsewhere. */
+  readonly foreign: ArchiveRecord | undefined
+}
+
+/** Returns the schema's id, and for each relation what Decree's `archives` and the schema say about it. */
+export async function readSides(target: Target, relations: readonly Relation[], archives: readonly ArchiveRecord[]) {
+  const rows = await target.query<
+    Totals & {
+      id: string
+      module: string
+      relation: string | null
+      isCounted: boolean
+      pending: Omit<Batch, 'to'> | null
+    }
+  >(
+    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, m.batch::json AS pending,
+        (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
+      FROM _decree_mirror LEFT JOIN _archives a ON true LEFT JOIN _moving m USING (relation)`,
+  )
+  const { id = '', module = '' } = rows[0] ?? {}
+  const ours = archives.filter((archive) => archive.module === module && archive.copy === id)
+  const named = ({ isArchived, key }: Relation) => ours.find(({ name }) => isArchived && name === key.name)
+  const unclaimed = ours.filter((archive) => !relations.map(named).includes(archive))
+  const sides = relations.map((relation): RelationSides => {
+    const row = rows.find((each) => each.relation === relation.name)
+    const isCovered = (archive: ArchiveRecord) => covers(archive, module, relation.key)
+    // A schema that was restored to a point before its first batch finds its archive by the layout.
+    const progress = named(relation) ?? unclaimed.find(isCovered)
+    const foreign = archives.find((archive) => archive !== progress && isCovered(archive))
+    // Version 0.9.0 has numbered its batches consecutively.
+    const pending = row?.pending
+      ? { to: { batch: row.pending.from.batch + 1, skipped: [] }, ...row.pending }
+      : undefined
+    return { relation, progress, foreign, own: row ?? NO_TOTALS, isCounted: row?.isCounted === true, pending }
+  })
+  return { id, sides }
+}
+
+export function describeForeign({ module, copy }: ArchiveRecord, { name }: Relation): string {
+  return `the mirror of ${module} in the schema ${copy} archives records of ${name}`
+}
