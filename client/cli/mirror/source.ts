@@ -5,7 +5,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { ARCHIVES_PREFIX, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
-import { listIndexesIfSupported } from '../../admin/modules/indexes.ts'
+import { listIndexes } from '../../admin/modules/indexes.ts'
 import { sendToLeader } from '../../admin/modules/transports.ts'
 import { createBulkRequester } from '../../admin/prefix/programs.ts'
 import { invalid } from '../../arguments.ts'
@@ -109,7 +109,7 @@ export class Source {
   /** Returns the indexes of all modules, or undefined unless the token is an administrator's. */
   listIndexes(): Promise<readonly NamedDefinition[] | undefined> {
     const { access, timeoutMs } = this.#options
-    return listIndexesIfSupported((request) => sendToLeader(access, request, timeoutMs), {}).catch((error) => {
+    return listIndexes((request) => sendToLeader(access, request, timeoutMs), {}).catch((error) => {
       if (DecreeError.from(error).code !== 'not_allowed') throw error
       return undefined
     })
