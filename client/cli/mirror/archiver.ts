@@ -69,16 +69,19 @@ export class Archiver {
     return this.#finished.size === this.#rules.length
   }
 
-  /** Call this just after a commit of the copy. The next commit completes the step. */
-  async step(): Promise<void> {
+  /** Call this just after a commit of the copy. Returns true if the next commit may have a batch to complete. */
+  async step(): Promise<boolean> {
+    let isMoving = false
     for (const rule of this.#rules) {
       const relation = this.#layout.relation(this.#layout.names.get(rule.key) ?? '')
       const state = this.#passes.get(relation.name)
       if (typeof state === 'number' && performance.now() < state) continue
       if (state === undefined) await this.#prepare(rule, relation)
       const pass = typeof state === 'object' ? state : this.#begin(rule, relation)
-      if (pass.isExhausted || !(await this.#moveBatch(rule, relation, pass))) await this.#finish(rule, relation, pass)
+      if (!pass.isExhausted && (await this.#moveBatch(rule, relation, pass))) isMoving = true
+      else await this.#finish(rule, relation, pass)
     }
+    return isMoving
   }
 
   async #prepare(rule: Rule, relation: Relation): Promise<void> {

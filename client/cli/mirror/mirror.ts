@@ -200,7 +200,11 @@ async function followVersions(
       await archives.announce()
       hasCaughtUp ||= (source.currentAtMs(revision) ?? 0) >= beganMs
       if (!hasCaughtUp) continue
-      if (once && layout.isComplete && archiver.isDone) {
+      if (!once && layout.isComplete && !isCurrent)
+        reporter.log(`${schema} is current at revision ${revision}, and follows further changes`)
+      isCurrent = layout.isComplete
+      const isMoving = (!once || !archiver.isDone) && (await archiver.step())
+      if (once && !isMoving && layout.isComplete && archiver.isDone) {
         const erasure = erase && (await archives.erase(erase.key, erase.where))
         if (erasure?.erased) {
           await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
@@ -208,10 +212,6 @@ async function followVersions(
         }
         return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
       }
-      if (!once && layout.isComplete && !isCurrent)
-        reporter.log(`${schema} is current at revision ${revision}, and follows further changes`)
-      isCurrent = layout.isComplete
-      if (!once || !archiver.isDone) await archiver.step()
     }
   }
 }
