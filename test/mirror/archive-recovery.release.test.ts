@@ -134,7 +134,7 @@ test('nothing is archived to a PostgreSQL without fsync', async () => {
   expect(await site.db.count('unsafe/')).toBe(5)
 })
 
-test('a batch whose commit has not reached the synchronous standby stays in Decree', async () => {
+test('a batch whose commit has not reached the synchronous standby or the disk stays in Decree', async () => {
   const { db, deploy } = site
   await using postgres = await PostgresServer.start()
   await using mirrors = new Mirrors(site.cluster.addresses, postgres)
@@ -150,6 +150,12 @@ test('a batch whose commit has not reached the synchronous standby stays in Decr
   postgres.query(`SELECT pg_terminate_backend(${first})`)
   await mirrors.shows(`SELECT count(*) ${waiting} AND pid <> ${first}`, '1')
   expect([postgres.query('SELECT count(*) FROM synced._moving'), await db.count('synced/')]).toEqual(['1', 5])
+
+  await mirrors.kill('mirror')
+  postgres.query(`ALTER SYSTEM RESET synchronous_standby_names; ALTER SYSTEM SET fsync = off; SELECT pg_reload_conf()`)
+  await mirrors.shows(`SELECT current_setting('fsync'), count(*) FROM pg_locks WHERE locktype = 'advisory'`, 'off|0')
+  expect(await mirrors.once('synced')).toMatchObject(failure('fsync = off'))
+  expect(await db.count('synced/')).toBe(5)
 })
 
 test('after a restore of Decree to before the first move, the view shows the restored records', async () => {

@@ -41,7 +41,7 @@ export interface DeployOptions extends IndexOptions, Pick<VerifyOptions, 'onProg
   readonly allowPartialIndexes?: boolean | undefined
   /** Accepts a version that cannot read some stored records, and reports them in `unreadable`. Default false. */
   readonly allowUnreadable?: boolean | undefined
-  /** Skips the checks of signatures, stored records and other modules' keys. Default false. */
+  /** Skips the checks of signatures, stored records, archives and other modules' keys. Default false. */
   readonly force?: boolean | undefined
   /** Accepts keys that another deployed module declares differently. Default false. */
   readonly allowDisagreement?: boolean | undefined

@@ -85,10 +85,13 @@ export class Archives {
 
   /** Commits a batch durably, and then deletes its records from Decree. Call this just after a commit. */
   async move(relation: Relation, before: number, due: readonly DueRecord[]): Promise<void> {
-    await this.#requireFsync()
     const { progress } = this.#sidesOf(relation)
     if (progress === undefined) throw new Refusal(`Decree has lost its record of the archive of ${relation.name}`)
-    const batch = await new ArchiveTable(this.#target, relation).prepare(progress, before, due)
+    await this.#send(progress, await new ArchiveTable(this.#target, relation).prepare(progress, before, due))
+  }
+
+  async #send(progress: ArchiveRecord, batch: Batch): Promise<void> {
+    await this.#requireFsync()
     await deleteBatch(this.#source.bulkRequest, progress, batch)
   }
 
@@ -155,7 +158,7 @@ export class Archives {
     if (verdict.type === 'settle') return this.#settle(relation, verdict.batch, verdict.progress)
     let left = NO_CONSENT
     if (verdict.type === 'count') left = await this.#adopt(sides, consent)
-    else await deleteBatch(this.#source.bulkRequest, verdict.progress, verdict.batch)
+    else await this.#send(verdict.progress, verdict.batch)
     await this.#read()
     await this.#reconcile(relation, left)
   }

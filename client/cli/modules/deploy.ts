@@ -78,7 +78,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     .option('--allow-breaking', 'accept signatures that could break existing callers')
     .option('--allow-unreadable', 'accept a version that cannot read some stored records')
     .option('--allow-disagreement', 'accept keys that another deployed module declares differently')
-    .option('--force', "do not check the signatures, the stored records or other modules' keys")
+    .option('--force', "do not check the signatures, the stored records, archives or other modules' keys")
     .option('--strict', 'fail instead of asking about omitted records or other modules, even on a terminal')
     .option('--yes', 'answer that question with yes')
 }
