@@ -55,8 +55,8 @@ test('an archive passes to another layout only with consent, and finds its recor
   await book('names', 0, 5)
   await mirrors.once('names', ...RULE)
   await deploy('names', entryOf('names', 'transfer', 'currency: "EUR" | "GBP"'))
-  expect(await mirrors.once('names')).toMatchObject(failure('run the mirror with --once --accept-changes'))
-  expect((await mirrors.once('names', '--accept-changes')).stdout).toContain('except for 5 records')
+  expect(await mirrors.once('names')).toMatchObject(failure('run the mirror with --once --accept-layout'))
+  expect((await mirrors.once('names', '--accept-layout')).stdout).toContain('except for 5 records')
   postgres.query(
     `UPDATE names._archive_entry SET parts = parts - 'cur' || jsonb_build_object('currency', parts -> 'cur')`,
   )
@@ -66,7 +66,7 @@ test('an archive passes to another layout only with consent, and finds its recor
 
   await deploy('names', 'key transfer("names", id: int, currency: "EUR"): {at: int};')
   await db.run('put key("names", 1, "EUR") {at: 1700000000001};')
-  expect((await mirrors.once('names', ...ruleFor('transfer'))).stdout).toMatch(
+  expect((await mirrors.once('names', ...ruleFor('transfer'), '--accept-layout')).stdout).toMatch(
     /^0 records archived.* except for 1 record/,
   )
 
@@ -158,7 +158,7 @@ test('a batch whose commit has not reached the synchronous standby or the disk s
   expect(await db.count('synced/')).toBe(5)
 })
 
-test('after a restore of Decree to before the first move, the view shows the restored records', async () => {
+test('a reload shows the records of each restored backup, and --keep-archive neither hides any nor writes unasked', async () => {
   await using cluster = await ProcessCluster.start(1)
   await using mirrors = new Mirrors(cluster.addresses, site.postgres)
   const [node = ''] = cluster.addresses
@@ -171,12 +171,66 @@ test('after a restore of Decree to before the first move, the view shows the res
     await db.run(BOOK, { module: 'back', from: 5, to: 8 })
   }
   await mirrors.once('back', ...RULE)
-  await cluster.kill(node)
-  cluster.loseDisk(node)
-  cluster.start(node)
-  await leaderOf([node])
-  await administer(node).restore(backup, PATIENT)
+  await administer(node).backup(`${backup} later`, PATIENT)
+  const restore = async (file: string) => {
+    await cluster.kill(node)
+    cluster.loseDisk(node)
+    cluster.start(node)
+    await leaderOf([node])
+    await administer(node).restore(file, PATIENT)
+  }
+  await restore(backup)
+  expect(await mirrors.once('back', '--reload', '--keep-archive')).toMatchObject(failure('take over the archive'))
   const { stdout, stderr } = await mirrors.once('back', ...RULE, '--reload', '--yes')
   expect(stderr + stdout).toMatch(/would remove 3 rows.*5 records archived/s)
   expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|8')
+
+  await restore(`${backup} later`)
+  expect(await mirrors.once('back', '--reload', '--keep-archive', '--yes')).toMatchObject(failure('would hide records'))
+  expect(await mirrors.once('back', '--reload', '--yes')).toMatchObject({ status: 0 })
+  expect(site.postgres.query('SELECT count(*) FROM back.entry')).toBe('8')
+})
+
+test('a running archive moves no record of a version with reordered parts, and stops', async () => {
+  const { postgres, db, deploy, cluster } = site
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  await deploy('order', 'key entry("order", payer: string, payee: string): {at: int};')
+  mirrors.start('mirror', 'order', ...RULE)
+  await mirrors.prints('mirror', 'is current')
+  await deploy('order', 'key entry("order", payee: string, payer: string): {at: int};')
+  await db.put('order/shop/ann', { at: 1_700_000_000_000 })
+  await expect(mirrors.died).rejects.toThrow(/exit status 1.*--once --accept-layout/s)
+  expect(await db.count('order/')).toBe(1)
+  expect(await mirrors.once('order', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
+  expect(postgres.query(`SELECT parts ->> 'payer' FROM "order"._archive_entry`)).toBe('ann')
+})
+
+test('a refusal names the faults of all archives, and accepting a layout accepts no changed row', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('two', entryOf('two') + entryOf('fees', 'fee'))
+  await Promise.all([book('two', 0, 2), book('fees', 0, 3)])
+  await mirrors.once('two', ...RULE, '--archive', 'fee')
+  for (const name of ['entry', 'fee']) postgres.query(`UPDATE two._archive_${name} SET value = '{"at": 1}'`)
+  await deploy('two', entryOf('lines') + entryOf('fees', 'fee'))
+  const { stderr } = await mirrors.once('two', '--accept-layout')
+  expect(stderr).toMatch(/entry has 2 rows .*fee has 3 rows .*--once --accept-layout --accept-changes/)
+  const accepted = await mirrors.once('two', '--accept-layout', '--accept-changes')
+  expect(accepted).toMatchObject({ status: 0, stderr: expect.stringContaining('accepting that the archive of fee') })
+})
+
+test('a schema from before the first batch finds its archive by the layout, and keeps what it cannot place', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('early', entryOf('early'))
+  await book('early', 0, 3)
+  await mirrors.once('early')
+  const dump = postgres.dump('--schema', 'early')
+  await mirrors.once('early', ...RULE)
+  postgres.query(`DROP SCHEMA early CASCADE; ${dump}`)
+  await deploy('early', entryOf('diary'))
+  expect(await mirrors.once('early')).toMatchObject(failure('--accept-layout'))
+  await deploy('early', entryOf('diary') + entryOf('early', 'older').replace('at: int', 'at: int, paidAt: int?'))
+  expect(await mirrors.once('early', ...RULE, '--accept-loss')).toMatchObject(failure('--archive older'))
+  const wrongRule = ruleFor('older').with(3, 'paidAt')
+  expect((await mirrors.once('early', ...wrongRule, '--accept-loss')).stdout).toContain('except for 3 records')
+  expect(postgres.query('SELECT count(*) FROM early._set_aside')).toBe('3')
 })

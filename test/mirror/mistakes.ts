@@ -158,6 +158,7 @@ class Operator {
       const change = { order: version.order.toReversed() }
       await expect(store.deploy(change)).rejects.toThrow('--allow-layout-change')
       await store.deploy(change, { allowLayoutChange: true, allowUnreadable: true, noteWarnings: false })
+      await this.#expectRefusal()
       const live = [...payments.values()].filter(({ move }) => move === undefined)
       for (const payment of live) await store.db.delete(store.keyOf(payment, version))
       await store.write(live)

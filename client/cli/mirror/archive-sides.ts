@@ -26,7 +26,13 @@ export async function readSides(target: Target, relations: readonly Relation[], 
   )
   const { id = '', module = '' } = rows[0] ?? {}
   const ours = archives.filter((archive) => archive.module === module && archive.copy === id)
-  const named = ({ isArchived, key }: Relation) => ours.find(({ name }) => isArchived && name === key.name)
+  // A restored schema may have given the archive's name to another key.
+  const isClaimedBy = (archive: ArchiveRecord, relation: Relation) => {
+    const covered = relations.filter(({ isRetired, key }) => !isRetired && covers(archive, module, key))
+    return covered.length === 0 || (relation.isArchived && (relation.isRetired || covered.includes(relation)))
+  }
+  const named = (relation: Relation) =>
+    ours.find((archive) => archive.name === relation.key.name && isClaimedBy(archive, relation))
   const unclaimed = ours.filter((archive) => !relations.map(named).includes(archive))
   const sides = relations.map((relation): RelationSides => {
     const row = rows.find((each) => each.relation === relation.name)

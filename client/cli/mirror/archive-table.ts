@@ -154,21 +154,31 @@ export class ArchiveTable {
 
   /** Archives the copy's rows that Decree lacks, if the SQL expression `time` is below `before`. */
   async salvage(request: Request, time: string, before: number, batch: number): Promise<void> {
+    for await (const rows of this.#lastCopies(request, `${time} < ${Number(before)}`)) await this.#insert(rows, batch)
+  }
+
+  /** Keeps the copy's other rows that Decree lacks. They may have been archived, or deleted by the application. */
+  async setLastCopiesAside(request: Request): Promise<void> {
+    const insert = `INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2 FROM jsonb_array_elements($1) r`
+    for await (const rows of this.#lastCopies(request, 'true')) await this.#run(insert, [jsonOf(rows)])
+  }
+
+  /** Yields the copy's rows that meet an SQL condition, and that neither Decree nor the archive has. */
+  async *#lastCopies(request: Request, condition: string): AsyncGenerator<Rows> {
     const { raw, archive } = this.#tables
     for (let after = ''; ; ) {
       const rows = await this.#target.query<{ key: string; row: string }>(
         `SELECT key, jsonb_build_array(key, parts, value)::text AS row FROM ${raw} r
-          WHERE key > $1 AND ${time} < $2 AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key)
+          WHERE key > $1 AND ${condition} AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key)
           ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`,
-        [after, before],
+        [after],
         WHOLE_TABLE_MS_MAX,
       )
       const keys = rows.map(({ key }) => key)
       if (keys.length === 0) return
       const { records, count } = await readRecords(request, keys)
       const live = new Set(records.map(({ key }) => key))
-      const gone = rows.slice(0, count).filter(({ key }) => !live.has(key))
-      await this.#insert(gone, batch)
+      yield rows.slice(0, count).filter(({ key }) => !live.has(key))
       after = keys[count - 1] ?? after
     }
   }

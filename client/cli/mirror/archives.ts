@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ARCHIVES_PREFIX, type ArchiveRecord } from '../../admin/modules/archives.ts'
+import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
@@ -7,8 +7,8 @@ import { describeForeign, type RelationSides, readSides } from './archive-sides.
 import { ArchiveTable, type DueRecord } from './archive-table.ts'
 import type { History } from './history.ts'
 import type { Layout } from './layout.ts'
-import { Refusal } from './refusal.ts'
-import type { Relation } from './relations.ts'
+import { type Acceptance, Refusal } from './refusal.ts'
+import { declarationOf, describeLayoutChange, type Relation, refuseLayout } from './relations.ts'
 import type { Source } from './source.ts'
 import { GIVEN_KEYS, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
@@ -17,7 +17,6 @@ import {
   type Batch,
   basisOf,
   describeFaults,
-  type Fault,
   judge,
   NO_TOTALS,
   newRecords,
@@ -30,12 +29,13 @@ interface Options {
   readonly rules: readonly Rule[]
   /** By key, the reasons against the rules that this version of the module does not allow. */
   readonly problems: ReadonlyMap<string, string>
-  readonly accepted: readonly Fault[]
+  readonly accepted: readonly Acceptance[]
+  log(line: string): void
 }
 
 /** What the user has asked for. It counts only before the copy changes. */
 interface Consent extends Pick<History, 'isReloading' | 'isReplaced'> {
-  readonly accepted: readonly Fault[]
+  readonly accepted: readonly Acceptance[]
 }
 
 const NO_CONSENT: Consent = { accepted: [], isReloading: false, isReplaced: false }
@@ -137,7 +137,19 @@ export class Archives {
    */
   async reconcile(consent: Consent = NO_CONSENT): Promise<bigint> {
     await this.#read()
-    for (const { relation } of this.#sides) await this.#reconcile(relation, consent)
+    // An option applies to all archives, so the message must name all their faults.
+    const refusals: Refusal[] = []
+    for (const { relation } of this.#sides)
+      await this.#reconcile(relation, consent).catch((error) => {
+        if (!(error instanceof Refusal) || error.options.length === 0) throw error
+        refusals.push(error)
+      })
+    const problems = new Set(refusals.map(({ problem }) => problem))
+    if (problems.size > 0)
+      throw new Refusal(
+        [...problems].join('. Also, '),
+        refusals.flatMap(({ options }) => options),
+      )
     await this.#writeNotices()
     return BigInt(Math.max(0, ...this.#sides.map(({ progress }) => progress?.revision ?? 0)))
   }
@@ -150,6 +162,10 @@ export class Archives {
     // A filling replaces the values in the view, which may be the last good ones.
     const isFillDue = this.#layout.isFillDue(name)
     if (!relation.isArchived && (!found.progress?.records || (relation.isRetired && !isFillDue))) return
+    const { key } = relation
+    const parts = found.progress?.parts ?? key.parts
+    if (!relation.isRetired && !hasSameLayout({ parts }, key) && !this.#options.accepted.includes('layout'))
+      throw refuseLayout(describeLayoutChange({ ...relation, key: { ...key, parts } }, declarationOf(relation)))
     if (!isFillDue) this.#counted.delete(name)
     const mustCount = (isFillDue && !this.#counted.has(name)) || consent.accepted.length > 0
     const sides = { ...found, isCounted: found.isCounted && !mustCount, isReplaced: consent.isReplaced }
@@ -179,8 +195,19 @@ export class Archives {
     const table = new ArchiveTable(this.#target, relation)
     const basis = basisOf(sides)
     const count = await table.count(basis)
-    const { faults, setsPendingAside, isBehind } = judge(sides, count)
+    const adoption = judge(sides, count)
+    const { faults, setsPendingAside, isBehind, isForked } = adoption
     if (faults.includes('rewound') && accepted.includes('rewound')) {
+      if (isForked)
+        throw new Refusal(
+          `--keep-archive would hide records that this store has moved from ${relation.name}; use --reload without it`,
+        )
+      // The reload asks only at its end, but a rollback in PostgreSQL would not undo this write.
+      if (isReloading)
+        await this.#history.confirm(
+          `This would make the store take over the archive of ${relation.name} as it is now.`,
+          'keep the archive',
+        )
       // A pending batch counts as moved where Decree lacks its records.
       const moved = pending === undefined ? '' : await readAbsent(this.#source.request, pending)
       await this.#writeProgress(sides, { ...(pending === undefined ? own : totalsAfter(pending, moved)), moved })
@@ -191,13 +218,12 @@ export class Archives {
     const open = faults.filter((fault) => !(fault === 'rewound' ? isReloading : accepted.includes(fault)))
     if (open.length > 0 || (isBehind && !rule)) {
       const problem = describeFaults(relation.name, open.length > 0 ? open : faults, basis, count)
-      const remedies = remediesFor([...accepted, ...open], isBehind && !rule ? relation.declared : undefined)
+      const remedies = remediesFor({ ...adoption, faults: open }, rule ? undefined : relation.declared)
       const advice = this.#history.position === '0' ? 'A second mirror needs another --schema' : REPAIR_ADVICE
-      throw new Refusal(`${problem}; the copy is unchanged. ${advice}`, [
-        isReloading ? '--reload' : '--once',
-        ...remedies,
-      ])
+      throw new Refusal(`${problem}; the copy is unchanged. ${advice}`, remedies)
     }
+    const damage = faults.filter((fault) => fault !== 'rewound')
+    if (damage.length > 0) this.#options.log(`accepting that ${describeFaults(relation.name, damage, basis, count)}`)
     if (faults.includes('rewound')) await this.#history.noteRows(this.#layout)
     if (pending !== undefined && setsPendingAside) await table.setAside(pending)
     await table.show(basis)
@@ -205,8 +231,10 @@ export class Archives {
     if (isBehind && rule)
       await table.salvage(this.#source.bulkRequest, timeOf(rule), progress?.before ?? 0, basis.batch)
     const saved = isBehind ? await table.count(basis) : count
-    if (judge(sides, saved).faults.includes('lost'))
+    if (judge(sides, saved).faults.includes('lost')) {
+      if (isBehind) await table.setLastCopiesAside(this.#source.bulkRequest)
       await table.acceptLoss(basis, saved, describeFaults(relation.name, ['lost'], basis, saved))
+    }
     if (sides.isReplaced || faults.includes('rewound') || basis.batch < own.batch) await table.branch()
     await table.markCounted(basis)
     if (own.records + basis.records > 0) await this.#layout.invalidate(relation.name)

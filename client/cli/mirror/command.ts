@@ -17,6 +17,7 @@ interface Options extends SharedOptions {
   readonly acceptPartialIndexes?: boolean
   readonly acceptLoss?: boolean
   readonly acceptChanges?: boolean
+  readonly acceptLayout?: boolean
   readonly keepArchive?: boolean
   readonly keys?: string
   readonly erase?: string
@@ -43,11 +44,16 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
     const erase = given.erase === undefined ? undefined : { key: given.erase, where: given.where ?? '' }
     const once = given.once === true || reload !== undefined || erase !== undefined
-    const flags = { changed: given.acceptChanges, rewound: given.keepArchive, lost: given.acceptLoss }
-    const accepted = (['changed', 'rewound', 'lost'] as const).filter((fault) => flags[fault])
+    const flags = {
+      changed: given.acceptChanges,
+      rewound: given.keepArchive,
+      lost: given.acceptLoss,
+      layout: given.acceptLayout,
+    }
+    const accepted = (['changed', 'rewound', 'lost', 'layout'] as const).filter((fault) => flags[fault])
     if (accepted.length > 0 && !once)
       throw new UsageError(
-        '--accept-loss, --accept-changes and --keep-archive need --once, so that they cannot hide a later fault.',
+        '--accept-loss, --accept-changes, --accept-layout and --keep-archive need --once, so that they cannot hide a later fault.',
       )
     const keys = given.keys === '*' ? null : given.keys?.split(',')
     const ask = async (warning: string, act: string) => {
@@ -89,7 +95,8 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       'with --archive: accept that counts, sums and unique indexes ignore the archive',
     )
     .option('--accept-loss', 'with --once: continue although archived records are missing')
-    .option('--accept-changes', "with --once: accept an archive's rows that SQL has changed, or its key's new layout")
+    .option('--accept-changes', "with --once: accept an archive's rows that SQL has changed")
+    .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
     .option('--keep-archive', 'with --once or --reload: keep showing archived records that Decree does not know of')
     .option('--erase <key>', "delete this key's archived records that meet the condition of --where, and exit")
     .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value')

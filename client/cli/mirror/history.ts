@@ -16,15 +16,15 @@ export class History {
   /** Until the first commit: whether the user has asked for a reload, and whether it changes the history. */
   isReloading = false
   isReplaced = false
+  readonly confirm: Confirm
   readonly #source: Source
   readonly #target: Target
-  readonly #confirm: Confirm
   #hasNotedRows = false
 
   constructor(source: Source, target: Target, confirm: Confirm) {
     this.#source = source
     this.#target = target
-    this.#confirm = confirm
+    this.confirm = confirm
   }
 
   /** The schema must exist, in any format. */
@@ -71,7 +71,7 @@ export class History {
       }
       await this.#run('DROP TABLE _before')
       const effect = `would remove ${countText(removed, 'row')} from the views of ${this.#target.subject}`
-      await this.#confirm(`The reload ${effect}, and give the other rows this store's values.`, 'reload')
+      await this.confirm(`The reload ${effect}, and give the other rows this store's values.`, 'reload')
     }
     this.position = position
     this.isReloading = false

@@ -1,7 +1,7 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
 import { inheritFromRaw } from './inherit.ts'
-import { Refusal } from './refusal.ts'
+import { REMEDIES, Refusal } from './refusal.ts'
 import {
   type ArchiveChoice,
   claimName,
@@ -75,25 +75,26 @@ export class Layout {
   static async open(
     target: Target,
     keys: readonly DeclaredKey[],
-    { archived, acceptsChanges }: ArchiveChoice,
+    { archived, acceptsLayout }: ArchiveChoice,
     log: (line: string) => void,
   ): Promise<Layout> {
     const layout = new Layout(target, log)
     const { stored, selected } = await layout.#load()
     const isSelected = (name: string) => keys.some((key) => key.name === name) && (selected?.includes(name) ?? true)
     for (const name of [...(selected ?? []), ...archived])
-      if (!isSelected(name)) throw new Refusal(`${name} is not a declared and selected key`, ['--keys KEY,…'])
+      if (!isSelected(name))
+        throw new Refusal(`${name} is not a declared and selected key; correct --archive or --keys`)
     const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
-    const matches = matchRelations(stored, keys, { archived, acceptsChanges })
+    const matches = matchRelations(stored, keys, { archived, acceptsLayout })
     layout.ignored.push(...keys.filter(({ name }) => !isSelected(name)))
     for (const declared of keys.filter(({ name }) => isSelected(name))) {
       const old = matches.get(declared)
       const namesake = stored.find((each) => each !== old && each.key.name === declared.name)
       const isArchived = old?.isArchived === true || archived.includes(declared.name)
-      if (isArchived && !old?.isArchived && namesake?.isArchived && !acceptsChanges)
+      if (isArchived && !old?.isArchived && namesake?.isArchived && !acceptsLayout)
         throw new Refusal(
           `${declared.name} now names another key than the archived one. To archive ${namesake.declared}, change --archive`,
-          ['--once', '--accept-changes'],
+          [REMEDIES.layout],
         )
       if (old !== undefined && old.declared !== declared.name)
         log(`the view of ${declared.name} is called ${old.name}, like its archive`)

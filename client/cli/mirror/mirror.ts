@@ -14,11 +14,10 @@ import { follow } from './follow.ts'
 import { type Confirm, History } from './history.ts'
 import { Layout } from './layout.ts'
 import type { Reporter } from './part-writer.ts'
-import { Refusal } from './refusal.ts'
+import { type Acceptance, REMEDIES, Refusal } from './refusal.ts'
 import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
-import type { Fault } from './verdict.ts'
 
 const RETRY_MS = 1_000
 /** The delay grows while PostgreSQL rejects statements, because each attempt can leave a reload's dead rows behind. */
@@ -40,8 +39,8 @@ export interface MirrorOptions extends Omit<Reporter, 'problem'> {
   /** Replaces the schema's selection of keys. Null selects all keys. */
   readonly keys: readonly string[] | null | undefined
   readonly archive: ArchiveOptions
-  /** The faults of archives that the user accepts. Needs `once`. */
-  readonly accepted: readonly Fault[]
+  /** The faults and new layouts of archives that the user accepts. Needs `once`. */
+  readonly accepted: readonly Acceptance[]
   /** The archived records to erase, with an SQL condition. Needs `once`. */
   readonly erase: { readonly key: string; readonly where: string } | undefined
   readonly confirm: Confirm
@@ -81,6 +80,14 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
     } catch (error) {
       run.usesSavepoints ||= error instanceof SavepointsNeeded
       if (error instanceof SavepointsNeeded) continue
+      if (error instanceof Refusal && error.options.length > 0) {
+        // The next run still needs the options that have brought this one so far.
+        const given = [
+          ...(options.reload ? [`--${options.reload}`] : []),
+          ...options.accepted.map((each) => REMEDIES[each]),
+        ]
+        throw new Refusal(error.problem, [...given, ...error.options])
+      }
       const { code, cause } = DecreeError.from(error)
       const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
       const isFatal = code === 'not_allowed' || error instanceof Refusal
@@ -185,11 +192,16 @@ async function followVersions(
     const { rules, problems } = await selectRules(source, module, archive)
     if (run.isStarting || once) for (const problem of problems.values()) throw invalid(problem)
     for (const problem of problems.values()) reporter.log(`archiving is suspended, because ${problem}`)
-    const wanted = { archived: rules.map(({ key }) => key), acceptsChanges: accepted.includes('changed') }
+    const wanted = { archived: rules.map(({ key }) => key), acceptsLayout: accepted.includes('layout') }
     const layout = await Layout.open(target, module.keys, wanted, reporter.log)
     if (history.isReplaced) await history.noteRows(layout)
     const copy = await Copy.open(target, layout, run.usesSavepoints)
-    const archives = await Archives.open(source, target, layout, history, { rules, problems, accepted })
+    const archives = await Archives.open(source, target, layout, history, {
+      rules,
+      problems,
+      accepted,
+      log: reporter.log,
+    })
     const archiver = new Archiver(source, target, layout, archives, rules, reporter, (records) => {
       run.archived += records
     })

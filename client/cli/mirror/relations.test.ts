@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
-import { type Column, columnsOf, storedKeyOf } from './relations.ts'
+import { type Column, columnsOf, matchRelations, storedKeyOf } from './relations.ts'
 
 const declare = (declarations: string) => dataModelOf(`module m; ${declarations}`)!.keys.get('k')!
 
@@ -45,4 +45,13 @@ test('a column is NULL beyond 200 nested types, where undeclared fields could no
     columnsOf(declare(`key k("k"): {all: {${fields.slice(0, count)}}};`), [])[0]?.filtered
   expect(filteredWith(199)).not.toContain('NULL')
   expect(filteredWith(201)).toContain("WHEN E'f200' THEN NULL")
+})
+
+test('an archive passes to reordered parts only with consent', () => {
+  const key = storedKeyOf(declare('key k("k", payer: string, payee: string): int;'))
+  const stored = { name: 'k', declared: 'k', key, columns: [], isArchived: true }
+  const reordered = declare('key k("k", payee: string, payer: string): int;')
+  const match = (acceptsLayout: boolean) => matchRelations([stored], [reordered], { archived: [], acceptsLayout })
+  expect(() => match(false)).toThrow('--once --accept-layout')
+  expect(match(true).get(reordered)).toBe(stored)
 })

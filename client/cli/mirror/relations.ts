@@ -5,7 +5,7 @@ import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { hasSameLayout, type KeyLayout } from '../../admin/modules/archives.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
-import { Refusal } from './refusal.ts'
+import { REMEDIES, Refusal } from './refusal.ts'
 
 /** PostgreSQL allows 63 bytes. The rest is for our prefixes and suffixes. */
 const NAME_BYTES_MAX = 52
@@ -89,17 +89,17 @@ export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
 export interface ArchiveChoice {
   /** The declarations whose old records this run archives. */
   readonly archived: readonly string[]
-  readonly acceptsChanges: boolean
+  readonly acceptsLayout: boolean
 }
 
 /**
  * Finds the stored relation that each declaration continues. An archive belongs to a layout: its fixed strings, and its
- * parts by name. It passes to a declaration with another layout only if `acceptsChanges` is set.
+ * parts by name. It passes to a declaration with another layout or order only if `acceptsLayout` is set.
  */
 export function matchRelations(
   stored: readonly Relation[],
   keys: readonly DeclaredKey[],
-  { archived, acceptsChanges }: ArchiveChoice,
+  { archived, acceptsLayout }: ArchiveChoice,
 ) {
   const matches = new Map<DeclaredKey, Relation>()
   const free = new Set(stored)
@@ -124,17 +124,23 @@ export function matchRelations(
     (old, declared) =>
       archived.includes(declared.name) && !old.isRetired && signatureOf(old.key) === signatureOf(declared),
   )
-  match((old, declared) => {
-    const resembles = old.isArchived && (old.declared === declared.name || canBeSameKey(old.key, declared))
-    if (!resembles || acceptsChanges) return resembles
-    const problem = `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
-    throw new Refusal(`${problem}. If that is another key, declare the archived one too`, [
-      '--once',
-      '--accept-changes',
-    ])
-  })
+  match((old, declared) => old.isArchived && (old.declared === declared.name || canBeSameKey(old.key, declared)))
   match((old, declared) => old.declared === declared.name)
+  const changes = [...matches].flatMap(([declared, old]) =>
+    old.isArchived && !hasSameLayout(old.key, declared) ? describeLayoutChange(old, declared) : [],
+  )
+  if (changes.length > 0 && !acceptsLayout) throw refuseLayout(changes.join('; '))
   return matches
+}
+
+export function describeLayoutChange(old: Relation, declared: DeclaredKey): string {
+  return `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
+}
+
+/** After a reordering, the mirror cannot tell a key that awaits its migration from a migrated one. */
+export function refuseLayout(changes: string): Refusal {
+  const advice = 'If that is another key, declare the archived one too. Otherwise, migrate the keys in Decree first'
+  return new Refusal(`${changes}. ${advice}`, [REMEDIES.layout])
 }
 
 /** Returns a declaration of a relation's keys, under the relation's name. */

@@ -7,7 +7,7 @@ import { type Column, identifier, literal, type Relation } from './relations.ts'
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
 const REUSED = 'Decree has another record with the key or the parts of an archived one'
-const SET_ASIDE = 'the record was archived in a history that a restore of Decree has discarded; see _set_aside'
+const SET_ASIDE = 'the record may belong in the archive, but a restore has left that unknown; see _set_aside'
 
 const RETIRED = 'the view lacks the archived records, because their key is no longer declared or selected'
 /** The problem of a record that is in the copy. Any other problem in `_unstorable` concerns an undeclared key. */
@@ -152,7 +152,7 @@ export function problemsQuery(relations: readonly Relation[]): string {
     'SELECT relation, NULL, problem FROM _archives WHERE problem IS NOT NULL',
     'SELECT relation, NULL, loss FROM _archives WHERE loss IS NOT NULL',
     `SELECT relation, NULL, ${literal(RETIRED)} FROM _archives WHERE records > 0 AND relation = ANY(ARRAY[${retired.join()}]::text[])`,
-    // Version 0.9.0 has not kept the batch, so no restore can show these rows again.
+    // No restore can show a row without a batch. Such rows come from `--accept-loss`, and from version 0.9.0.
     `SELECT relation, key, ${literal(SET_ASIDE)} FROM _set_aside WHERE batch IS NULL`,
     ...selects,
     ...relations.flatMap(staleViewsQuery),

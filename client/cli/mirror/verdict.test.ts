@@ -71,7 +71,13 @@ test.each<[string, Partial<Sides>, Partial<Count>, string]>([
     'PostgreSQL has only another history',
     { progress: EARLIER, own: { ...OWN, skipped: [[1, 1]] } },
     { records: 0, outside: 10 },
-    'rewound lost behind',
+    'rewound lost behind forked',
+  ],
+  [
+    'PostgreSQL has both histories',
+    { progress: EARLIER, own: { ...OWN, skipped: [[1, 1]] } },
+    { outside: 10 },
+    'rewound forked',
   ],
   ['Decree was restored', { progress: EARLIER }, { outside: 6 }, 'rewound'],
   [
@@ -84,11 +90,13 @@ test.each<[string, Partial<Sides>, Partial<Count>, string]>([
   ["Decree's key is gone during a batch", { progress: undefined, pending: PENDING }, {}, 'rewound aside'],
 ])('if %s, the count finds the right faults', (_, change, difference, expected) => {
   const sides = sidesWith(change)
-  const { faults, isBehind, setsPendingAside } = judge(sides, {
+  const { faults, isBehind, isForked, setsPendingAside } = judge(sides, {
     ...basisOf(sides),
     changed: 0,
     outside: 0,
     ...difference,
   })
-  expect([...faults, isBehind && 'behind', setsPendingAside && 'aside'].filter(Boolean).join(' ')).toBe(expected)
+  expect(
+    [...faults, isBehind && 'behind', isForked && 'forked', setsPendingAside && 'aside'].filter(Boolean).join(' '),
+  ).toBe(expected)
 })

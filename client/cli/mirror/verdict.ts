@@ -1,6 +1,7 @@
 // Decides what the states of Decree and PostgreSQL mean for one archive. The mirror and `--verify` both ask `judge`.
 import type { ArchiveRecord, Progress, Totals } from '../../admin/modules/archives.ts'
 import { countText } from '../../admin/words.ts'
+import { REMEDIES } from './refusal.ts'
 
 /** Records that PostgreSQL has committed, and that Decree may or may not have deleted. */
 export interface Batch {
@@ -50,6 +51,8 @@ export interface Adoption {
   readonly setsPendingAside: boolean
   /** Whether the lost rows are of batches that the schema has never had, so that the copy may still have them. */
   readonly isBehind: boolean
+  /** Whether each side has batches that the other lacks. The schema's totals then cannot replace Decree's. */
+  readonly isForked: boolean
 }
 
 export const NO_TOTALS: Basis = { batch: 0, records: 0, checksum: 0, moved: '' }
@@ -75,7 +78,9 @@ export function judge(sides: Sides, count?: Count): Verdict | Adoption {
   if (count.changed > 0) faults.push('changed')
   if (count.outside > 0 || (setsPendingAside && !hasBatch(basis, pending.to.batch))) faults.push('rewound')
   if (count.records !== basis.records || count.checksum !== basis.checksum) faults.push('lost')
-  return { faults, setsPendingAside, isBehind: faults.includes('lost') && !hasBatch(own, basis.batch) }
+  const isBehind = faults.includes('lost') && !hasBatch(own, basis.batch)
+  const isForked = faults.includes('rewound') && !hasBatch(pending?.to ?? own, basis.batch)
+  return { faults, setsPendingAside, isBehind, isForked }
 }
 
 /** Returns undefined if there is no pending batch, or if Decree's record does not tell what has become of it. */
@@ -102,12 +107,9 @@ function hasSameTotals(a: Totals, b: Totals): boolean {
   return a.batch === b.batch && a.records === b.records && a.checksum === b.checksum
 }
 
-function hasBatch({ batch, skipped = [] }: Totals, number: number): boolean {
+function hasBatch({ batch, skipped = [] }: Pick<Totals, 'batch' | 'skipped'>, number: number): boolean {
   return number <= batch && !skipped.some(([first, last]) => first <= number && number <= last)
 }
-
-/** The option that accepts each fault. */
-const REMEDIES = { changed: '--accept-changes', rewound: '--keep-archive', lost: '--accept-loss' } as const
 
 export function describeFaults(name: string, faults: readonly Fault[], basis: Totals, count: Count): string {
   const missing = basis.records - count.records
@@ -123,11 +125,9 @@ export function describeFaults(name: string, faults: readonly Fault[], basis: To
 }
 
 /** Returns the options with which the mirror continues. Only a rule says which of the copy's rows can replace lost ones. */
-export function remediesFor(faults: readonly Fault[], keyWithoutRule?: string): readonly string[] {
-  const options = [...new Set(faults)].map((fault) => REMEDIES[fault])
-  return keyWithoutRule === undefined
-    ? options
-    : [...options, `--archive ${keyWithoutRule} --by FIELD --older-than TIME`]
+export function remediesFor({ faults, isBehind, isForked }: Adoption, keyWithoutRule?: string): readonly string[] {
+  const options = faults.map((fault) => (fault === 'rewound' && isForked ? '--reload' : REMEDIES[fault]))
+  return isBehind && keyWithoutRule ? [...options, `--archive ${keyWithoutRule} --by FIELD --older-than TIME`] : options
 }
 
 export const REPAIR_ADVICE = 'Repair the archive if you can; see "When the mirror stops" in docs/archive.md'

@@ -10,6 +10,7 @@ import { describeForeign, readSides } from './archive-sides.ts'
 import { ArchiveTable } from './archive-table.ts'
 import { History } from './history.ts'
 import { scanRecords } from './records.ts'
+import { adviseOptions } from './refusal.ts'
 import { declarationOf, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
 import { enterSchema, FORMAT, readRelations, readStatus, type Status } from './schema.ts'
@@ -44,6 +45,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
   const status = await readStatus(target)
   if (status.position === '0') throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
   const findings = new Findings()
+  const remedies: string[] = []
   for (const each of sides) {
     const { relation, foreign } = each
     if (relation.isRetired && !relation.isArchived) continue
@@ -52,11 +54,11 @@ export async function verify(source: Source, target: Target, progress: Progress)
     progress.show(`checking the archive of ${relation.name}`)
     const basis = basisOf(each)
     const count = await new ArchiveTable(target, relation).count(basis)
-    const { faults, isBehind } = judge(each, count)
-    if (faults.length === 0) continue
-    findings.add(describeFaults(relation.name, faults, basis, count))
-    const remedies = remediesFor(faults, isBehind ? relation.declared : undefined)
-    findings.advice = `${REPAIR_ADVICE}. To continue anyway, run the mirror with --once ${remedies.join(' ')}`
+    const adoption = judge(each, count)
+    if (adoption.faults.length === 0) continue
+    findings.add(describeFaults(relation.name, adoption.faults, basis, count))
+    remedies.push(...remediesFor(adoption, relation.declared))
+    findings.advice = `${REPAIR_ADVICE}. ${adviseOptions(remedies)}`
   }
   await compareRecords(
     source,
