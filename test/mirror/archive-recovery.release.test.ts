@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
@@ -6,6 +7,7 @@ import { connect, PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { leaderOf } from '../support/status.ts'
 import { connectSql, Mirrors } from './mirrors.ts'
+import { Store } from './mistakes-store.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -189,20 +191,30 @@ test('a reload shows the records of each restored backup, and --keep-archive nei
   expect(await mirrors.once('back', '--reload', '--keep-archive', '--yes')).toMatchObject(failure('would hide records'))
   expect(await mirrors.once('back', '--reload', '--yes')).toMatchObject({ status: 0 })
   expect(site.postgres.query('SELECT count(*) FROM back.entry')).toBe('8')
+
+  await restore(backup)
+  expect((await mirrors.once('back', '--reload', '--yes')).stderr).toMatch(/remove 3 rows.*use --keep-archive/)
+  expect(await mirrors.once('back', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
+  expect(site.postgres.query('SELECT count(*) FROM back.entry')).toBe('8')
 })
 
-test('a running archive moves no record of a version with reordered parts, and stops', async () => {
+test('a running archive stops at reordered parts, even if its file of the module is outdated', async () => {
   const { postgres, db, deploy, cluster } = site
   await using mirrors = new Mirrors(cluster.addresses, postgres)
-  await deploy('order', 'key entry("order", payer: string, payee: string): {at: int};')
-  mirrors.start('mirror', 'order', ...RULE)
+  const declaration = 'key entry("order", payer: string, payee: string): {at: int};'
+  const path = join(mirrors.directory, 'order.decree')
+  writeFileSync(path, `module order; ${declaration}`)
+  await deploy('order', declaration)
+  mirrors.start('mirror', path, ...RULE)
   await mirrors.prints('mirror', 'is current')
   await deploy('order', 'key entry("order", payee: string, payer: string): {at: int};')
   await db.put('order/shop/ann', { at: 1_700_000_000_000 })
   await expect(mirrors.died).rejects.toThrow(/exit status 1.*--once --accept-layout/s)
   expect(await db.count('order/')).toBe(1)
+  expect((await mirrors.once('order', '--verify')).stdout).toContain('does not have this version of the key entry')
   expect(await mirrors.once('order', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
   expect(postgres.query(`SELECT parts ->> 'payer' FROM "order"._archive_entry`)).toBe('ann')
+  expect(await mirrors.once('order')).toMatchObject({ status: 0 })
 })
 
 test('a refusal names the faults of all archives, and accepting a layout accepts no changed row', async () => {
@@ -229,8 +241,44 @@ test('a schema from before the first batch finds its archive by the layout, and 
   await deploy('early', entryOf('diary'))
   expect(await mirrors.once('early')).toMatchObject(failure('--accept-layout'))
   await deploy('early', entryOf('diary') + entryOf('early', 'older').replace('at: int', 'at: int, paidAt: int?'))
-  expect(await mirrors.once('early', ...RULE, '--accept-loss')).toMatchObject(failure('--archive older'))
+  const accept = ['--accept-loss', '--accept-layout']
+  expect(await mirrors.once('early', ...RULE, ...accept)).toMatchObject(failure('--archive older'))
   const wrongRule = ruleFor('older').with(3, 'paidAt')
-  expect((await mirrors.once('early', ...wrongRule, '--accept-loss')).stdout).toContain('except for 3 records')
+  expect((await mirrors.once('early', ...wrongRule, ...accept)).stdout).toContain('except for 3 records')
   expect(postgres.query('SELECT count(*) FROM early._set_aside')).toBe('3')
+})
+
+test('a key that takes over a part of an archived layout is not complete', async () => {
+  const { mirrors, deploy } = site
+  await deploy('split', entryOf('split', 'entry', 'cur: "EUR" | "USD" | "GBP" | "JPY"'))
+  await book('split', 0, 2)
+  await mirrors.once('split', ...RULE)
+  await deploy('split', entryOf('split', 'entry', 'cur: "GBP" | "JPY"') + entryOf('split', 'other'))
+  await mirrors.once('split')
+  expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
+})
+
+test('--keep-archive keeps the rows of a pending batch for a later backup', async () => {
+  const { postgres } = site
+  await using store = await Store.create('later', undefined)
+  await using mirrors = new Mirrors([store.address], postgres)
+  const rule = ruleFor('payment')
+  await store.replace()
+  await store.deploy({})
+  await mirrors.once('ledger', ...rule)
+  await store.write([1, 2].map((id) => ({ id, payer: 'ann', payee: 'bob', at: 1_700_000_000_000 })))
+  const unmoved = await store.backUp('file')
+  await using blocker = await connectSql(postgres)
+  await blocker.query('BEGIN; LOCK ledger._archive_payment IN SHARE MODE')
+  mirrors.start('mirror', 'ledger', ...rule)
+  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
+  await mirrors.kill('mirror')
+  await blocker.query('COMMIT')
+  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  const moved = await store.backUp('file')
+  await store.restore(unmoved)
+  expect(await mirrors.once('ledger', '--reload', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
+  await store.restore(moved)
+  expect(await mirrors.once('ledger', '--reload', '--yes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*) FROM ledger.payment')).toBe('2')
 })

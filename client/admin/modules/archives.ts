@@ -9,6 +9,8 @@ import { programOf, type Request } from '../../program/requests.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 
 export const ARCHIVES_PREFIX = 'archive-progress/'
+/** `deploy` adds this key beside an archive's record. It also stops a mirror that reads the module from an outdated file. */
+const NEW_LAYOUT_SUFFIX = '/new-layout'
 
 /** A declaration's fixed strings and parts. */
 export interface KeyLayout {
@@ -33,6 +35,8 @@ export interface Progress extends Totals, Partial<KeyLayout> {
   readonly before: number
   /** For each record of the last batch, 1 if it was deleted. */
   readonly moved: string
+  /** The earlier layouts, under which records may have been moved too. */
+  readonly earlier?: readonly KeyLayout[]
 }
 
 export interface ArchiveRecord extends Progress {
@@ -40,6 +44,8 @@ export interface ArchiveRecord extends Progress {
   readonly revision: number
   readonly module: string
   readonly name: string
+  /** Whether a deployment has changed the layout, and the mirror's user has yet to accept that. */
+  readonly hasNewLayout?: boolean
 }
 
 const READ = 'return {now: now(), found: [[key, value, revision key] for key, value in scan $prefix]};'
@@ -53,9 +59,16 @@ export async function readArchives(request: Request) {
   }
   const archives = found.flatMap(([key, value, revision]): ArchiveRecord | [] => {
     const [, module, name] = parseKey(key)
-    return typeof value.copy === 'string' ? { ...value, key, revision, module: `${module}`, name: `${name}` } : []
+    if (typeof value.copy !== 'string') return []
+    const hasNewLayout = found.some(([other]) => other === key + NEW_LAYOUT_SUFFIX)
+    return { ...value, key, revision, module: `${module}`, name: `${name}`, hasNewLayout }
   })
   return { archives, nowMs: now }
+}
+
+export async function setNewLayout(request: Request, { key }: ArchiveRecord, hasNewLayout: boolean): Promise<void> {
+  const text = hasNewLayout ? 'put $key true;' : 'delete $key;'
+  await request(programOf(text, { key: encodeValue(key + NEW_LAYOUT_SUFFIX, 'key') }))
 }
 
 /** Whether an archive can contain records of a key that `module` declares. */
@@ -107,6 +120,7 @@ export function findArchiveChanges(
 ) {
   const layouts: string[] = []
   const indexes: string[] = []
+  const affected: ArchiveRecord[] = []
   const added = next.indexes.filter((index) => !previous.indexes.map(definitionOf).includes(definitionOf(index)))
   for (const archive of archives) {
     const parts = archive.parts ?? previous.keys.find((key) => covers(archive, module, key))?.parts
@@ -118,8 +132,9 @@ export function findArchiveChanges(
       .filter((key) => canBeSameKey(key, { parts }) || (isGone && key.name === old.name))
       .filter((key) => ![{ parts }, ...previous.keys].some((known) => hasSameLayout(known, key)))
     for (const key of changed) layouts.push(`${formatKey(key)} has another layout than ${subject}`)
+    if (changed.length > 0 || (isGone && archive.module === module)) affected.push(archive)
     if (isGone && changed.length === 0 && archive.module === module) layouts.push(`no key has the layout of ${subject}`)
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
   }
-  return { layouts, indexes }
+  return { layouts, indexes, affected }
 }

@@ -126,7 +126,7 @@ export async function deployModule(context: ModuleContext, text: string, options
   }
   if (isUnchanged && module.indexes.length === 0) return finish(current.hash)
   if (!isUnchanged) checkHash(name, previousHash, options.ifHash)
-  if (options.force !== true && !isUnchanged) await checkArchives(context, current, module, options)
+  const stopMirrors = isUnchanged ? undefined : await checkArchives(context, current, module, options)
   const checked =
     options.force === true || isUnchanged ? undefined : await checkCompatible(context, current, module, options)
   const { unreadable = [], omissions = [], risks = [], counter } = checked ?? {}
@@ -144,6 +144,7 @@ export async function deployModule(context: ModuleContext, text: string, options
     if (!(error instanceof AdminRejection) || built.length === 0) throw explained
     throw invalid([explained.message, ...(await findUnused()).map(describeUnused)].join('\n'))
   }
+  await stopMirrors?.()
   const [deployed] = (await send(request, options).catch(explain)).modules
   if (deployed === undefined) throw unexpectedResponse('a deployment')
   if (unreadable.length > 0 && options.noteWarnings !== false) warn(describeUnreadable(name, unreadable))

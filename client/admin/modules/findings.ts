@@ -7,11 +7,11 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { createRequester } from '../../program/requests.ts'
+import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
-import { findArchiveChanges, readArchives } from './archives.ts'
+import { findArchiveChanges, readArchives, setNewLayout } from './archives.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { compile, deployedKeys, deployedModel } from './compile.ts'
 import { describedPrograms } from './description.ts'
@@ -68,25 +68,33 @@ export async function examineVersion(
   return { changes, unreadable: keys.filter((key) => key.misfits > 0), counter }
 }
 
-/** Throws if a version would harm an archive of any module, and no option allows that. */
+/**
+ * Throws if a version would harm an archive of any module, and no option allows that. Call the result just before the
+ * deployment, to stop the mirrors of the archives whose layout changes.
+ */
 export async function checkArchives(
   { withSession }: ModuleContext,
   current: StoredModule | undefined,
   next: Module,
   options: CallOptions & {
+    readonly force?: boolean | undefined
     readonly allowLayoutChange?: boolean | undefined
     readonly allowPartialIndexes?: boolean | undefined
   },
-): Promise<void> {
-  if (next.keys.length === 0 && current === undefined) return
+): Promise<(() => Promise<unknown>) | undefined> {
+  if (next.keys.length === 0 && current === undefined) return undefined
   const waiting = { timeoutMs: options.timeoutMs, signal: options.signal }
-  const { archives } = await withSession(waiting, (session) =>
-    readArchives((program) => createRequester(session)(program, waiting)),
+  const request: Request = (program) => withSession(waiting, (session) => createRequester(session)(program, waiting))
+  const { archives } = await readArchives(request)
+  if (archives.length === 0) return undefined
+  const { layouts, indexes, affected } = findArchiveChanges(
+    archives,
+    next.name,
+    await deployedModel(current?.source ?? ''),
+    next,
   )
-  if (archives.length === 0) return
-  const { layouts, indexes } = findArchiveChanges(archives, next.name, await deployedModel(current?.source ?? ''), next)
   const unless = (isAllowed: boolean | undefined, problems: readonly string[], flag: string, option: string) =>
-    isAllowed === true || problems.length === 0
+    isAllowed === true || options.force === true || problems.length === 0
       ? []
       : [...problems, `To accept that, use deploy ${flag}, or the option ${option}.`]
   const lines = [
@@ -95,6 +103,7 @@ export async function checkArchives(
   ]
   if (lines.length > 0)
     throw invalid(escapeInvisible([`${next.name} was not deployed (see docs/archive.md):`, ...lines].join('\n')))
+  return () => Promise.all(affected.map((archive) => setNewLayout(request, archive, true)))
 }
 
 /** Returns a warning for each key that another deployed module declares differently. */

@@ -1,3 +1,4 @@
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { type ArchiveRecord, covers, type Totals } from '../../admin/modules/archives.ts'
 import type { Relation } from './relations.ts'
 import type { Target } from './target.ts'
@@ -17,10 +18,11 @@ export async function readSides(target: Target, relations: readonly Relation[], 
       module: string
       relation: string | null
       isCounted: boolean
+      hidden: Totals | null
       pending: Omit<Batch, 'to'> | null
     }
   >(
-    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, m.batch::json AS pending,
+    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, hidden, m.batch::json AS pending,
         (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
       FROM _decree_mirror LEFT JOIN _archives a ON true LEFT JOIN _moving m USING (relation)`,
   )
@@ -39,12 +41,24 @@ export async function readSides(target: Target, relations: readonly Relation[], 
     const isCovered = (archive: ArchiveRecord) => covers(archive, module, relation.key)
     // A schema that was restored to a point before its first batch finds its archive by the layout.
     const progress = named(relation) ?? unclaimed.find(isCovered)
-    const foreign = archives.find((archive) => archive !== progress && isCovered(archive))
+    const others = archives.filter(
+      (each) =>
+        each !== progress && (isCovered(each) || each.earlier?.some((layout) => canBeSameKey(layout, relation.key))),
+    )
+    const foreign = others.find(({ records }) => records > 0) ?? others[0]
     // Version 0.9.0 has numbered its batches consecutively.
     const pending = row?.pending
       ? { to: { batch: row.pending.from.batch + 1, skipped: [] }, ...row.pending }
       : undefined
-    return { relation, progress, foreign, own: row ?? NO_TOTALS, isCounted: row?.isCounted === true, pending }
+    return {
+      relation,
+      progress,
+      foreign,
+      own: row ?? NO_TOTALS,
+      hidden: row?.hidden ?? undefined,
+      isCounted: row?.isCounted === true,
+      pending,
+    }
   })
   return { id, sides }
 }

@@ -66,8 +66,12 @@ export class ArchiveTable {
   /** Adds the rows that Decree has deleted, and removes the pending batch. */
   async settle(rows: Rows, totals: Totals): Promise<void> {
     await this.#insert(rows, totals.batch)
-    await this.#target.query(`DELETE FROM _moving WHERE relation = ${this.#name}`)
+    await this.removePending()
     await this.#agree(totals, `records = records + ${rows.length}`)
+  }
+
+  async removePending(): Promise<void> {
+    await this.#target.query(`DELETE FROM _moving WHERE relation = ${this.#name}`)
   }
 
   async #insert(rows: Rows, batch: number): Promise<void> {
@@ -107,10 +111,9 @@ export class ArchiveTable {
   }
 
   /** Keeps a batch whose outcome is unknown. A backup of the right moment would show which of its records were moved. */
-  async setAside({ to, records }: Batch): Promise<void> {
+  async copyAside({ to, records }: Batch): Promise<void> {
     await this.#run(
-      `WITH ended AS (DELETE FROM _moving WHERE relation = ${this.#name})
-      INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')}, place
+      `INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')}, place
         FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, place) WHERE NOT ($3::boolean[])[place]`,
       [jsonOf(records), to.batch, records.map(({ isRepeat }) => isRepeat === true)],
     )
@@ -149,7 +152,7 @@ export class ArchiveTable {
   async acceptLoss(basis: Basis, { records, checksum }: Count, notice: string): Promise<void> {
     const difference = [basis.batch, basis.records - records, basis.checksum - checksum]
     await this.#run(`INSERT INTO _amendments VALUES (${this.#name}, $1, $2, $3)`, difference)
-    await this.update('loss = $1', [notice])
+    await this.update(`loss = concat_ws('; ', loss, $1::text)`, [notice])
   }
 
   /** Archives the copy's rows that Decree lacks, if the SQL expression `time` is below `before`. */

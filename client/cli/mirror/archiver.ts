@@ -133,10 +133,7 @@ export class Archiver {
       return typeof row === 'string' ? { key, revision: Number(revision), row } : []
     })
     this.#showProgress(pass)
-    if (records.length === 0) return true
-    // The records may be those of a version that the next poll would find too late, whose parts have another order.
-    await this.#source.loadModule()
-    if (this.#source.module.keys.includes(rule.declared)) await this.#archives.move(relation, pass.before, records)
+    if (records.length > 0) await this.#archives.move(relation, pass.before, records)
     return true
   }
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
+import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout, setNewLayout } from '../../admin/modules/archives.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
@@ -103,13 +103,29 @@ export class Archives {
         !isDeepStrictEqual(progress?.parts, relation.key.parts),
     )
     for (const sides of outdated) await this.#writeProgress(sides, sides.progress ?? NO_TOTALS)
-    if (outdated.length > 0) await this.#read()
+    const accepted = this.#sides.flatMap(({ progress }) =>
+      this.#acceptsLayout && progress?.hasNewLayout ? progress : [],
+    )
+    for (const progress of accepted) await setNewLayout(this.#source.request, progress, false)
+    if (outdated.length + accepted.length > 0) await this.#read()
   }
 
   #writeProgress({ relation, progress }: RelationSides, { batch, skipped = [], records, checksum, moved }: Basis) {
     const name = progress?.key ?? ARCHIVES_PREFIX + key(this.#source.module.name, relation.key.name)
     const { parts } = relation.key
-    const value = { copy: this.#id, parts, batch, skipped, records, checksum, moved, before: progress?.before ?? 0 }
+    const isReplacing = progress?.parts !== undefined && records > 0 && !isDeepStrictEqual(progress.parts, parts)
+    const earlier = [...(progress?.earlier ?? []), ...(isReplacing ? [{ parts: progress.parts }] : [])]
+    const value = {
+      copy: this.#id,
+      parts,
+      earlier,
+      batch,
+      skipped,
+      records,
+      checksum,
+      moved,
+      before: progress?.before ?? 0,
+    }
     return writeProgress(this.#source.request, name, progress?.revision, value)
   }
 
@@ -162,10 +178,7 @@ export class Archives {
     // A filling replaces the values in the view, which may be the last good ones.
     const isFillDue = this.#layout.isFillDue(name)
     if (!relation.isArchived && (!found.progress?.records || (relation.isRetired && !isFillDue))) return
-    const { key } = relation
-    const parts = found.progress?.parts ?? key.parts
-    if (!relation.isRetired && !hasSameLayout({ parts }, key) && !this.#options.accepted.includes('layout'))
-      throw refuseLayout(describeLayoutChange({ ...relation, key: { ...key, parts } }, declarationOf(relation)))
+    if (!relation.isRetired && !this.#acceptsLayout) this.#checkLayout(found)
     if (!isFillDue) this.#counted.delete(name)
     const mustCount = (isFillDue && !this.#counted.has(name)) || consent.accepted.length > 0
     const sides = { ...found, isCounted: found.isCounted && !mustCount, isReplaced: consent.isReplaced }
@@ -177,6 +190,20 @@ export class Archives {
     else await this.#send(verdict.progress, verdict.batch)
     await this.#read()
     await this.#reconcile(relation, left)
+  }
+
+  get #acceptsLayout(): boolean {
+    return this.#options.accepted.includes('layout')
+  }
+
+  /** The schema alone does not notice a change if it was restored, or if the module's file is outdated. */
+  #checkLayout({ relation, progress }: RelationSides): void {
+    const key = { ...relation.key, parts: progress?.parts ?? relation.key.parts }
+    if (!hasSameLayout(key, relation.key))
+      throw refuseLayout(describeLayoutChange({ ...relation, key }, declarationOf(relation)))
+    const reminder = this.#source.readsFile ? ", so update the module's file" : ''
+    if (progress?.hasNewLayout)
+      throw refuseLayout(`a deployment has changed the layout of the archived key ${relation.declared}${reminder}`)
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
@@ -197,20 +224,21 @@ export class Archives {
     const count = await table.count(basis)
     const adoption = judge(sides, count)
     const { faults, setsPendingAside, isBehind, isForked } = adoption
-    if (faults.includes('rewound') && accepted.includes('rewound')) {
+    const isRewound = faults.includes('rewound')
+    const kept = isRewound ? own : adoption.recoverable
+    if (kept !== undefined && accepted.includes('rewound')) {
       if (isForked)
         throw new Refusal(
           `--keep-archive would hide records that this store has moved from ${relation.name}; use --reload without it`,
         )
       // The reload asks only at its end, but a rollback in PostgreSQL would not undo this write.
-      if (isReloading)
-        await this.#history.confirm(
-          `This would make the store take over the archive of ${relation.name} as it is now.`,
-          'keep the archive',
-        )
-      // A pending batch counts as moved where Decree lacks its records.
+      const effect = isRewound ? 'make the store take over the archive' : 'show the hidden rows'
+      if (isReloading || !isRewound)
+        await this.#history.confirm(`This would ${effect} of ${relation.name}.`, 'continue')
+      // A pending batch counts as moved where Decree lacks its records. A later backup may need the others too.
       const moved = pending === undefined ? '' : await readAbsent(this.#source.request, pending)
-      await this.#writeProgress(sides, { ...(pending === undefined ? own : totalsAfter(pending, moved)), moved })
+      if (pending !== undefined) await table.copyAside(pending)
+      await this.#writeProgress(sides, { ...(pending === undefined ? kept : totalsAfter(pending, moved)), moved })
       await table.branch()
       return { ...consent, accepted: accepted.filter((fault) => fault !== 'rewound') }
     }
@@ -219,13 +247,27 @@ export class Archives {
     if (open.length > 0 || (isBehind && !rule)) {
       const problem = describeFaults(relation.name, open.length > 0 ? open : faults, basis, count)
       const remedies = remediesFor({ ...adoption, faults: open }, rule ? undefined : relation.declared)
-      const advice = this.#history.position === '0' ? 'A second mirror needs another --schema' : REPAIR_ADVICE
-      throw new Refusal(`${problem}; the copy is unchanged. ${advice}`, remedies)
+      const sentences = [
+        `${problem}; the copy is unchanged`,
+        own.batch === 0 && 'A second mirror needs another --schema',
+        isBehind && relation.isRetired && 'Declare and select the key again',
+        !isBehind && 'The view may have the last good values',
+        REPAIR_ADVICE,
+      ]
+      throw new Refusal(sentences.filter(Boolean).join('. '), remedies)
     }
     const damage = faults.filter((fault) => fault !== 'rewound')
     if (damage.length > 0) this.#options.log(`accepting that ${describeFaults(relation.name, damage, basis, count)}`)
-    if (faults.includes('rewound')) await this.#history.noteRows(this.#layout)
-    if (pending !== undefined && setsPendingAside) await table.setAside(pending)
+    if (isRewound) {
+      await this.#history.noteRows(this.#layout)
+      this.#history.hidesArchivedRows ||= !isForked
+      const { batch, skipped, records, checksum } = own
+      await table.update('hidden = $1', [JSON.stringify({ batch, skipped, records, checksum })])
+    }
+    if (pending !== undefined && setsPendingAside) {
+      await table.copyAside(pending)
+      await table.removePending()
+    }
     await table.show(basis)
     if (faults.includes('changed')) await table.acceptChanges()
     if (isBehind && rule)
@@ -235,7 +277,7 @@ export class Archives {
       if (isBehind) await table.setLastCopiesAside(this.#source.bulkRequest)
       await table.acceptLoss(basis, saved, describeFaults(relation.name, ['lost'], basis, saved))
     }
-    if (sides.isReplaced || faults.includes('rewound') || basis.batch < own.batch) await table.branch()
+    if (sides.isReplaced || isRewound || basis.batch < own.batch) await table.branch()
     await table.markCounted(basis)
     if (own.records + basis.records > 0) await this.#layout.invalidate(relation.name)
     this.#counted.add(relation.name)
@@ -249,6 +291,8 @@ export class Archives {
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
     await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM ${tablesOf(relation).raw})`)
+    if (relation.isRetired)
+      this.#options.log(`warning: Decree may still have matching records, because ${name} is not copied`)
     return counts
   }
 

@@ -16,6 +16,7 @@ export class History {
   /** Until the first commit: whether the user has asked for a reload, and whether it changes the history. */
   isReloading = false
   isReplaced = false
+  hidesArchivedRows = false
   readonly confirm: Confirm
   readonly #source: Source
   readonly #target: Target
@@ -71,7 +72,8 @@ export class History {
       }
       await this.#run('DROP TABLE _before')
       const effect = `would remove ${countText(removed, 'row')} from the views of ${this.#target.subject}`
-      await this.confirm(`The reload ${effect}, and give the other rows this store's values.`, 'reload')
+      const hint = this.hidesArchivedRows ? ' To keep showing the archived rows, use --keep-archive.' : ''
+      await this.confirm(`The reload ${effect}, and give the other rows this store's values.${hint}`, 'reload')
     }
     this.position = position
     this.isReloading = false

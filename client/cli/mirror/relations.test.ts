@@ -55,3 +55,11 @@ test('an archive passes to reordered parts only with consent', () => {
   expect(() => match(false)).toThrow('--once --accept-layout')
   expect(match(true).get(reordered)).toBe(stored)
 })
+
+test('the refusal explains that 0.9.0 has stored parts by their position', () => {
+  const earlier = declare('key k("k", id: int): int;')
+  const columns = columnsOf(earlier, []).map((column) => ({ ...column, origin: 'part number' }))
+  const stored = { name: 'k', declared: 'k', key: storedKeyOf(earlier), columns, isArchived: true }
+  const renamed = declare('key k("k", number: int): int;')
+  expect(() => matchRelations([stored], [renamed], { archived: [], acceptsLayout: false })).toThrow('Version 0.9.0')
+})

@@ -134,7 +134,13 @@ export function matchRelations(
 }
 
 export function describeLayoutChange(old: Relation, declared: DeclaredKey): string {
-  return `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
+  const change = `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
+  const isByPosition = old.columns.some(
+    ({ origin, json }) => origin?.startsWith('part ') && json !== `parts -> ${literal(origin.slice('part '.length))}`,
+  )
+  return isByPosition
+    ? `${change}. Version 0.9.0 has stored the parts of later records under the earlier names too, so correct their column parts in SQL, or the view will change`
+    : change
 }
 
 /** After a reordering, the mirror cannot tell a key that awaits its migration from a migrated one. */

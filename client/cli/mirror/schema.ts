@@ -108,7 +108,7 @@ const TO_FORMAT_3 = [
   'ALTER TABLE _status ADD history text; UPDATE _status SET history = position',
   'ALTER TABLE _decree_mirror ADD keys text[]; UPDATE _decree_mirror SET format = 3',
   `ALTER TABLE _archives ADD loss text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
-    ADD next bigint NOT NULL DEFAULT 0, ADD counted oid; UPDATE _archives SET moved = records`,
+    ADD next bigint NOT NULL DEFAULT 0, ADD counted oid, ADD hidden jsonb; UPDATE _archives SET moved = records`,
   'ALTER TABLE _set_aside ADD batch bigint, ADD hash int, ADD place int; CREATE INDEX ON _set_aside (batch)',
   'CREATE TABLE _amendments (relation text NOT NULL, batch bigint, records bigint NOT NULL, checksum bigint NOT NULL)',
   'CREATE TABLE _notices (relation text NOT NULL, problem text NOT NULL)',

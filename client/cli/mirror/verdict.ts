@@ -20,6 +20,8 @@ export interface Sides {
   readonly progress: ArchiveRecord | undefined
   /** Decree's totals when the schema last agreed with them. */
   readonly own: Totals
+  /** The schema's totals before it last hid rows. */
+  readonly hidden?: Totals | undefined
   /** Whether the rows have been counted, and only the mirror has changed them since. */
   readonly isCounted: boolean
   readonly pending: Batch | undefined
@@ -53,6 +55,8 @@ export interface Adoption {
   readonly isBehind: boolean
   /** Whether each side has batches that the other lacks. The schema's totals then cannot replace Decree's. */
   readonly isForked: boolean
+  /** The totals with which the view would show the rows again that were hidden last, if Decree has moved none since. */
+  readonly recoverable: Totals | undefined
 }
 
 export const NO_TOTALS: Basis = { batch: 0, records: 0, checksum: 0, moved: '' }
@@ -66,7 +70,7 @@ export function basisOf(sides: Sides): Basis {
 export function judge(sides: Sides): Verdict
 export function judge(sides: Sides, count: Count): Adoption
 export function judge(sides: Sides, count?: Count): Verdict | Adoption {
-  const { own, pending } = sides
+  const { own, hidden, pending } = sides
   const step = stepOf(sides)
   const basis = basisOf(sides)
   const setsPendingAside = pending !== undefined && step === undefined
@@ -80,7 +84,8 @@ export function judge(sides: Sides, count?: Count): Verdict | Adoption {
   if (count.records !== basis.records || count.checksum !== basis.checksum) faults.push('lost')
   const isBehind = faults.includes('lost') && !hasBatch(own, basis.batch)
   const isForked = faults.includes('rewound') && !hasBatch(pending?.to ?? own, basis.batch)
-  return { faults, setsPendingAside, isBehind, isForked }
+  const isRecoverable = hidden && !pending && hasBatch(hidden, basis.batch) && !hasBatch(basis, hidden.batch)
+  return { faults, setsPendingAside, isBehind, isForked, recoverable: isRecoverable ? hidden : undefined }
 }
 
 /** Returns undefined if there is no pending batch, or if Decree's record does not tell what has become of it. */

@@ -11,7 +11,7 @@ import { ArchiveTable } from './archive-table.ts'
 import { History } from './history.ts'
 import { scanRecords } from './records.ts'
 import { adviseOptions } from './refusal.ts'
-import { declarationOf, type Relation } from './relations.ts'
+import { declarationOf, hasSameKeys, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
 import { enterSchema, FORMAT, readRelations, readStatus, type Status } from './schema.ts'
 import type { Source } from './source.ts'
@@ -45,6 +45,12 @@ export async function verify(source: Source, target: Target, progress: Progress)
   const status = await readStatus(target)
   if (status.position === '0') throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
   const findings = new Findings()
+  const [schema] = await target.query<{ keys: string[] | null }>('SELECT keys FROM _decree_mirror')
+  for (const key of source.module.keys.filter(({ name }) => schema?.keys?.includes(name) ?? true))
+    if (!relations.some((each) => !each.isRetired && each.declared === key.name && hasSameKeys(each.key, key))) {
+      findings.add(`the copy does not have this version of the key ${key.name}`)
+      findings.advice = 'Run the mirror with this version of the module'
+    }
   const remedies: string[] = []
   for (const each of sides) {
     const { relation, foreign } = each
