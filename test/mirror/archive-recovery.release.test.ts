@@ -207,12 +207,16 @@ test('a running archive stops at reordered parts, even if its file of the module
   await deploy('order', declaration)
   mirrors.start('mirror', path, ...RULE)
   await mirrors.prints('mirror', 'is current')
-  await deploy('order', 'key entry("order", payee: string, payer: string): {at: int};')
+  const reordered = 'key entry("order", payee: string, payer: string): {at: int};'
+  await deploy('order', reordered)
   await db.put('order/shop/ann', { at: 1_700_000_000_000 })
-  await expect(mirrors.died).rejects.toThrow(/exit status 1.*--once --accept-layout/s)
+  await expect(mirrors.died).rejects.toThrow(/exit status 1.*update the module's file/s)
+  expect(await mirrors.once(path, '--accept-layout')).toMatchObject(failure("update the module's file"))
   expect(await db.count('order/')).toBe(1)
   expect((await mirrors.once('order', '--verify')).stdout).toContain('does not have this version of the key entry')
-  expect(await mirrors.once('order', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
+  writeFileSync(path, `module order; ${reordered}`)
+  expect(await mirrors.once(path, ...RULE)).toMatchObject(failure('--once --accept-layout'))
+  expect(await mirrors.once(path, ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
   expect(postgres.query(`SELECT parts ->> 'payer' FROM "order"._archive_entry`)).toBe('ann')
   expect(await mirrors.once('order')).toMatchObject({ status: 0 })
 })
@@ -258,8 +262,9 @@ test('a key that takes over a part of an archived layout is not complete', async
   expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
 })
 
-test('--keep-archive keeps the rows of a pending batch for a later backup', async () => {
+test.each(['in the reload', 'afterwards'])('--keep-archive %s keeps the rows of a pending batch', async (when) => {
   const { postgres } = site
+  postgres.query('DROP SCHEMA IF EXISTS ledger CASCADE')
   await using store = await Store.create('later', undefined)
   await using mirrors = new Mirrors([store.address], postgres)
   const rule = ruleFor('payment')
@@ -268,6 +273,7 @@ test('--keep-archive keeps the rows of a pending batch for a later backup', asyn
   await mirrors.once('ledger', ...rule)
   await store.write([1, 2].map((id) => ({ id, payer: 'ann', payee: 'bob', at: 1_700_000_000_000 })))
   const unmoved = await store.backUp('file')
+  const count = () => postgres.query('SELECT count(*) FROM ledger.payment')
   await using blocker = await connectSql(postgres)
   await blocker.query('BEGIN; LOCK ledger._archive_payment IN SHARE MODE')
   mirrors.start('mirror', 'ledger', ...rule)
@@ -277,8 +283,14 @@ test('--keep-archive keeps the rows of a pending batch for a later backup', asyn
   await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
   const moved = await store.backUp('file')
   await store.restore(unmoved)
+  if (when === 'afterwards') {
+    await store.db.run('delete scan "payment/";')
+    await mirrors.once('ledger', '--reload', '--yes')
+    expect(count()).toBe('0')
+  }
   expect(await mirrors.once('ledger', '--reload', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
+  expect(count()).toBe('2')
   await store.restore(moved)
   expect(await mirrors.once('ledger', '--reload', '--yes')).toMatchObject({ status: 0 })
-  expect(postgres.query('SELECT count(*) FROM ledger.payment')).toBe('2')
+  expect(count()).toBe('2')
 })

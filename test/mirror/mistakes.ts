@@ -41,7 +41,7 @@ const payerOf = (id: number) => NAMES[id % NAMES.length]!
 interface Schema {
   /** The `World.origin` that the copy belongs to. */
   readonly origin: string
-  /** The moves that the schema has had, and those of them that were erased. */
+  /** The moves that the schema has had or has accepted as lost, and those of them that were erased. */
   readonly moves: ReadonlySet<number>
   readonly erased: ReadonlySet<number>
   /** Whether rows were deleted for good, or a loss was accepted. */
@@ -376,7 +376,8 @@ class Operator {
     }
     if (options.includes('--accept-loss')) {
       expect(this.#schema.isDamaged || lost.length > 0, 'a loss is possible').toBe(true)
-      this.#schema = { ...this.#schema, isDamaged: true }
+      const settled = lost.map((id) => world.payments.get(id)!.move!)
+      this.#schema = { ...this.#schema, moves: new Set([...this.#schema.moves, ...settled]), isDamaged: true }
     }
     this.#schema = { ...this.#schema, origin: world.origin }
     await this.#noteMoves()

@@ -44,8 +44,8 @@ export interface ArchiveRecord extends Progress {
   readonly revision: number
   readonly module: string
   readonly name: string
-  /** Whether a deployment has changed the layout, and the mirror's user has yet to accept that. */
-  readonly hasNewLayout?: boolean
+  /** What a deployment has replaced the layout with. Absent once the mirror's user has accepted that. */
+  readonly newLayouts?: readonly KeyLayout[] | undefined
 }
 
 const READ = 'return {now: now(), found: [[key, value, revision key] for key, value in scan $prefix]};'
@@ -60,15 +60,27 @@ export async function readArchives(request: Request) {
   const archives = found.flatMap(([key, value, revision]): ArchiveRecord | [] => {
     const [, module, name] = parseKey(key)
     if (typeof value.copy !== 'string') return []
-    const hasNewLayout = found.some(([other]) => other === key + NEW_LAYOUT_SUFFIX)
-    return { ...value, key, revision, module: `${module}`, name: `${name}`, hasNewLayout }
+    const newLayouts = found.find(([other]) => other === key + NEW_LAYOUT_SUFFIX)?.[1] as KeyLayout[] | undefined
+    return { ...value, key, revision, module: `${module}`, name: `${name}`, newLayouts }
   })
   return { archives, nowMs: now }
 }
 
-export async function setNewLayout(request: Request, { key }: ArchiveRecord, hasNewLayout: boolean): Promise<void> {
-  const text = hasNewLayout ? 'put $key true;' : 'delete $key;'
-  await request(programOf(text, { key: encodeValue(key + NEW_LAYOUT_SUFFIX, 'key') }))
+/** Stores an archive's `newLayouts`, or deletes them. */
+export async function writeNewLayouts(request: Request, { key, newLayouts }: ArchiveRecord): Promise<void> {
+  const parameters = {
+    key: encodeValue(key + NEW_LAYOUT_SUFFIX, 'key'),
+    layouts: encodeValue(newLayouts ?? null, 'layouts'),
+  }
+  await request(programOf('if $layouts == null { delete $key; } else { put $key $layouts; }', parameters))
+}
+
+/** Returns a declaration's layout without the compiler's details. */
+export function layoutOf({ parts }: KeyLayout): KeyLayout {
+  const unnamed = ({ name, ...type }: Type): Type => type
+  return {
+    parts: parts.map((part) => (typeof part === 'string' ? part : { name: part.name, type: unnamed(part.type) })),
+  }
 }
 
 /** Whether an archive can contain records of a key that `module` declares. */
@@ -132,7 +144,8 @@ export function findArchiveChanges(
       .filter((key) => canBeSameKey(key, { parts }) || (isGone && key.name === old.name))
       .filter((key) => ![{ parts }, ...previous.keys].some((known) => hasSameLayout(known, key)))
     for (const key of changed) layouts.push(`${formatKey(key)} has another layout than ${subject}`)
-    if (changed.length > 0 || (isGone && archive.module === module)) affected.push(archive)
+    if (changed.length > 0 || (isGone && archive.module === module))
+      affected.push({ ...archive, newLayouts: changed.map(layoutOf) })
     if (isGone && changed.length === 0 && archive.module === module) layouts.push(`no key has the layout of ${subject}`)
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
   }

@@ -11,7 +11,7 @@ import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
-import { findArchiveChanges, readArchives, setNewLayout } from './archives.ts'
+import { findArchiveChanges, readArchives, writeNewLayouts } from './archives.ts'
 import { breakingChanges } from './breaking-changes.ts'
 import { compile, deployedKeys, deployedModel } from './compile.ts'
 import { describedPrograms } from './description.ts'
@@ -103,7 +103,7 @@ export async function checkArchives(
   ]
   if (lines.length > 0)
     throw invalid(escapeInvisible([`${next.name} was not deployed (see docs/archive.md):`, ...lines].join('\n')))
-  return () => Promise.all(affected.map((archive) => setNewLayout(request, archive, true)))
+  return () => Promise.all(affected.map((archive) => writeNewLayouts(request, archive)))
 }
 
 /** Returns a warning for each key that another deployed module declares differently. */

@@ -2,7 +2,7 @@ import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { type ArchiveRecord, covers, type Totals } from '../../admin/modules/archives.ts'
 import type { Relation } from './relations.ts'
 import type { Target } from './target.ts'
-import { type Batch, NO_TOTALS, type Sides } from './verdict.ts'
+import { type Basis, type Batch, NO_TOTALS, type Sides } from './verdict.ts'
 
 export interface RelationSides extends Sides {
   readonly relation: Relation
@@ -18,7 +18,7 @@ export async function readSides(target: Target, relations: readonly Relation[], 
       module: string
       relation: string | null
       isCounted: boolean
-      hidden: Totals | null
+      hidden: Basis | null
       pending: Omit<Batch, 'to'> | null
     }
   >(

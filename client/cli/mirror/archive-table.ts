@@ -110,12 +110,12 @@ export class ArchiveTable {
     return count as Count
   }
 
-  /** Keeps a batch whose outcome is unknown. A backup of the right moment would show which of its records were moved. */
-  async copyAside({ to, records }: Batch): Promise<void> {
+  /** Keeps the records of a batch that are not known to be `moved`. Another backup of Decree may have moved them. */
+  async copyAside({ to, records }: Batch, moved = ''): Promise<void> {
     await this.#run(
       `INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')}, place
         FROM jsonb_array_elements($1) WITH ORDINALITY rows (r, place) WHERE NOT ($3::boolean[])[place]`,
-      [jsonOf(records), to.batch, records.map(({ isRepeat }) => isRepeat === true)],
+      [jsonOf(records), to.batch, records.map(({ isRepeat }, at) => isRepeat === true || moved[at] === '1')],
     )
   }
 

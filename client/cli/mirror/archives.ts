@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout, setNewLayout } from '../../admin/modules/archives.ts'
+import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
@@ -104,9 +104,9 @@ export class Archives {
     )
     for (const sides of outdated) await this.#writeProgress(sides, sides.progress ?? NO_TOTALS)
     const accepted = this.#sides.flatMap(({ progress }) =>
-      this.#acceptsLayout && progress?.hasNewLayout ? progress : [],
+      this.#acceptsLayout && progress?.newLayouts ? progress : [],
     )
-    for (const progress of accepted) await setNewLayout(this.#source.request, progress, false)
+    for (const progress of accepted) await writeNewLayouts(this.#source.request, { ...progress, newLayouts: undefined })
     if (outdated.length + accepted.length > 0) await this.#read()
   }
 
@@ -178,7 +178,7 @@ export class Archives {
     // A filling replaces the values in the view, which may be the last good ones.
     const isFillDue = this.#layout.isFillDue(name)
     if (!relation.isArchived && (!found.progress?.records || (relation.isRetired && !isFillDue))) return
-    if (!relation.isRetired && !this.#acceptsLayout) this.#checkLayout(found)
+    if (!relation.isRetired) this.#checkLayout(found)
     if (!isFillDue) this.#counted.delete(name)
     const mustCount = (isFillDue && !this.#counted.has(name)) || consent.accepted.length > 0
     const sides = { ...found, isCounted: found.isCounted && !mustCount, isReplaced: consent.isReplaced }
@@ -198,12 +198,16 @@ export class Archives {
 
   /** The schema alone does not notice a change if it was restored, or if the module's file is outdated. */
   #checkLayout({ relation, progress }: RelationSides): void {
-    const key = { ...relation.key, parts: progress?.parts ?? relation.key.parts }
-    if (!hasSameLayout(key, relation.key))
-      throw refuseLayout(describeLayoutChange({ ...relation, key }, declarationOf(relation)))
-    const reminder = this.#source.readsFile ? ", so update the module's file" : ''
-    if (progress?.hasNewLayout)
-      throw refuseLayout(`a deployment has changed the layout of the archived key ${relation.declared}${reminder}`)
+    const { newLayouts, parts = relation.key.parts } = progress ?? {}
+    const problem = `a deployment has changed the layout of the archived key ${relation.declared}`
+    if (this.#source.readsFile && newLayouts?.every((layout) => !hasSameLayout(layout, relation.key)))
+      throw new Refusal(`${problem}; update the module's file, or pass the module's name instead`)
+    if (this.#acceptsLayout) return
+    if (!hasSameLayout({ parts }, relation.key))
+      throw refuseLayout(
+        describeLayoutChange({ ...relation, key: { ...relation.key, parts } }, declarationOf(relation)),
+      )
+    if (newLayouts !== undefined) throw refuseLayout(problem)
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
@@ -225,7 +229,7 @@ export class Archives {
     const adoption = judge(sides, count)
     const { faults, setsPendingAside, isBehind, isForked } = adoption
     const isRewound = faults.includes('rewound')
-    const kept = isRewound ? own : adoption.recoverable
+    const kept = isRewound ? { ...own, moved: '' } : adoption.recoverable
     if (kept !== undefined && accepted.includes('rewound')) {
       if (isForked)
         throw new Refusal(
@@ -235,9 +239,9 @@ export class Archives {
       const effect = isRewound ? 'make the store take over the archive' : 'show the hidden rows'
       if (isReloading || !isRewound)
         await this.#history.confirm(`This would ${effect} of ${relation.name}.`, 'continue')
-      // A pending batch counts as moved where Decree lacks its records. A later backup may need the others too.
-      const moved = pending === undefined ? '' : await readAbsent(this.#source.request, pending)
-      if (pending !== undefined) await table.copyAside(pending)
+      // A pending batch counts as moved where Decree lacks its records.
+      const moved = pending === undefined ? kept.moved : await readAbsent(this.#source.request, pending)
+      if (pending !== undefined && !sides.isReplaced) await table.copyAside(pending, moved)
       await this.#writeProgress(sides, { ...(pending === undefined ? kept : totalsAfter(pending, moved)), moved })
       await table.branch()
       return { ...consent, accepted: accepted.filter((fault) => fault !== 'rewound') }
@@ -261,13 +265,14 @@ export class Archives {
     if (isRewound) {
       await this.#history.noteRows(this.#layout)
       this.#history.hidesArchivedRows ||= !isForked
-      const { batch, skipped, records, checksum } = own
-      await table.update('hidden = $1', [JSON.stringify({ batch, skipped, records, checksum })])
+      const moved = '1'.repeat(pending?.records.length ?? 0)
+      const { batch, skipped, records, checksum } = pending === undefined ? own : totalsAfter(pending, moved)
+      await table.update('hidden = $1', [JSON.stringify({ batch, skipped, records, checksum, moved })])
     }
     if (pending !== undefined && setsPendingAside) {
       await table.copyAside(pending)
       await table.removePending()
-    }
+    } else if (pending !== undefined && sides.isReplaced) await table.copyAside(pending, progress?.moved)
     await table.show(basis)
     if (faults.includes('changed')) await table.acceptChanges()
     if (isBehind && rule)

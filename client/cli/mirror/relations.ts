@@ -3,7 +3,7 @@ import type { DeclaredKey, Type } from '../../../lang/ast.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
-import { hasSameLayout, type KeyLayout } from '../../admin/modules/archives.ts'
+import { hasSameLayout, type KeyLayout, layoutOf } from '../../admin/modules/archives.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import { REMEDIES, Refusal } from './refusal.ts'
 
@@ -78,12 +78,8 @@ const SQL_TYPES: Partial<Record<Type['kind'], Column['type']>> = {
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 export const literal = (text: string): string => `E'${storable(text).replace(/['\\]/g, '$&$&')}'`
 
-export function storedKeyOf({ name, parts }: DeclaredKey): StoredKey {
-  const unnamed = ({ name, ...type }: Type): Type => type
-  return {
-    name,
-    parts: parts.map((part) => (typeof part === 'string' ? part : { name: part.name, type: unnamed(part.type) })),
-  }
+export function storedKeyOf(key: DeclaredKey): StoredKey {
+  return { name: key.name, ...layoutOf(key) }
 }
 
 export interface ArchiveChoice {
@@ -158,9 +154,9 @@ export function declarationOf({ name, key }: Relation, value: Type = { kind: 'an
 /** Whether two declarations produce the same keys, and name their parts alike. */
 export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   const valuesOf = (type: Type) => (type.kind === 'union' ? type.values.toSorted() : { kind: type.kind })
-  const layoutOf = ({ parts }: StoredKey) =>
+  const partsOf = ({ parts }: StoredKey) =>
     parts.map((part) => (typeof part === 'string' ? part : [part.name, valuesOf(part.type)]))
-  return JSON.stringify(layoutOf(a)) === JSON.stringify(layoutOf(b))
+  return JSON.stringify(partsOf(a)) === JSON.stringify(partsOf(b))
 }
 
 /** PostgreSQL's text cannot contain U+0000. */

@@ -20,8 +20,8 @@ export interface Sides {
   readonly progress: ArchiveRecord | undefined
   /** Decree's totals when the schema last agreed with them. */
   readonly own: Totals
-  /** The schema's totals before it last hid rows. */
-  readonly hidden?: Totals | undefined
+  /** The schema's state before it last hid rows, including the batch that was pending then. */
+  readonly hidden?: Basis | undefined
   /** Whether the rows have been counted, and only the mirror has changed them since. */
   readonly isCounted: boolean
   readonly pending: Batch | undefined
@@ -56,7 +56,7 @@ export interface Adoption {
   /** Whether each side has batches that the other lacks. The schema's totals then cannot replace Decree's. */
   readonly isForked: boolean
   /** The totals with which the view would show the rows again that were hidden last, if Decree has moved none since. */
-  readonly recoverable: Totals | undefined
+  readonly recoverable: Basis | undefined
 }
 
 export const NO_TOTALS: Basis = { batch: 0, records: 0, checksum: 0, moved: '' }
