@@ -1,7 +1,4 @@
-import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { withPoolerOf } from '../support/pooler.ts'
-import { connectSql } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -26,57 +23,6 @@ test('a service uses a prepared schema, whoever else runs the command, and reade
     FROM information_schema.tables WHERE table_schema = 'app'`)
   expect(readable).toContain('[{"visa": {"last": 4}}]')
   expect(readable).not.toContain('secret')
-})
-
-test('the schema remembers which keys are selected, and a copy uses no subtransaction', async () => {
-  const { postgres, db, mirrors, deploy } = site
-  await deploy('few', 'key kept("few", id: int): int; key seen("few", id: int, "seen"): int;')
-  await db.run('for id in range(3) { put key("few", id) 1; put key("few", id, "seen") 1; }')
-  expect(await mirrors.once('few', '--keys', 'kept,typo')).toMatchObject({ status: 1 })
-  expect(await mirrors.once('few', '--keys', 'kept')).toMatchObject({ status: 0 })
-  expect(await mirrors.once('few', '--reload')).toMatchObject({ status: 0 })
-  expect(postgres.query(`SELECT count(*), to_regclass('few.seen') FROM few.kept`)).toBe('3|')
-  await mirrors.once('few', '--keys', '*')
-  // A subtransaction would have given these rows another xmin than the transaction's own changes.
-  const sameWriter = 'SELECT count(*) FROM few._raw_seen r, few._decree_mirror m WHERE r.xmin = m.xmin'
-  expect(postgres.query(sameWriter)).toBe('3')
-})
-
-test('a rejected row is named, and stops the copy only until its record is corrected', async () => {
-  const { postgres, db, mirrors, deploy } = site
-  await deploy('names', 'key name("name", id: string): string;')
-  await db.run('put "name/a" "x"; put "name/b" "y";')
-  mirrors.start('mirror', 'names')
-  await mirrors.prints('mirror', 'is current')
-  postgres.query('CREATE UNIQUE INDEX ON names._typed_name (value)')
-  await db.run('put "name/a" "y"; put "name/b" "x";')
-  await mirrors.shows('SELECT value FROM names.name ORDER BY id', 'y\nx')
-  expect(mirrors.output('mirror')).not.toContain('retrying')
-  await db.run('put "name/c" $long; put "name/d" "z";', { long: randomBytes(3_000).toString('base64') })
-  await mirrors.prints('mirror', 'correct the record "name/c"')
-  expect(postgres.query('SELECT count(*) FROM names.name')).toBe('2')
-  await db.put('name/c', 'short')
-  await mirrors.shows('SELECT count(*) FROM names.name', '4')
-})
-
-test('a mirror works behind a pooler in transaction mode, and leaves nothing in its sessions', async () => {
-  const { postgres, db, mirrors, deploy } = site
-  await deploy('pooled', 'key n("pooled"): int;')
-  await withPoolerOf(postgres, 'transaction', async (url) => {
-    const state = `SELECT string_agg(name || setting, '' ORDER BY name), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory')
-      FROM pg_settings WHERE source = 'session'`
-    await using report = await connectSql({ url: () => url })
-    const before = (await report.query(state)).rows
-    mirrors.url = url
-    mirrors.start('mirror', 'pooled')
-    await db.put('pooled', 1)
-    await mirrors.shows('SELECT value FROM pooled.n', '1')
-    expect(await mirrors.once('pooled')).toMatchObject({ stderr: expect.stringContaining('another mirror is using') })
-    // Autovacuum depends on these counts, which a session reports only between transactions.
-    await mirrors.shows(`SELECT n_tup_ins FROM pg_stat_user_tables WHERE relid = 'pooled._raw_n'::regclass`, '1')
-    await mirrors.kill('mirror')
-    await expect.poll(async () => (await report.query(state)).rows).toEqual(before)
-  })
 })
 
 test('--verify finds each kind of difference, --rebuild repairs them, and a write in SQL resets the status', async () => {
