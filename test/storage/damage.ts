@@ -14,7 +14,8 @@ export class Damage {
   readonly #directory: SimDirectory
   readonly #random: Random
   readonly #settings: Settings
-  readonly #damaged = new Set<Inode>()
+  /** The damaged files, with their original content. */
+  readonly #damaged = new Map<Inode, Buffer>()
   /** The earlier contents of files, including deleted ones. */
   readonly #earlier: { readonly name: string; readonly bytes: Buffer }[] = []
   #damagedLists = 0
@@ -128,7 +129,10 @@ export class Damage {
         inode.damage(() => earlier)
         break
     }
-    if (fault === 'unreadable' || !inode.cached.equals(before)) this.#damaged.add(inode)
+    // A second fault can undo the first.
+    const original = this.#damaged.get(inode) ?? before
+    if (inode.badRanges.length > 0 || !inode.cached.equals(original)) this.#damaged.set(inode, original)
+    else this.#damaged.delete(inode)
   }
 }
 

@@ -22,6 +22,14 @@ export function listIn({ names }: SimDirectory): List | undefined {
   return listsIn(names).sort((a, b) => b.sequence - a.sequence)[0]
 }
 
+/** Whether nothing has been stored, and a copy of the list may still be the first one or missing. */
+export function isNew({ names }: SimDirectory): boolean {
+  const lists = listsIn(names)
+  return (
+    lists.every(({ runs }) => runs.length === 0) && (lists.length === 0 || lists.some((list) => list.sequence === 0))
+  )
+}
+
 /** What has happened between two lists. */
 export function* witnessesOf(before: List | undefined, after: List | undefined): Iterable<Witness> {
   if (before === undefined || after === undefined || before.sequence === after.sequence) return

@@ -10,7 +10,7 @@ import { Random } from '../support/random.ts'
 import type { Outcome } from '../support/seed-worker.ts'
 import { Damage } from './damage.ts'
 import { type Operation, SimDirectory } from './directory.ts'
-import { checkErased, checkSettled, checkSynced, checkUnlisted, listIn, witnessesOf } from './inspect.ts'
+import { checkErased, checkSettled, checkSynced, checkUnlisted, isNew, listIn, witnessesOf } from './inspect.ts'
 import { expectEqual, Model } from './model.ts'
 import { Process } from './process.ts'
 import type { Witness } from './witnesses.ts'
@@ -226,7 +226,7 @@ class Simulation {
   /** Opens the tables as a node does. The model stands in for the log, which rejects tables that are too old. */
   async #recover(process: Process, isLast: boolean): Promise<SortedTables | undefined> {
     const { changes } = this.#directory
-    const isNew = (listIn(this.#directory)?.sequence ?? 0) === 0
+    const wasNew = isNew(this.#directory)
     const tables = await process.open(this.#settings)
     const id = Model.idIn(tables)
     this.#trace(`found checkpoint ${id} of ${[...this.#possible]}`)
@@ -242,7 +242,7 @@ class Simulation {
     // A node also closes its tables if the log is damaged.
     const isClosed = isRejected || (!isLast && this.#random.chance(0.05))
     if (isClosed) await tables.close()
-    if (!isNew)
+    if (!wasNew)
       expectEqual('the number of changes before the log has been replayed', this.#directory.changes - changes, 0)
     if (isRejected) this.witnesses.add('outdated list rejected')
     this.#isLost ||= isRejected
