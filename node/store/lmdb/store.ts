@@ -104,7 +104,7 @@ function createOpenStorage(parts: StoreParts, lock: Lock): OpenStorage {
     syncMs: () => segments.syncMs,
     measure: () => {
       if (!saver.isDataFileInPlace() && !saver.isDeleted()) throw filesMovedError(path)
-      return segments.measure(statSync(join(path, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0)
+      return segments.measure(() => statSync(join(path, DATA_FILE)).size)
     },
     close: async () => {
       try {

@@ -65,7 +65,7 @@ export async function openSortedDirectory(
     transfer: tables,
     isSlow: () => segments.isSlow,
     syncMs: () => segments.syncMs,
-    measure: () => segments.measure(tables.fileBytes),
+    measure: () => segments.measure(() => tables.fileBytes),
     close: () =>
       segments
         .close()

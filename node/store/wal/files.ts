@@ -170,14 +170,14 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
   }
 
-  /** Returns the usage of the directory, whose tables take `tableBytes`. */
-  measure(tableBytes: number): StorageUsage {
+  /** Returns the usage of the directory, with the size of the tables' files that `tableBytes` returns. */
+  measure(tableBytes: () => number): StorageUsage {
     const space = diskSpaceAt(this.place)
     const sizeOf = (names: readonly string[]): number =>
       names.reduce((sum, name) => sum + statSync(join(this.place, name)).size, 0)
     try {
       const names = readdirSync(this.place)
-      const fileBytes = tableBytes + sizeOf(names.filter((name) => isSegmentFile(name) || isSpareFile(name)))
+      const fileBytes = tableBytes() + sizeOf(names.filter((name) => isSegmentFile(name) || isSpareFile(name)))
       return { fileBytes, logReserveBytes: sizeOf(names.filter((name) => this.#isReserve(name))), ...space }
     } catch {
       // A file may have been removed during the measurement. Ignore the error, because usage is measured again soon.
