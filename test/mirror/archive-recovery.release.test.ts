@@ -127,6 +127,18 @@ test("an archive can begin again after it was emptied and Decree's key was delet
   expect(postgres.query('SELECT count(*) FROM anew._archive_entry')).toBe('2')
 })
 
+test('an erasure is incomplete if the key is not copied, because Decree may still have matching records', async () => {
+  const { mirrors, deploy } = site
+  await deploy('unseen', `${entryOf('unseen')} key other("unseen-other"): int;`)
+  await book('unseen', 0, 2)
+  await mirrors.once('unseen', ...RULE)
+  expect(await mirrors.once('unseen', '--keys', 'other')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('unseen', '--erase', 'entry', '--where', 'true', '--yes')).toMatchObject({
+    status: 5,
+    stdout: expect.stringMatching(/^2 archived records erased.*\nDecree may still have matching records/),
+  })
+})
+
 test('nothing is archived to a PostgreSQL without fsync', async () => {
   await using postgres = await PostgresServer.start('fsync = off')
   await using mirrors = new Mirrors(site.cluster.addresses, postgres)

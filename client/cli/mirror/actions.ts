@@ -28,7 +28,11 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
   const { schema, archived, erasure, ...status } = await mirror(options)
   const text = `${schema} is current at revision ${status.revision}`
   if (erasure !== undefined) {
-    const live = erasure.live === 0 ? [] : [`Decree still has ${countText(erasure.live, 'matching record')}`]
+    const left =
+      erasure.live === null
+        ? 'Decree may still have matching records, because this key is not copied'
+        : `Decree still has ${countText(erasure.live, 'matching record')}`
+    const live = erasure.live === 0 ? [] : [left]
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others: [...status.others, ...live] }, erasure)
   }

@@ -290,15 +290,13 @@ export class Archives {
   }
 
   /** Erases the archived rows of a view or key for which the SQL `condition` is true. Call this just after a commit. */
-  async erase(name: string, condition: string): Promise<{ erased: number; live: number }> {
+  async erase(name: string, condition: string): Promise<{ erased: number; live: number | null }> {
     await this.reconcile()
     const relation = this.#layout.relations.get(this.#layout.names.get(name) ?? name)
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
     await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM ${tablesOf(relation).raw})`)
-    if (relation.isRetired)
-      this.#options.log(`warning: Decree may still have matching records, because ${name} is not copied`)
-    return counts
+    return relation.isRetired ? { ...counts, live: null } : counts
   }
 
   /** Lists in `_problems` why a view lacks records or an archive stands still. */

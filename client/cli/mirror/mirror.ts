@@ -50,8 +50,8 @@ export interface MirrorResult extends Status {
   readonly schema: string
   /** The number of records that this run has archived. */
   readonly archived: number
-  /** After an erasure, the number of erased records, and of the live ones that meet its condition. */
-  readonly erasure?: { readonly erased: number; readonly live: number } | undefined
+  /** After an erasure, the number of erased records, and of the live ones that meet its condition, or null if their key is not copied. */
+  readonly erasure?: { readonly erased: number; readonly live: number | null } | undefined
 }
 
 /**
