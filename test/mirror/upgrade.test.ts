@@ -55,3 +55,15 @@ test('an archive of 0.9.0 keeps its rows, its last batch, and the rows that it h
   await mirrors.once('old', '--erase', 'entry', '--where', `parts ->> 'id' IN ('3', '4')`, '--yes')
   expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
 })
+
+test("a copy is not complete while another module's archive has a layout that 0.9.0 did not store", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('reader', 'key line("entry", id: int): {cents: int, at: int};')
+  const progress = { batch: 1, before: 1, checksum: 1, copy: 'old', moved: '1', records: 1 }
+  await db.run('delete scan ""; put "archive-progress/old/entry" $progress;', { progress })
+  expect(await mirrors.once('reader')).toMatchObject({ status: 5, stdout: expect.stringContaining('upgrade it') })
+  expect(postgres.query('SELECT complete FROM reader._status')).toBe('f')
+  await db.put('archive-progress/old/entry', { ...progress, parts: ['another key'] })
+  expect(await mirrors.once('reader')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT complete FROM reader._status')).toBe('t')
+})

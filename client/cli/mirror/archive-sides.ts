@@ -10,7 +10,10 @@ export interface RelationSides extends Sides {
   readonly foreign: ArchiveRecord | undefined
 }
 
-/** Returns the schema's id, and for each relation what Decree's `archives` and the schema say about it. */
+/**
+ * Returns the schema's id, and for each relation what Decree's `archives` and the schema say about it. Also returns the
+ * archives of other modules whose layout is unknown.
+ */
 export async function readSides(target: Target, relations: readonly Relation[], archives: readonly ArchiveRecord[]) {
   const rows = await target.query<
     Totals & {
@@ -60,7 +63,13 @@ export async function readSides(target: Target, relations: readonly Relation[], 
       pending,
     }
   })
-  return { id, sides }
+  const unknown = archives.filter((each) => each.module !== module && each.parts === undefined && each.records > 0)
+  return { id, sides, unknown }
+}
+
+/** Version 0.9.0 has not stored an archive's layout, so another module cannot tell whose records the archive has. */
+export function describeUnknown({ module, copy }: ArchiveRecord): string {
+  return `the mirror of ${module} in the schema ${copy} may archive records of these views; upgrade it, and run it once`
 }
 
 export function describeForeign({ module, copy }: ArchiveRecord, { name }: Relation): string {

@@ -3,7 +3,7 @@ import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout, writeNewLayouts } f
 import { key } from '../../key.ts'
 import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
-import { describeForeign, type RelationSides, readSides } from './archive-sides.ts'
+import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
 import { ArchiveTable, type DueRecord } from './archive-table.ts'
 import type { History } from './history.ts'
 import type { Layout } from './layout.ts'
@@ -57,6 +57,7 @@ export class Archives {
   /** The relations whose rows have been counted for the next filling of their typed tables. */
   readonly #counted = new Set<string>()
   #sides: readonly RelationSides[] = []
+  #unknown: readonly ArchiveRecord[] = []
   #id = ''
   #notices: string | undefined
 
@@ -141,10 +142,11 @@ export class Archives {
     // SQL that changes an archive needs this lock, so the rows stay as they are until the commit.
     await this.#target.query('SELECT FROM _archives FOR UPDATE')
     const { archives, nowMs } = await this.#source.readArchives()
-    const { id, sides } = await readSides(this.#target, [...this.#layout.relations.values()], archives)
+    const { id, sides, unknown } = await readSides(this.#target, [...this.#layout.relations.values()], archives)
     this.nowMs = nowMs
     this.#id = id
     this.#sides = sides
+    this.#unknown = unknown
   }
 
   /**
@@ -308,6 +310,7 @@ export class Archives {
     for (const { relation, foreign } of this.#sides)
       if (foreign?.records && !relation.isRetired)
         notices.push([relation.name, `${describeForeign(foreign, relation)}, so this view lacks them`])
+    for (const archive of this.#unknown) notices.push([archive.name, describeUnknown(archive)])
     const text = JSON.stringify(notices)
     if (text === this.#notices) return
     await this.#target.query('DELETE FROM _notices')

@@ -14,7 +14,7 @@ import { follow } from './follow.ts'
 import { type Confirm, History } from './history.ts'
 import { Layout } from './layout.ts'
 import type { Reporter } from './part-writer.ts'
-import { type Acceptance, REMEDIES, Refusal } from './refusal.ts'
+import { type Acceptance, REMEDIES, Refusal, ruleOptions } from './refusal.ts'
 import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
@@ -85,6 +85,9 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
         const given = [
           ...(options.reload ? [`--${options.reload}`] : []),
           ...options.accepted.map((each) => REMEDIES[each]),
+          ...(error.options.some((each) => each.startsWith('--archive')) ? options.archive.rules : []).map(({ key }) =>
+            ruleOptions(key),
+          ),
         ]
         throw new Refusal(error.problem, [...given, ...error.options])
       }

@@ -10,6 +10,8 @@ export const REMEDIES = {
 
 export type Acceptance = keyof typeof REMEDIES
 
+export const ruleOptions = (key: string): string => `--archive ${key} --by FIELD --older-than TIME`
+
 export function adviseOptions(options: readonly string[]): string {
   const once = options.includes('--reload') || options.includes('--rebuild') ? [] : ['--once']
   return `To continue anyway, run the mirror with ${[...once, ...new Set(options)].join(' ')}`

@@ -1,7 +1,7 @@
 // Decides what the states of Decree and PostgreSQL mean for one archive. The mirror and `--verify` both ask `judge`.
 import type { ArchiveRecord, Progress, Totals } from '../../admin/modules/archives.ts'
 import { countText } from '../../admin/words.ts'
-import { REMEDIES } from './refusal.ts'
+import { REMEDIES, ruleOptions } from './refusal.ts'
 
 /** Records that PostgreSQL has committed, and that Decree may or may not have deleted. */
 export interface Batch {
@@ -132,7 +132,7 @@ export function describeFaults(name: string, faults: readonly Fault[], basis: To
 /** Returns the options with which the mirror continues. Only a rule says which of the copy's rows can replace lost ones. */
 export function remediesFor({ faults, isBehind, isForked }: Adoption, keyWithoutRule?: string): readonly string[] {
   const options = faults.map((fault) => (fault === 'rewound' && isForked ? '--reload' : REMEDIES[fault]))
-  return isBehind && keyWithoutRule ? [...options, `--archive ${keyWithoutRule} --by FIELD --older-than TIME`] : options
+  return isBehind && keyWithoutRule ? [...options, ruleOptions(keyWithoutRule)] : options
 }
 
 export const REPAIR_ADVICE = 'Repair the archive if you can; see "When the mirror stops" in docs/archive.md'
