@@ -1,4 +1,4 @@
-import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { backupName } from '../../client/admin/backup/series.ts'
@@ -65,6 +65,21 @@ it('the last backup is kept with a warning until a new one replaces it', async (
   await using writer = record(directory, LIMITED)
   expect(await writer.next()).toMatchObject({ deleted: 1 })
   expect(writer.warnings).toEqual([expect.stringContaining(`older than --max-age, starting with ${basename(last)}`)])
+})
+
+it('a change file that is being finished is deleted with its backup', async () => {
+  const directory = newDirectory()
+  const changes = `${await backUp(directory, 100)}.changes-1`
+  writeFileSync(`${changes}.open`, '')
+  const newest = await backUp(directory, 0)
+  const retention = new Retention(directory, 1, LIMITED.maxAgeMs)
+  const run = vi.spyOn(retention.fileChanges, 'run')
+  const finishing = retention.fileChanges.run(async () => {
+    await waitFor('the deletion to be due', () => run.mock.calls.length > 1)
+    renameSync(`${changes}.open`, changes)
+  })
+  await Promise.all([finishing, retention.prune(Date.now())])
+  expect(namesIn(directory, /./)).toEqual([basename(newest)])
 })
 
 it('unreadable and uncopied files are kept with a warning', async () => {

@@ -1,5 +1,6 @@
 import { rm, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import type { Backup } from '../../admin/backup/backup.ts'
 import { type Chain, type Directory, listFiles, readDirectory } from '../../admin/backup/directory.ts'
 import { findEnd } from '../../admin/backup/periods.ts'
@@ -89,8 +90,9 @@ function filesOfBackups({ chains, files }: Directory, old: ReadonlySet<number>):
 }
 
 async function remove(directory: Directory, old: ReadonlySet<number>): Promise<void> {
+  // An open file may have been finished since the directory was read.
   for (const { path, isOpen } of filesOfBackups(directory, old).toReversed())
-    await rm(isOpen ? path + OPEN : path, { force: true })
+    for (const form of isOpen ? [path + OPEN, path] : [path]) await rm(form, { force: true })
 }
 
 /**
@@ -98,6 +100,8 @@ async function remove(directory: Directory, old: ReadonlySet<number>): Promise<v
  * their names.
  */
 export class Retention {
+  /** `prune` deletes files in this queue. Finish change files in it too, or a deleted one could reappear. */
+  readonly fileChanges = new SerialQueue()
   readonly #directory: string
   readonly #keep: number
   readonly #tierMsMax: number | undefined
@@ -152,7 +156,7 @@ export class Retention {
         byAge.filter((ms) => !recent.has(ms)),
       ),
     )
-    await remove(directory, old)
+    if (old.size > 0) await this.fileChanges.run(() => remove(directory, old))
     return old.size
   }
 

@@ -199,7 +199,9 @@ export class BackupWriter {
       case 'check':
         return this.#recording.check(task.isLast)
       case 'finishFiles':
-        return this.#recording.finishFiles((bytes) => this.#checkCompression(bytes))
+        return this.#retention.fileChanges.run(() =>
+          this.#recording.finishFiles((bytes) => this.#checkCompression(bytes)),
+        )
       case 'close':
         return this.#recording.close()
       case 'renew':

@@ -1,8 +1,8 @@
+import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { assert } from '../../core/assert.ts'
 import type { FileReader } from './file-reader.ts'
 import type { Files } from './files.ts'
 import { type FileInfo, garbageBytes, jobOf, type List, sequencesOnDisk } from './list.ts'
-import { SerialQueue } from './serial-queue.ts'
 import type { Settings } from './settings.ts'
 import { Version } from './version.ts'
 
