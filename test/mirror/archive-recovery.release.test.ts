@@ -107,7 +107,8 @@ test("--keep-archive recreates Decree's key, and includes a batch that has just 
   await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
   await db.delete('archive-progress/kept/entry')
   expect(await mirrors.once('kept')).toMatchObject(failure('run the mirror with --once --keep-archive'))
-  expect(await mirrors.once('kept', '--keep-archive')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('kept', '--keep-archive')).toMatchObject(failure('3 records of an unfinished batch'))
+  expect(await mirrors.once('kept', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
   await book('kept', 8, 9)
   await mirrors.once('kept', ...RULE)
   expect(await mirrors.once('kept', '--verify')).toMatchObject({ status: 0 })
@@ -132,7 +133,7 @@ test('an erasure is incomplete if the key is not copied, because Decree may stil
   await deploy('unseen', `${entryOf('unseen')} key other("unseen-other"): int;`)
   await book('unseen', 0, 2)
   await mirrors.once('unseen', ...RULE)
-  expect(await mirrors.once('unseen', '--keys', 'other')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('unseen', '--keys', 'other')).toMatchObject({ status: 5 })
   expect(await mirrors.once('unseen', '--erase', 'entry', '--where', 'true', '--yes')).toMatchObject({
     status: 5,
     stdout: expect.stringMatching(/^2 archived records erased.*\nDecree may still have matching records/),
@@ -231,6 +232,17 @@ test('a running archive stops at reordered parts, even if its file of the module
   expect(await mirrors.once(path, ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
   expect(postgres.query(`SELECT parts ->> 'payer' FROM "order"._archive_entry`)).toBe('ann')
   expect(await mirrors.once('order')).toMatchObject({ status: 0 })
+  writeFileSync(path, `module order; ${declaration}`)
+  expect(await mirrors.once(path, '--accept-layout')).toMatchObject(failure("update the module's file"))
+})
+
+test('an archive does not begin with a file whose layout differs from the deployed one', async () => {
+  const { mirrors, deploy } = site
+  const path = join(mirrors.directory, 'first.decree')
+  writeFileSync(path, 'module first; key entry("first", payer: string, payee: string): {at: int};')
+  expect(await mirrors.untilExit(path, ...RULE, '--dry-run')).toMatchObject({ status: 0 })
+  await deploy('first', 'key entry("first", payee: string, payer: string): {at: int};')
+  expect(await mirrors.once(path, ...RULE)).toMatchObject(failure('the deployed module has another layout'))
 })
 
 test('a refusal names the faults of all archives, and accepting a layout accepts no changed row', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type ArchiveRecord, findArchiveChanges } from './archives.ts'
+import { type ArchiveRecord, findArchiveChanges, layoutOf } from './archives.ts'
 import { deployedModel } from './compile.ts'
 
 const keyOf = (name: string, parts: string) => `key ${name}(${parts}): {cents: int};`
@@ -36,6 +36,20 @@ test.each([
 ])('a version that %s has the right findings', async (_, next, layouts, indexes) => {
   expect(await findings('ledger', PAYMENT, next)).toEqual([layouts, indexes])
   expect(await findings('ledger', PAYMENT, next, false), 'for an archive of 0.9.0').toEqual([layouts, indexes])
+})
+
+test('each deployment records its layout, even if the mirror has not adopted the previous one', async () => {
+  const moved = keyOf('payment', PARTS.replace('pay"', 'paid"'))
+  const reordered = keyOf('payment', '"paid", payee: "a" | "b", payer: string, id: int')
+  const layoutsOf = async (text: string) => (await modelOf(text)).keys.map(layoutOf)
+  let archive = { module: 'ledger', name: 'payment', ...(await layoutsOf(PAYMENT))[0] } as ArchiveRecord
+  let previous = PAYMENT
+  for (const next of [moved, reordered, PAYMENT, '', PAYMENT]) {
+    const { affected } = findArchiveChanges([archive], 'ledger', await modelOf(previous), await modelOf(next))
+    expect(affected.map(({ newLayouts }) => newLayouts)).toEqual([await layoutsOf(next)])
+    archive = affected[0]!
+    previous = next
+  }
 })
 
 test('another module may declare and drop the key, but not with other parts or a sum', async () => {

@@ -44,7 +44,7 @@ export interface ArchiveRecord extends Progress {
   readonly revision: number
   readonly module: string
   readonly name: string
-  /** What a deployment has replaced the layout with. Absent once the mirror's user has accepted that. */
+  /** What the latest deployment that changed the layout has declared instead. */
   readonly newLayouts?: readonly KeyLayout[] | undefined
 }
 
@@ -97,6 +97,11 @@ export function hasSameLayout(a: KeyLayout, b: KeyLayout): boolean {
   return textOf(a) === textOf(b) && canBeSameKey(a, b)
 }
 
+/** Whether a deployment has changed an archive's layout to something else than `key`. */
+export function lacksLayout({ newLayouts }: ArchiveRecord, key: KeyLayout): boolean {
+  return newLayouts?.every((layout) => !hasSameLayout(layout, key)) === true
+}
+
 export interface NamedDefinition {
   readonly name: string
   readonly definition: string
@@ -138,15 +143,20 @@ export function findArchiveChanges(
     const parts = archive.parts ?? previous.keys.find((key) => covers(archive, module, key))?.parts
     if (parts === undefined) continue
     const subject = `the archive of ${archive.module}.${archive.name}`
-    const old = previous.keys.find((key) => hasSameLayout(key, { parts }))
+    // The mirror may not have adopted an earlier deployment's layout yet.
+    const isOwn = archive.module === module
+    const known = [...((isOwn && archive.newLayouts) || []), { parts }]
+    const old = previous.keys.find((key) => known.some((layout) => hasSameLayout(key, layout)))
     const isGone = old !== undefined && !next.keys.some((key) => hasSameLayout(key, old))
-    const changed = next.keys
-      .filter((key) => canBeSameKey(key, { parts }) || (isGone && key.name === old.name))
-      .filter((key) => ![{ parts }, ...previous.keys].some((known) => hasSameLayout(known, key)))
+    const related = next.keys.filter(
+      (key) => known.some((layout) => canBeSameKey(key, layout)) || (isGone && key.name === old.name),
+    )
+    const changed = related.filter((key) => ![{ parts }, ...previous.keys].some((each) => hasSameLayout(each, key)))
     for (const key of changed) layouts.push(`${formatKey(key)} has another layout than ${subject}`)
-    if (changed.length > 0 || (isGone && archive.module === module))
-      affected.push({ ...archive, newLayouts: changed.map(layoutOf) })
-    if (isGone && changed.length === 0 && archive.module === module) layouts.push(`no key has the layout of ${subject}`)
+    if (isGone && isOwn && related.length === 0) layouts.push(`no key has the layout of ${subject}`)
+    const hasReturned = archive.newLayouts?.length === 0 && related.length > 0
+    if (changed.length > 0 || (isOwn && (isGone || hasReturned)))
+      affected.push({ ...archive, newLayouts: (changed.length > 0 ? changed : related).map(layoutOf) })
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
   }
   return { layouts, indexes, affected }

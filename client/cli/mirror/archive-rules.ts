@@ -1,7 +1,8 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
-import { covers, describePartialIndexes, namedDefinition } from '../../admin/modules/archives.ts'
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { covers, describePartialIndexes, hasSameLayout, namedDefinition } from '../../admin/modules/archives.ts'
 import { invalid } from '../../arguments.ts'
 import type { Value } from '../../value.ts'
 import type { StoredRecord } from './records.ts'
@@ -41,6 +42,9 @@ export async function selectRules(source: Source, module: Source['module'], opti
       "other modules may have indexes that would ignore archived records; to check that, start the archive with an administrator's token"
     return partial ?? unknown
   }
+  const deployed = options.rules.length > 0 && source.readsFile ? await source.readDeployedKeys() : []
+  const isOutdated = (declared: DeclaredKey) =>
+    deployed.some((key) => canBeSameKey(key, declared)) && !deployed.some((key) => hasSameLayout(key, declared))
   const rules: Rule[] = []
   const problems = new Map<string, string>()
   for (const { key, by, ageMs } of options.rules) {
@@ -50,6 +54,8 @@ export async function selectRules(source: Source, module: Source['module'], opti
     const time = field ?? declared?.parameters.find(({ name }) => name === by)
     const partial = checksIndexes && declared ? findPartial(declared) : undefined
     if (declared === undefined) problems.set(key, `the module ${module.name} declares no key ${key}`)
+    else if (isOutdated(declared))
+      problems.set(key, `the deployed module has another layout of ${key}; update the module's file, or deploy it`)
     else if (time === undefined || required(time.type).kind !== 'int')
       problems.set(key, `${key} has no part or field ${by} of the type int`)
     else if (partial !== undefined) problems.set(key, `${partial}; to accept that, add --accept-partial-indexes`)

@@ -21,11 +21,13 @@ export async function readSides(target: Target, relations: readonly Relation[], 
       module: string
       relation: string | null
       isCounted: boolean
+      shown: number
       hidden: Basis | null
       pending: Omit<Batch, 'to'> | null
     }
   >(
-    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, hidden, m.batch::json AS pending,
+    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, a.records::float8 AS shown,
+        checksum::float8, hidden, m.batch::json AS pending,
         (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
       FROM _decree_mirror LEFT JOIN _archives a ON true LEFT JOIN _moving m USING (relation)`,
   )
@@ -58,6 +60,7 @@ export async function readSides(target: Target, relations: readonly Relation[], 
       progress,
       foreign,
       own: row ?? NO_TOTALS,
+      shown: row?.shown,
       hidden: row?.hidden ?? undefined,
       isCounted: row?.isCounted === true,
       pending,

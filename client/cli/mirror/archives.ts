@@ -1,7 +1,14 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ARCHIVES_PREFIX, type ArchiveRecord, hasSameLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
+import {
+  ARCHIVES_PREFIX,
+  type ArchiveRecord,
+  hasSameLayout,
+  lacksLayout,
+  writeNewLayouts,
+} from '../../admin/modules/archives.ts'
+import { countText } from '../../admin/words.ts'
 import { key } from '../../key.ts'
-import { deleteBatch, readAbsent, writeProgress } from './archive-progress.ts'
+import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
 import { ArchiveTable, type DueRecord } from './archive-table.ts'
@@ -104,8 +111,9 @@ export class Archives {
         !isDeepStrictEqual(progress?.parts, relation.key.parts),
     )
     for (const sides of outdated) await this.#writeProgress(sides, sides.progress ?? NO_TOTALS)
-    const accepted = this.#sides.flatMap(({ progress }) =>
-      this.#acceptsLayout && progress?.newLayouts ? progress : [],
+    // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
+    const accepted = this.#sides.flatMap(({ relation, progress }) =>
+      this.#acceptsLayout && !relation.isRetired && progress && lacksLayout(progress, relation.key) ? progress : [],
     )
     for (const progress of accepted) await writeNewLayouts(this.#source.request, { ...progress, newLayouts: undefined })
     if (outdated.length + accepted.length > 0) await this.#read()
@@ -200,16 +208,17 @@ export class Archives {
 
   /** The schema alone does not notice a change if it was restored, or if the module's file is outdated. */
   #checkLayout({ relation, progress }: RelationSides): void {
-    const { newLayouts, parts = relation.key.parts } = progress ?? {}
+    const { parts = relation.key.parts } = progress ?? {}
     const problem = `a deployment has changed the layout of the archived key ${relation.declared}`
-    if (this.#source.readsFile && newLayouts?.every((layout) => !hasSameLayout(layout, relation.key)))
+    const isOutdated = progress !== undefined && lacksLayout(progress, relation.key)
+    if (isOutdated && this.#source.readsFile)
       throw new Refusal(`${problem}; update the module's file, or pass the module's name instead`)
     if (this.#acceptsLayout) return
     if (!hasSameLayout({ parts }, relation.key))
       throw refuseLayout(
         describeLayoutChange({ ...relation, key: { ...relation.key, parts } }, declarationOf(relation)),
       )
-    if (newLayouts !== undefined) throw refuseLayout(problem)
+    if (isOutdated) throw refuseLayout(problem)
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
@@ -239,11 +248,13 @@ export class Archives {
         )
       // The reload asks only at its end, but a rollback in PostgreSQL would not undo this write.
       const effect = isRewound ? 'make the store take over the archive' : 'show the hidden rows'
-      if (isReloading || !isRewound)
-        await this.#history.confirm(`This would ${effect} of ${relation.name}.`, 'continue')
-      // A pending batch counts as moved where Decree lacks its records.
-      const moved = pending === undefined ? kept.moved : await readAbsent(this.#source.request, pending)
-      if (pending !== undefined && !sides.isReplaced) await table.copyAside(pending, moved)
+      const unfinished = pending
+        ? ` That includes ${countText(pending.records.length, 'record')} of an unfinished batch, even if the application has deleted any since.`
+        : ''
+      if (isReloading || !isRewound || pending)
+        await this.#history.confirm(`This would ${effect} of ${relation.name}.${unfinished}`, 'continue')
+      // All of a pending batch counts as moved, so a kill loses no row. Its records that Decree still has are repeats.
+      const moved = pending === undefined ? kept.moved : '1'.repeat(pending.records.length)
       await this.#writeProgress(sides, { ...(pending === undefined ? kept : totalsAfter(pending, moved)), moved })
       await table.branch()
       return { ...consent, accepted: accepted.filter((fault) => fault !== 'rewound') }

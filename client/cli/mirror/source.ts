@@ -6,7 +6,7 @@ import { epochAt } from '../../../proto/wire/epochs.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { ARCHIVES_PREFIX, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
 import { listIndexes } from '../../admin/modules/indexes.ts'
-import { sendToLeader } from '../../admin/modules/transports.ts'
+import { modulesOf, sendToLeader } from '../../admin/modules/transports.ts'
 import { createBulkRequester } from '../../admin/prefix/programs.ts'
 import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
@@ -106,13 +106,17 @@ export class Source {
     return readArchives(this.request).catch((error) => explainRejection(error, READ_ADVICE))
   }
 
+  /** Returns the keys of the deployed module, or none if it is not deployed or the token cannot read it. */
+  async readDeployedKeys(): Promise<readonly DeclaredKey[]> {
+    const { access, timeoutMs } = this.#options
+    const deployed = await modulesOf(access).get(this.module.name, { timeoutMs }).catch(ignoreDenial)
+    return deployed ? [...(dataModelOf(deployed.source)?.keys.values() ?? [])] : []
+  }
+
   /** Returns the indexes of all modules, or undefined unless the token is an administrator's. */
   listIndexes(): Promise<readonly NamedDefinition[] | undefined> {
     const { access, timeoutMs } = this.#options
-    return listIndexes((request) => sendToLeader(access, request, timeoutMs), {}).catch((error) => {
-      if (DecreeError.from(error).code !== 'not_allowed') throw error
-      return undefined
-    })
+    return listIndexes((request) => sendToLeader(access, request, timeoutMs), {}).catch(ignoreDenial)
   }
 
   /**
@@ -180,4 +184,9 @@ function commonPrefix(keys: readonly DeclaredKey[]): string {
   const characters = [...first]
   while (!others.every((other) => other.startsWith(characters.join('')))) characters.pop()
   return characters.join('')
+}
+
+/** Rethrows any error but a token's lack of rights. */
+function ignoreDenial(error: unknown): undefined {
+  if (DecreeError.from(error).code !== 'not_allowed') throw error
 }

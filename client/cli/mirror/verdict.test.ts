@@ -86,6 +86,7 @@ test.each<[string, Partial<Sides>, Partial<Count>, string]>([
     { outside: 6, changed: 1 },
     'changed rewound',
   ],
+  ["Decree's key and all rows are gone", { progress: undefined, shown: 10 }, {}, 'rewound'],
   ['another store has the state before the batch', { pending: PENDING, isReplaced: true }, {}, 'rewound aside'],
   ["Decree's key is gone during a batch", { progress: undefined, pending: PENDING }, {}, 'rewound aside'],
 ])('if %s, the count finds the right faults', (_, change, difference, expected) => {

@@ -20,6 +20,8 @@ export interface Sides {
   readonly progress: ArchiveRecord | undefined
   /** Decree's totals when the schema last agreed with them. */
   readonly own: Totals
+  /** The number of rows that the archive should have, by the schema's own count. */
+  readonly shown?: number | undefined
   /** The schema's state before it last hid rows, including the batch that was pending then. */
   readonly hidden?: Basis | undefined
   /** Whether the rows have been counted, and only the mirror has changed them since. */
@@ -70,7 +72,7 @@ export function basisOf(sides: Sides): Basis {
 export function judge(sides: Sides): Verdict
 export function judge(sides: Sides, count: Count): Adoption
 export function judge(sides: Sides, count?: Count): Verdict | Adoption {
-  const { own, hidden, pending } = sides
+  const { own, shown = 0, hidden, pending } = sides
   const step = stepOf(sides)
   const basis = basisOf(sides)
   const setsPendingAside = pending !== undefined && step === undefined
@@ -80,7 +82,9 @@ export function judge(sides: Sides, count?: Count): Verdict | Adoption {
   }
   const faults: Fault[] = []
   if (count.changed > 0) faults.push('changed')
-  if (count.outside > 0 || (setsPendingAside && !hasBatch(basis, pending.to.batch))) faults.push('rewound')
+  // Rows that SQL has deleted must not hide that the schema is ahead.
+  const isAhead = count.outside > 0 || (shown > 0 && !hasBatch(basis, own.batch))
+  if (isAhead || (setsPendingAside && !hasBatch(basis, pending.to.batch))) faults.push('rewound')
   if (count.records !== basis.records || count.checksum !== basis.checksum) faults.push('lost')
   const isBehind = faults.includes('lost') && !hasBatch(own, basis.batch)
   const isForked = faults.includes('rewound') && !hasBatch(pending?.to ?? own, basis.batch)
