@@ -1,12 +1,12 @@
 // Tombstones stay until a merge reaches the values that they hide, which takes long in a large store. So that a scan does
 // not have to read them, the list records the long stretches of tombstones as gaps.
 import { type Gap, Gaps } from '../../shared/gaps.ts'
-import { partitionPoint, successorKey } from '../../shared/sorted-keys.ts'
+import { successorKey } from '../../shared/sorted-keys.ts'
 import { keyText, type StoredRow, TOMBSTONE } from './block.ts'
 import { MergingCursor } from './cursors.ts'
 import type { FileReader } from './file-reader.ts'
 import { keyAfterPrefix, keyOfText } from './key.ts'
-import type { List, Run } from './list.ts'
+import { type List, overlaps } from './list.ts'
 import type { Settings } from './settings.ts'
 import type { Turns } from './turns.ts'
 
@@ -41,7 +41,9 @@ export async function gapsAfter(
     if (turns.charge(runs.length * 4_096)) await turns.pause()
   }
   const withTombstones = runs.map((run) => run.filter((file) => file.tombstones > 0))
-  return gaps.all.filter((gap) => gap.dead >= gapRowsMin && withTombstones.some((run) => overlaps(run, gap)))
+  return gaps.all.filter(
+    (gap) => gap.dead >= gapRowsMin && withTombstones.some((run) => overlaps(run, gap.from, gap.to)),
+  )
 }
 
 /** Finds the first live key that the cursor reaches from `start` in its table, and the cost of the tombstones before it. */
@@ -62,9 +64,4 @@ async function nearestLive(
     cursor.next()
   }
   return { dead }
-}
-
-function overlaps(run: Run, { from, to }: Gap): boolean {
-  const file = run[partitionPoint(run, ({ last }) => last < from)]
-  return file !== undefined && file.first < to
 }

@@ -1,6 +1,7 @@
 // The list of files is the root of all stored data. It is kept in two files, each with a line of JSON and its checksum.
 import { crc32 } from 'node:zlib'
 import type { Gap } from '../../shared/gaps.ts'
+import { partitionPoint } from '../../shared/sorted-keys.ts'
 import { isBadSector, StoreError } from '../errors.ts'
 import { forEachTable, type Table } from '../tables.ts'
 import { type Files, readAll, withNewFile, writeAll } from './files.ts'
@@ -76,6 +77,12 @@ export function isEngineFile(name: string): boolean {
 
 export function sizeOf({ parity }: FileInfo): number {
   return parity.offset + parity.length
+}
+
+/** Whether a run has a file with keys from `from` up to `to`, which is excluded. */
+export function overlaps(run: Run, from: string, to: string): boolean {
+  const file = run[partitionPoint(run, ({ last }) => last < from)]
+  return file !== undefined && file.first < to
 }
 
 export function sum(files: readonly FileInfo[], of: (file: FileInfo) => number): number {

@@ -7,7 +7,7 @@ import type { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'
 import { hashKey, mayContain } from './filter.ts'
 import { type Key, keyOfText } from './key.ts'
-import type { List, Run } from './list.ts'
+import { type List, overlaps, type Run } from './list.ts'
 import type { Settings } from './settings.ts'
 
 /** The rows of one list. They never change, and their files exist for as long as the version has users. */
@@ -57,7 +57,8 @@ export class Version {
   /** Yields what `read` returns for the live rows from `from` up to `to`, which is excluded. */
   *scan<T>(from: Key, to: Key, isReverse: boolean, read: (row: StoredRow) => T): Generator<T, undefined> {
     this.#assertInUse()
-    const cursor = new MergingCursor(this.list.runs, this.#reader, isReverse)
+    const runs = this.list.runs.filter((run) => overlaps(run, from.text, to.text))
+    const cursor = new MergingCursor(runs, this.#reader, isReverse)
     const start = isReverse ? to : from
     const beyond = isReverse ? this.#gaps.skipBack(start.text) : this.#gaps.skip(start.text)
     cursor.seek(beyond === start.text ? start : keyOfText(beyond))
