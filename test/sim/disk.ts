@@ -99,6 +99,10 @@ export class SimDisk {
     this.#rowFile = new SimRowFile(this.#tables, this.#random.stream('rows'))
   }
 
+  get isSorted(): boolean {
+    return this.#sorted !== null
+  }
+
   /** Makes the store use `SortedTables`. The disk must be empty. */
   useSortedFiles(): void {
     this.#sorted = new SimSortedFiles(this.place, this.#random.stream('sorted files'), this.#witness)

@@ -658,7 +658,9 @@ export class Machine {
         const serve = (): void => {
           if (store.merged.damage.integrity === undefined)
             this.disk.readAhead.check(store, request.cursor.slice(1), this.#world)
-          if (this.damage.records().size === 0) checkChangedKeys(store, request.after, this.#world)
+          // The check reads all rows, which is too slow to repeat for each chunk of sorted files.
+          const isCheckDue = !this.disk.isSorted || request.cursor === ''
+          if (isCheckDue && this.damage.records().size === 0) checkChangedKeys(store, request.after, this.#world)
           storage.serve(request, isUrgent, alive(done))
         }
         this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))

@@ -19,6 +19,8 @@ const FAILING: Readonly<Record<DiskFailure, readonly Operation[]>> = {
 const READS: readonly Operation[] = ['names', 'open', 'read']
 /** The first three are part of the format, so all nodes must agree on them. */
 const SIZES = { pageBytes: 32, chunkBytes: 64, stripeBytes: 1_024, turnBytes: 4_096, unsyncedBytesMax: 4_096 }
+/** The simulator's checks read all rows many times. test/storage has smaller blocks, caches and filters. */
+const SPEEDS = { blockBytes: 300, cacheBytes: 400_000, filterBitsPerKey: 12, openFilesMax: 1_000 }
 /** A checkpoint has five syncs or more. Together, they take about as long as a commit to simulated tables. */
 const SYNC_SHARE = 0.3
 
@@ -46,7 +48,7 @@ export class SimSortedFiles {
     this.#witness = witness
     this.#settings =
       original === undefined
-        ? { ...tinySettings(random), ...SIZES, cacheBytes: 400_000, fileBytes: random.pick([2_000, 20_000]) }
+        ? { ...tinySettings(random), ...SIZES, ...SPEEDS, fileBytes: random.pick([2_000, 20_000]) }
         : original.#settings
   }
 
