@@ -19,7 +19,13 @@ let node: NodeWithFrontends
 beforeAll(async () => {
   node = await startWithFrontends()
   await node.db.put('k', 0)
-  return node.stop
+  // A cluster that has had no watcher may forget its changes at any moment, and a recording could then not resume.
+  const watch = node.db.watch('k', { after: 0 })[Symbol.asyncIterator]()
+  await watch.next()
+  return async () => {
+    await watch.return?.()
+    await node.stop()
+  }
 })
 const { newDirectory, record } = recordings(() => node)
 
