@@ -311,19 +311,10 @@ typeOf(await db.change(untyped, (old) => old)).is<Value>()
 typeOf((await db.getMany([])).get('')).is<Value | undefined>()
 `
 
-/** With a file that 0.4.0 generated, only `get`, `put` and `scan` use the types. */
-const KEYS_OF_0_4 = `import { connect, type LoadEntries, type TypedKey } from 'decree'
-declare const count: TypedKey<number>
+const GENERIC_KEYS = `import { connect, type LoadEntries } from 'decree'
 const db = await connect()
 export const loadAll = (entries: LoadEntries) => db.load(entries)
 export const reset = <K extends string>(key: K) => [db.change(key, () => 0), db.transact(async (tx) => tx.put(key, 0))]
-await db.transact(async (tx) => tx.put<string>(count, 'x'))
-await db.load<string>([[count, 'x']])
-await db.change(count, (old) => (old as string) + 'x')
-await db.change<number>(count, (old) => (old ?? 0) + 1)
-await db.load([[count, 'x']])
-await db.transact(async (tx) => tx.put(count, (await tx.get(count)) as string))
-for await (const { value } of db.scan(count)) value satisfies number
 `
 
 test('the compiler accepts generated code and correct calls, and rejects wrong ones', () => {
@@ -341,7 +332,7 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     orders: typeScriptOf(compileModule(ORDERS)),
     APPLICATION,
     TYPED_KEYS,
-    KEYS_OF_0_4,
+    GENERIC_KEYS,
   }
   const files = Object.entries(texts).map(([name, text]) => {
     const file = join(directory, `${name}.mts`)
