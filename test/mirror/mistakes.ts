@@ -365,10 +365,11 @@ class Operator {
         expect(status, 'the status for another history').toBe(1)
       if (status !== 1) break
       expect(this.#contents(), 'the schema after a refusal').toBe(before)
-      const advised = /run the mirror with (.*)|add (--yes)/.exec(stderr)
+      // Only a reload should need a confirmation after these mistakes.
+      const advised = /run the mirror with (.*)|would remove (\d+).*add --yes/.exec(stderr)
       expect([advised !== null, attempts < 5], 'the advice leads to an end').toEqual([true, true])
       options = advised![2] ? [...options, '--yes'] : advised![1]!.split(' ')
-      if (advised![2]) announced = Number(/would remove (\d+)/.exec(stderr)![1])
+      if (advised![2]) announced = Number(advised![2])
     }
     if (announced !== undefined) {
       const after = this.#keysInViews()
