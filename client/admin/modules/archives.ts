@@ -97,7 +97,7 @@ export function hasSameLayout(a: KeyLayout, b: KeyLayout): boolean {
   return textOf(a) === textOf(b) && canBeSameKey(a, b)
 }
 
-/** Whether a deployment has changed an archive's layout to something else than `key`. */
+/** Whether a deployment has changed an archive's layout to one that differs from `key`. */
 export function lacksLayout({ newLayouts }: ArchiveRecord, key: KeyLayout): boolean {
   return newLayouts?.every((layout) => !hasSameLayout(layout, key)) === true
 }

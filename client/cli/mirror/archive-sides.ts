@@ -70,7 +70,7 @@ export async function readSides(target: Target, relations: readonly Relation[], 
   return { id, sides, unknown }
 }
 
-/** Version 0.9.0 has not stored an archive's layout, so another module cannot tell whose records the archive has. */
+/** Version 0.9.0 did not store an archive's layout, so another module cannot tell which keys the archive covers. */
 export function describeUnknown({ module, copy }: ArchiveRecord): string {
   return `the mirror of ${module} in the schema ${copy} may archive records of these views; upgrade it, and run it once`
 }

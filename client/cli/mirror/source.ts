@@ -2,6 +2,7 @@ import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { ARCHIVES_PREFIX, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
@@ -45,7 +46,7 @@ export class Source {
   readonly #options: SourceOptions
   /** Revisions of the cluster, with the times at which they were requested. */
   readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
-  #loading: Promise<unknown> = Promise.resolve()
+  readonly #loads = new SerialQueue()
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
     const session = await connectSession(
@@ -71,10 +72,7 @@ export class Source {
 
   /** Calls run one after the other, so that a late response cannot bring back an older version. */
   loadModule(): Promise<void> {
-    const load = () => this.#loadModule()
-    const loading = this.#loading.then(load, load)
-    this.#loading = loading
-    return loading
+    return this.#loads.run(() => this.#loadModule())
   }
 
   async #loadModule(): Promise<void> {
