@@ -1,6 +1,6 @@
 import '../proto/transport/load-grpc.ts'
 
-import { lmdbStorage, type Storage } from '../node/store/index.ts'
+import { diskStorage, type Storage } from '../node/store/index.ts'
 
 // Building blocks for custom storage and network implementations.
 export { createMemoryNetwork, type Link, type Network, type NetworkEvents, type Traffic } from '../node/peer/index.ts'
@@ -29,5 +29,5 @@ export {
 
 /** Creates the directory-based storage that nodes use by default. The directory is created if it is missing. */
 export function directoryStorage(directory: string): Storage {
-  return lmdbStorage(directory)
+  return diskStorage(directory)
 }

@@ -93,7 +93,7 @@ export type Limit = keyof typeof limits
 
 /**
  * The cost of each operation, in the same units as `costMax`. One unit corresponds to at most 0.2 µs, measured with
- * LMDB in a warmed-up process. The first programs in a process take several times as long, because the JIT compiler has
+ * a data directory in a warmed-up process. The first programs in a process take several times as long, because the JIT compiler has
  * not yet optimized the code.
  */
 export const costs = {

@@ -8,14 +8,13 @@ import { readEpochs, readRestore } from './codec/lineage.ts'
 import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
 import { after, rest } from './shared/event-loop.ts'
 import {
-  DamagedRowError,
   decodeEntryMetadata,
+  LostEntryError,
   type Row,
   Salvage,
   type Store,
   type StoreSnapshot,
   textOf,
-  unlessDamaged,
 } from './store/index.ts'
 
 /** How long a lagging node may take to catch up before the backup fails. */
@@ -36,15 +35,13 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
   const snapshot = await waitForSnapshot(store, request.revision)
   try {
     const { count, features, ...head } = snapshot.state()
-    // Damage must not prevent the backup. Without a source, a restore asks the operator to choose.
-    const unlessLost = <T>(read: () => T) => unlessDamaged(read, () => undefined)
-    const restoredFrom = unlessLost(() => readRestore(store.view, head.revision)?.source)
-    const epochs = unlessLost(() => readEpochs(store.view).filter(({ first }) => first <= head.revision))
+    const restoredFrom = readRestore(store.view, head.revision)?.source
+    const epochs = readEpochs(store.view).filter(({ first }) => first <= head.revision)
     const state = {
       ...head,
       cluster,
       restoredFrom,
-      epochs: epochs && { epochs },
+      epochs: { epochs },
       entries: count,
       expires: features.has('expiry'),
       tokens: features.has('tokens'),
@@ -63,7 +60,7 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
       startedMs = performance.now()
     }
   } catch (error) {
-    if (!(error instanceof DamagedRowError)) throw error
+    if (!(error instanceof LostEntryError)) throw error
     throw new Error(`${error.message} To save the other entries, use backup --skip-damaged`, { cause: error })
   } finally {
     snapshot.release()
@@ -74,7 +71,7 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
 export async function* salvageBackup(directory: string): AsyncGenerator<Uint8Array> {
   const salvage = await Salvage.open(directory)
   try {
-    yield* readableChunks(salvage.head, (onDamaged) => salvage.entries(onDamaged), [...salvage.warnings])
+    yield* readableChunks(salvage.head, (onDamaged) => salvage.entries(onDamaged), salvage.warnings)
   } finally {
     salvage.close()
   }
@@ -91,11 +88,11 @@ function* allChunks(state: BackupState, snapshot: StoreSnapshot, { verifyFirst }
   for (const rows of snapshot.entries()) yield encodeRows(rows)
 }
 
-/** Reads the entries twice: first to decide what to skip, and then to send the rest. */
+/** Reads the entries twice: first to decide what to skip, and then to send the rest. The first pass may add `doubts`. */
 function* readableChunks(
   head: Omit<BackupState, 'entries'>,
   read: ReadEntries,
-  warnings: string[],
+  doubts: Iterable<string>,
 ): Iterable<Uint8Array> {
   const skipped = new Set<string>()
   const owners = new Set<string | undefined>()
@@ -111,6 +108,7 @@ function* readableChunks(
     entries += rows.length
     yield encodeRows([])
   }
+  const warnings = [...doubts]
   // An index without some of its entries would return incomplete results. Readers skip the entries of a missing record.
   const dropsIndexes = [...skipped].some(isIndexKey) || (warnings.length > 0 && indexEntries > 0)
   // Half of a module would be unusable after a restore.

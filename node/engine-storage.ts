@@ -1,7 +1,7 @@
 import { Pacer } from '../proto/util/pacer.ts'
 import type { EngineHost } from './engine/engine.ts'
 import { EVENT_LOOP, rest } from './shared/event-loop.ts'
-import { SnapshotLimitError, type Store, StoreError } from './store/index.ts'
+import { LostEntryError, SnapshotLimitError, type Store } from './store/index.ts'
 
 /** What the engine's storage needs from its node. */
 export interface StorageOwner {
@@ -43,7 +43,6 @@ export function storageOf(
   | 'write'
   | 'flush'
   | 'holdsStorage'
-  | 'isCompacting'
   | 'isBacklogged'
   | 'isStorageSlow'
   | 'syncMs'
@@ -75,7 +74,6 @@ export function storageOf(
     },
     flush: () => store.flush(),
     holdsStorage: () => store.isHeld,
-    isCompacting: () => store.isCompacting,
     isBacklogged: () => store.isBacklogged,
     isStorageSlow: () => store.isSlow,
     syncMs: () => store.syncMs,
@@ -85,17 +83,15 @@ export function storageOf(
       const chunk = isUrgent
         ? store.chunk(above, cursor, sizes.urgentBytes, isLate)
         : paced(() => store.chunk(above, cursor, sizes.bytes, isLate))
-      chunk.then(done, (error: unknown) =>
-        isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
-      )
+      chunk.then(done, (error: unknown) => isUnanswerable(error) || failReading('reading a snapshot failed', error))
     },
     shorten: (chunk, wholeFrom) =>
       store.merged.shorten(chunk, wholeFrom, sizes.replacedBytes ?? REPLACED_CHUNKS_MAX * sizes.bytes),
     storedChunk: ({ cursor, slotMin }, done) => {
-      storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
-        // The peer asks another member if it receives no response.
-        if (!isDamage(error) && !(error instanceof SnapshotLimitError)) failReading('the disk failed', error)
-      })
+      storedChunk(store, cursor, slotMin, sizes.bytes).then(
+        done,
+        (error: unknown) => isUnanswerable(error) || failReading('the disk failed', error),
+      )
     },
     files: {
       partBytes: 2 * sizes.bytes,
@@ -115,8 +111,9 @@ export function storageOf(
   }
 }
 
-function isDamage(error: unknown): boolean {
-  return error instanceof StoreError && error.code === 'corrupt'
+/** The peer asks again, or asks another member, if it receives no response. */
+function isUnanswerable(error: unknown): boolean {
+  return error instanceof LostEntryError || error instanceof SnapshotLimitError
 }
 
 async function storedChunk(store: Store, cursor: string, slotMin: number, bytesMax: number) {

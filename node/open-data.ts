@@ -5,14 +5,12 @@ import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
 import {
-  type DataFileEvents,
+  type DiskStoreOptions,
   damageIn,
-  type LmdbStoreOptions,
   markDamaged,
   markRedisDataDamaged,
-  type OnCompaction,
   type OnConversion,
-  openLmdbStore,
+  openDiskStore,
   openMemoryStore,
   openRedisStore,
   openStore,
@@ -33,7 +31,7 @@ import {
 export async function openData(
   settings: Settings & Extensions,
   log: ServerLog,
-  files: Required<Pick<LmdbStoreOptions, 'onSync' | 'onDeleted' | 'descriptors' | 'carryOver'>>,
+  files: Required<Pick<DiskStoreOptions, 'onSync' | 'onDeleted' | 'descriptors' | 'carryOver'>>,
   whenRebuildable: () => Promise<void>,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
@@ -49,9 +47,7 @@ export async function openData(
   }
   if (dataDirectory === null) return openMemoryStore()
   const options = {
-    ...logRewrites(log),
     onConversion: logConversion(log),
-    onCompaction: logCompaction(log),
     ...files,
     warn: (message: string) => log.warn({}, message),
     hasThread: true,
@@ -62,7 +58,7 @@ export async function openData(
     const kept = await setAside(dataDirectory)
     return `; the damaged files ${kept === null ? 'were deleted for lack of space' : `are now in ${kept}`}`
   }
-  return openOrReplace(() => openLmdbStore(dataDirectory, options), replace, settings, log)
+  return openOrReplace(() => openDiskStore(dataDirectory, options), replace, settings, log)
 }
 
 /**
@@ -157,33 +153,12 @@ export function logDeletion(directory: string | null, failure: unknown, log: Ser
 /** The interval between progress messages during a data format conversion. */
 const PROGRESS_INTERVAL_MS = 2_000
 
-/** Returns a callback that logs progress during a slow conversion from an older data format. */
+/** Returns a callback that logs the progress of a conversion. */
 function logConversion(log: ServerLog): OnConversion {
-  let loggedAtMs = performance.now()
-  return (done, all) => {
+  let loggedAtMs = Number.NEGATIVE_INFINITY
+  return (share) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return
     loggedAtMs = performance.now()
-    log.info({ rows: done, of: all }, 'converting the data from version 0.1.0')
-  }
-}
-
-function logRewrites(log: ServerLog): Pick<DataFileEvents, 'onRewrite' | 'onRewriteSkipped'> {
-  return {
-    onRewrite: (fault, isDamaged) => {
-      if (isDamaged) log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
-      else log.warn({ why: `it ${fault}` }, 'rewriting the data file')
-    },
-    onRewriteSkipped: (failure) =>
-      log.error(
-        { why: reasonOf(failure), remedy: 'if other members have the data, start with --join and an empty directory' },
-        'the node keeps dying while it uses its data file, and cannot rewrite the file',
-      ),
-  }
-}
-
-function logCompaction(log: ServerLog): OnCompaction {
-  return (reusableBytes, failure) => {
-    if (failure === null) log.info({ free: reusableBytes }, 'compacting the data file')
-    else log.warn({}, `the data file could not be compacted, and is used as it is: ${reasonOf(failure)}`)
+    log.info({ percent: Math.floor(100 * share) }, 'converting the data of an earlier release')
   }
 }

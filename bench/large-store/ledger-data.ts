@@ -7,7 +7,7 @@ import { prefixesOf } from '../../lang/indexes/catalog.ts'
 import { encodeColumn } from '../../lang/indexes/entries.ts'
 import { joinKey } from '../../lang/key-parts.ts'
 import { encodeEntry } from '../../node/store/format/rows.ts'
-import { lmdbStorage } from '../../node/store/index.ts'
+import { diskStorage } from '../../node/store/index.ts'
 import { usesSortedFiles } from '../../node/store/sorted/storage.ts'
 import type { RowChange } from '../../node/store/tables.ts'
 import { Random } from '../../test/support/random.ts'
@@ -155,7 +155,7 @@ function* commitsOf({ transfers, hasOrderedIds, isGrown }: History): Generator<r
 
 /** Adds the history to a node that was stopped cleanly, and that contains only the deployed module. */
 export async function writeHistory(directory: string, history: History): Promise<void> {
-  const storage = await lmdbStorage(directory, { hasThread: true }).open((failure) => {
+  const storage = await diskStorage(directory, { hasThread: true }).open((failure) => {
     throw failure
   })
   const commit = promisify((rows: readonly RowChange[], done: (failure: unknown) => void) =>

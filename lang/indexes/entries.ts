@@ -34,7 +34,7 @@ export interface Derived {
   unsummed?: Index
 }
 
-/** An upper bound on the size of an entry's key. It is below LMDB's limit of 1,978 bytes. */
+/** An upper bound on the size of an entry's key. It is below `LIMITS.rowKeyBytesMax`. */
 export const ENTRY_KEY_BYTES_MAX = 16 + limits.indexedBytesMax + limits.keyBytesMax
 
 /**

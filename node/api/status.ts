@@ -15,10 +15,7 @@ export interface HeldStatus {
   readonly expiredSessions: number
   /** Size of the data. This figure is at most one second old. */
   readonly usedBytes: number
-  /**
-   * Size of the data files, including unused space inside them. The node reuses that space, but only compaction
-   * shrinks the files.
-   */
+  /** Size of the data files, including the log, and the replaced rows that no merge has removed yet. */
   readonly fileBytes: number
   /** An estimate of the space that compaction would release. */
   readonly reclaimableBytes: number

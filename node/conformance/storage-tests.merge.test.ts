@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { createMemoryDisk, createStorage, lmdbStorage, type Pair } from '../store/index.ts'
+import { createMemoryDisk, createStorage, diskStorage, type Pair } from '../store/index.ts'
 import { crashTests } from './crash-tests.ts'
 import { storageTests } from './storage-tests.ts'
 import { apply, MapBackend } from './testing/map-backend.ts'
@@ -13,7 +13,7 @@ describe.each([
 ])('%s', (_, isSorted) => {
   const create = () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-storage-'))
-    return { storage: lmdbStorage(directory, { isSorted }), remove: () => rmSync(directory, { recursive: true }) }
+    return { storage: diskStorage(directory, { isSorted }), remove: () => rmSync(directory, { recursive: true }) }
   }
   for (const { name, run } of storageTests(create)) test(name, run)
 })

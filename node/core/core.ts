@@ -8,7 +8,6 @@ import {
   onPreVoteReply,
   onPromise,
   onUnreachable,
-  onUnserved,
   tickElection,
 } from './election.ts'
 import { assertStep, progressOf } from './invariants.ts'
@@ -157,7 +156,6 @@ function handleEvent(step: Step, event: Event): void {
     case 'tick': {
       state.tick += 1
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY
-      state.isDamaged = event.isDamaged === true
       state.isPreparing = event.isPreparing === true
       state.avoided = event.avoided ?? []
       if (state.phase.type === 'leading') tickLeader(step, state.phase)
@@ -183,8 +181,6 @@ function handleEvent(step: Step, event: Event): void {
     }
     case 'reconfigure':
       return onReconfigure(step, event.config)
-    case 'unserved':
-      return onUnserved(step, event.node)
     case 'unreachable':
       return onUnreachable(step, event.node)
     case 'handoff':

@@ -6,20 +6,17 @@ export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
    * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
-   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, `isPreparing` and
+   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isPreparing` and
    * `avoided`, see `State`. `busyMs` is the time spent on requests since the previous tick, with at least 1 ms for each
    * request.
    */
   | {
       readonly type: 'tick'
       readonly collectMax?: number
-      readonly isDamaged?: boolean
       readonly isPreparing?: boolean
       readonly avoided?: readonly NodeId[]
       readonly busyMs?: number
     }
-  /** A damaged row has prevented this node from sending a snapshot chunk to `node`. */
-  | { readonly type: 'unserved'; readonly node: NodeId }
   /**
    * Proposes a batch for the next slot. Allowed only while `Core.canPropose` is true. If `votesToAll` is set, followers
    * send their votes to all members. This takes more messages, but followers learn sooner that the slot is chosen.

@@ -24,7 +24,7 @@ export function tickElection(step: Step): void {
     // we ask the other members.
     if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
-  } else if (state.tick >= state.electionAt + candidacyDelay(step)) {
+  } else if (state.tick >= state.electionAt) {
     if (!step.isMember(state.id)) {
       resetElectionTimer(step)
       shareConfig(step)
@@ -33,11 +33,6 @@ export function tickElection(step: Step): void {
   } else if (phase.type === 'preVoting' && (state.electionAt - state.tick) % PRE_VOTE_RETRY_TICKS === 0) {
     repeatPreVote(step, phase.nonce)
   }
-}
-
-/** How many ticks a damaged node lets pass before it runs for election, so that a sound node can win first. */
-function candidacyDelay({ state, options }: Step): number {
-  return state.isDamaged && state.config.members.length > 1 ? 2 * options.suspectTicksMax : 0
 }
 
 /**
@@ -85,7 +80,7 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.phase.type === 'leading') return false
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
-  if (!isBetter || state.isDamaged) return true
+  if (!isBetter) return true
   // We would make a better leader than the sender, so refuse and run for election ourselves. If we still have not won
   // after `suspectTicksMax` ticks, stop refusing. Otherwise we could block every election forever.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
@@ -112,19 +107,8 @@ export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>)
   // The leader may have been elected without us, so its ballot can be higher than the one we promised.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
-  const isLeaderLeaving = !step.isMember(from) || state.config.change?.remove === from
-  if (state.isDamaged && !isLeaderLeaving) return
   state.counter = Math.max(state.counter, ballot.counter)
   prepare(step)
-}
-
-/**
- * Called when damage has prevented this node from serving a snapshot. If the requester is a new leader, it cannot catch
- * up. This node takes over, because it can at least serve the rows that are intact.
- */
-export function onUnserved(step: Step, node: NodeId): void {
-  const { state } = step
-  if (node === state.leader && state.phase.type === 'follower' && step.isMember(state.id)) prepare(step)
 }
 
 /**

@@ -83,7 +83,7 @@ export type MessageBody =
       readonly applied: number
       /** The sender's configuration version. */
       readonly configVersion: number
-      /** Whether the sender has unrepaired damage. */
+      /** Whether the sender has unrepaired damage. Only 0.9.0 runs in that state. */
       readonly isDamaged?: boolean | undefined
       /** Whether the sender is compiling stored programs. */
       readonly isPreparing?: boolean | undefined

@@ -41,7 +41,7 @@ export function tickRotation(step: Step, phase: Leading, busyMs = 0): void {
   if (phase.stage === 'completing') return handOffIfFarBehind(step, phase)
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
-    if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
+    if (isLeaving(step, phase)) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
     if (!isDue || extendIfBusy(step, phase) || awaitsPreparation(step, phase)) return
     if (![...phase.followers.values()].every((follower) => isStable(step, follower))) return
@@ -146,8 +146,6 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
   const { state, options } = step
   const ids = phase.ruling.members.map((member) => member.id)
   const own = ids.indexOf(state.id)
-  // A damaged leader may be unable to serve a snapshot, so its successor must be able to catch up from decrees.
-  const lagMax = state.isDamaged ? Math.min(state.recent.size, LAG_SLOTS_MAX) : LAG_SLOTS_MAX
   let returned: NodeId | null = null
   let preparing: NodeId | null = null
   let avoided: NodeId | null = null
@@ -162,7 +160,7 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     // Ignore stale latency measurements. Members do not vote while the cluster is idle, so one slow vote could
     // otherwise disqualify a member forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
-    if (!isLive || isSlow || follower.lag > lagMax) continue
+    if (!isLive || isSlow || follower.lag > LAG_SLOTS_MAX) continue
     if (state.avoided.includes(id)) avoided ??= id
     else if (follower.isPreparing === true) preparing ??= id
     else if (hasJustReturned(step, follower)) returned ??= id

@@ -77,7 +77,6 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
     complete: state.durableComplete,
     applied: state.marks.applied,
     configVersion: state.config.version,
-    isDamaged: state.isDamaged || undefined,
     isPreparing: state.isPreparing || undefined,
   })
 }

@@ -64,8 +64,6 @@ export interface State {
    * tick. The deadline prevents this node from blocking elections forever. The value is 0 if no deadline is set.
    */
   deferUntil: number
-  /** Whether this node has damaged rows. It still votes, but leads only if no sound node can. */
-  isDamaged: boolean
   /** Whether this node is compiling stored programs. This affects only planned handoffs. */
   isPreparing: boolean
   /** The members whose disks are too slow to lead well. This affects only planned handoffs. */
@@ -203,7 +201,7 @@ export interface Follower {
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
-  /** Whether the member reported unrepaired damage in its latest heartbeat response. */
+  /** Whether the member reported unrepaired damage in its latest heartbeat response, which only 0.9.0 does. */
   isDamaged?: boolean
   /** Whether the member was compiling stored programs at that time. */
   isPreparing?: boolean
@@ -297,7 +295,6 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     skipPreVote: false,
     failedElections: 0,
     deferUntil: 0,
-    isDamaged: false,
     isPreparing: false,
     avoided: [],
     collectable: restored.marks.floor,

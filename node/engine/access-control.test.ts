@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { ACCESS_KEY, ANONYMOUS, callerWith, Tokens } from '../access/index.ts'
-import { openLmdbStore } from '../store/index.ts'
+import { openDiskStore } from '../store/index.ts'
 import { merge, NODE } from '../store/testing/conformance.ts'
 import { AccessControl } from './access-control.ts'
 
@@ -18,7 +18,7 @@ it.each([
 ])('after the store is closed, access control %s', async (_, hasLoadedTokens, name) => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-access-'))
   try {
-    const store = await openLmdbStore(directory)
+    const store = await openDiskStore(directory)
     await store.write([{ type: 'identity', id: NODE }, merge(1, { entries: { [ACCESS_KEY]: TOKENS.encode() } })])
     const access = new AccessControl(store.view, NODE, undefined)
     if (hasLoadedTokens) expect(access.authenticate(ANONYMOUS, null, 0)).toBeNull()

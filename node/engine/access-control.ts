@@ -1,6 +1,6 @@
 import { ACCESS_KEY, type Caller, type Holder, isValid, Tokens, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { type Config, membersAndLearner, type NodeId } from '../core/index.ts'
-import { type ReadView, unlessDamaged } from '../store/index.ts'
+import { type ReadView, unlessLost } from '../store/index.ts'
 
 /**
  * Decides who may use this node. The decision is based on the decrees that the node has merged, so it may be slightly
@@ -58,7 +58,7 @@ export class AccessControl {
   get tokens(): Tokens | null {
     if (this.#wasSecured !== null) return this.#tokens
     // While the tokens' entry is damaged, only an admin secret is valid. A cached token may have been revoked.
-    return unlessDamaged(
+    return unlessLost(
       () => this.#latestTokens(),
       () => new Tokens([]),
     )

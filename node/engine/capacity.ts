@@ -14,13 +14,6 @@ export const CAPACITY = {
    * well below `warningShare` to keep the log from flapping.
    */
   reliefShare: 0.8,
-  /**
-   * The disk space that the write-ahead log needs to keep working. A small amount is enough, because a node whose
-   * storage is full frees old log segments every second.
-   *
-   * The value is capped at 1/16 of the file system's size.
-   */
-  logBytesMin: 32 * MiB,
 } as const
 
 /**
@@ -121,8 +114,7 @@ export class Capacity {
       const room = spaceLimitOf(usage, this.#options.maxBytes)
       const fill = fillOf(usage, room)
       this.#isMeasuring = false
-      // Large values may not fit into the file's free pages, so the disk can fill up while many of them remain.
-      const spareBytes = Math.min(room.bytes - usage.usedBytes, usage.freeBytes)
+      const spareBytes = room.bytes - usage.usedBytes
       this.#measureTicks = spareBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
       // Deleted rows count towards `maxBytes` until the next checkpoint. To avoid a false alarm about that limit, force
@@ -162,30 +154,14 @@ interface SpaceLimit {
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
   readonly reservedBytes: number
-  /**
-   * Whether deleting data would relieve the shortage. False if the write-ahead log is out of disk space: deletions only
-   * free pages inside the data file, and the log cannot use those.
-   */
-  readonly wouldDeletesHelp: boolean
 }
 
+/** Garbage does not count as free space until a merge has freed it, which happens as soon as the disk is short of space. */
 function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
-  const { usedBytes, reusableBytes, slackBytes = 0, freeBytes, logReserveBytes = 0 } = usage
   const reservedBytes = reserveOf(usage)
-  const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
-  const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
-  const spareBytes = leftBytes - reservedBytes
-  // Even on a full disk, new data can go into the data file's free pages. We reserve a quarter of the file as headroom,
-  // because a commit writes new pages before it releases old ones. The headroom also covers writes that are already in
-  // flight.
-  const fileBytes = usedBytes + slackBytes + reusableBytes
-  const pagesBytes = reusableBytes - fileBytes / 4
-  // Insertions leave pages at least half full, so any further slack comes from deletions. New keys may not belong in
-  // those pages, and then extend the file. That may cost half of the reserve.
-  const gapsBytes = Math.min(slackBytes - (usedBytes + slackBytes) / 2, spareBytes + reservedBytes / 2)
-  const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes, gapsBytes) : spareBytes)
-  if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, reservedBytes, wouldDeletesHelp: true }
-  return { bytes, leftBytes, reservedBytes, wouldDeletesHelp }
+  const leftBytes = usage.freeBytes + usage.reusableBytes
+  const bytes = usage.usedBytes + leftBytes - reservedBytes
+  return bytes >= maxBytes ? { bytes: maxBytes, leftBytes: null, reservedBytes } : { bytes, leftBytes, reservedBytes }
 }
 
 function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
@@ -197,12 +173,12 @@ function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
 function describe(
   fill: Fill,
   { usedBytes, limitedBy = 'its disk' }: Usage,
-  { bytes, leftBytes, reservedBytes, wouldDeletesHelp }: SpaceLimit,
+  { bytes, leftBytes, reservedBytes }: SpaceLimit,
 ): string {
   const used = sizeText(usedBytes)
   if (leftBytes === null) {
     return `${fill}: its data takes ${used}, and --max-bytes allows ${sizeText(bytes)}; delete data, or raise the limit`
   }
   const left = `${limitedBy} has ${sizeText(leftBytes)} left, and ${sizeText(reservedBytes)} are reserved`
-  return `${fill}: its data takes ${used}, and ${left}; ${wouldDeletesHelp ? 'delete data, or ' : ''}free up space there`
+  return `${fill}: its data takes ${used}, and ${left}; delete data, or free up space there`
 }

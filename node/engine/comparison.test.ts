@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { Config, Core } from '../core/index.ts'
-import { openLmdbStore, openMemoryStore, type Store, StoreError } from '../store/index.ts'
+import { openDiskStore, openMemoryStore, type Store, StoreError } from '../store/index.ts'
 import { marks, merge, type PatchParts } from '../store/testing/conformance.ts'
 import { damageEntry, removeManifest } from '../store/testing/damage.ts'
 import { Comparison } from './comparison.ts'
@@ -133,14 +133,14 @@ function cluster(stores: readonly Store[], restTicks = REST_TICKS): Cluster {
 async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-comparison-'))
   cleanups.push(() => rmSync(directory, { recursive: true }))
-  const before = await openLmdbStore(directory, { checkpointsOnClose: false })
+  const before = await openDiskStore(directory, { checkpointsOnClose: false })
   await fill(before, DATA)
   await before.write([marks(DATA.length)])
   await before.close()
   await damageEntry(directory, 'k7', how)
   // A manifest would reveal the missing row without any comparison.
   if (how === 'remove') await removeManifest(directory)
-  return openLmdbStore(directory)
+  return openDiskStore(directory)
 }
 
 const faultsOf = ({ nodes }: Cluster) => nodes.map(({ faults }) => faults.map(({ at, other }) => [at, other.id[0]]))

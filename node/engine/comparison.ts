@@ -83,8 +83,8 @@ interface Recheck {
 }
 
 /**
- * Compares all of this node's data with another member's data in the background, one chunk at a time. Also searches this
- * node's storage for damage, which `Repair` then handles. See `comparison-rules.ts` for the rules.
+ * Compares all of this node's data with another member's data in the background, one chunk at a time. Also has this
+ * node's storage verify its files at the same pace. See `comparison-rules.ts` for the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -109,6 +109,7 @@ export class Comparison {
   #recheckDueAt = 0
   #comparedMs = 0
   #scrubAt = 0
+  #scrubbedChunks = 0
   /** The mean time for comparing a chunk. It rises if the disk is slow or the machine is overloaded. */
   #chunkMs = 0
 
@@ -153,10 +154,7 @@ export class Comparison {
 
   tick(state: State): void {
     this.#ticks += 1
-    if (this.#ticks >= this.#scrubAt) {
-      this.#scrubAt = this.#ticks + this.#intervalTicks
-      this.#options.merged.scrub(CHUNK_BYTES)
-    }
+    if (this.#ticks >= this.#scrubAt) this.#scrub(state)
     if (this.#host.isMerging?.() === true) return
     if (this.#postponed !== null) this.#onChunk(this.#postponed.from, this.#postponed.chunk, state)
     if (this.#ticks < this.#dueAt) return
@@ -164,7 +162,7 @@ export class Comparison {
     const others = members.filter(({ id }) => id !== this.#options.id)
     if (others.length === members.length) return
     this.#faults.forgetRemovedMembers(members)
-    if (others.length === 0) return this.#checkLocalChunk()
+    if (others.length === 0) return
     if (this.#pendingRequest !== null) this.#skipMember()
     const recheck = this.#recheck
     if (recheck !== null) return this.#scheduleRecheck(recheck, state)
@@ -207,15 +205,10 @@ export class Comparison {
 
   #onCompared(
     { member, behind }: PendingRequest,
-    { unequal, damaged, through }: ComparisonResult,
+    { unequal, through }: ComparisonResult,
     merged: Merged,
     config: Config,
   ): void {
-    const { damage } = this.#options.merged
-    for (const { at, row } of damaged) {
-      damage.note(at)
-      if (row !== undefined) damage.repairExactly(at, row)
-    }
     const recheck = this.#recheck
     this.#recheck = null
     this.#faults.clearRepaired({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
@@ -257,10 +250,13 @@ export class Comparison {
     this.#faults.record(faults)
   }
 
-  /** Checks the next chunk for unreadable records. Used in a single-node cluster, which has no peer to compare with. */
-  #checkLocalChunk(): void {
-    this.#dueAt = this.#ticks + this.#intervalTicks
-    this.#endChunk(this.#timed(() => this.#options.merged.check(this.#beginChunk(), CHUNK_BYTES)))
+  /** A single node has no peer to compare with, so its passes only verify its files. */
+  #scrub({ config }: State): void {
+    this.#scrubAt = this.#ticks + this.#intervalTicks
+    this.#options.merged.scrub(CHUNK_BYTES)
+    if (config.members.length > 1 || ++this.#scrubbedChunks < this.#chunks) return
+    this.#scrubbedChunks = 0
+    this.#comparedMs = this.#host.wallClockMs()
   }
 
   #requestChunk(member: Member, behind: string, slotMin: number): void {

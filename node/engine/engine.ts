@@ -155,7 +155,7 @@ export class Engine {
       zoneRules: options.zoneRules ?? '',
       syncMs: () => {
         // A node that would hand off immediately must not attract the leadership with its fast disk.
-        const isUnfit = host.isCompacting?.() === true || this.time.aheadMs !== 0 || !host.holdsStorage()
+        const isUnfit = this.time.aheadMs !== 0 || !host.holdsStorage()
         return isUnfit && !this.#distances.disks.isOwnSlow ? 0 : (host.syncMs?.() ?? 0)
       },
     })
@@ -238,15 +238,15 @@ export class Engine {
 
   /** Whether this node cannot supply a full and trustworthy copy of the data. */
   get isDamaged(): boolean {
-    return this.#options.merged.damage.isPresent || this.#life.type === 'forked'
+    return this.#options.merged.lostKeys.size > 0 || this.#life.type === 'forked'
   }
 
-  /** Whether this node is still fetching a data file, and therefore has no data. */
+  /** Whether this node is still fetching another member's files, and therefore has no data. */
   get isCopying(): boolean {
     return this.#replica?.fileReceiver.isActive === true
   }
 
-  /** While this node copies a data file, an estimate of the number of keys that it has copied. Otherwise 0. */
+  /** While this node copies files, an estimate of the number of keys that it has copied. Otherwise 0. */
   get copiedKeys(): number {
     return this.#replica?.fileReceiver.keys ?? 0
   }
@@ -312,7 +312,7 @@ export class Engine {
    * the engine calls `wake`.
    */
   get restTicks(): number {
-    let ticks = this.watches.size > 0 || this.isDamaged ? 1 : (this.#replica?.restTicks ?? 1)
+    let ticks = this.watches.size > 0 ? 1 : (this.#replica?.restTicks ?? 1)
     // Guard the call, because `isQuiet` reads the store and can throw if the store is damaged.
     if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
     return Math.min(REST_TICKS_MAX, ticks)
@@ -337,8 +337,7 @@ export class Engine {
     this.#replica?.step({
       type: 'tick',
       collectMax: this.#watching.collectMax(core.state),
-      isDamaged: this.isDamaged,
-      isPreparing: this.#executor.warm.isPreparing || this.#host.isCompacting?.() === true,
+      isPreparing: this.#executor.warm.isPreparing,
       avoided: this.#distances.disks.avoided,
       busyMs: this.#executor.takeBusyMs(),
     })
@@ -360,7 +359,7 @@ export class Engine {
     if (to !== null) this.handOff(to)
     this.#checkDisks(config, core.role === 'leader')
     const checksStorage = this.#ticks % STORAGE_TICKS === 0 && core.role === 'leader'
-    if (checksStorage && (!this.#host.holdsStorage() || this.#host.isCompacting?.() === true)) this.handOff()
+    if (checksStorage && !this.#host.holdsStorage()) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
     this.#log.onClockChecked(this.time.aheadMs)
     // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a

@@ -47,7 +47,7 @@ interface Download extends Pick<FilePart, 'tag' | 'fileBytes' | 'keys'> {
 }
 
 /**
- * Fetches another member's data file for a joining node that has no data yet. It asks the members in turn, and becomes
+ * Fetches another member's files, as one long file, for a joining node that has no data yet. It asks the members in turn, and becomes
  * inactive if none of them supplies a sound file. The node then catches up by rows.
  *
  * Silence does not distinguish a lost part from a slow link, so the receiver sends probes: requests for zero bytes, whose
@@ -125,7 +125,7 @@ export class FileReceiver {
   }
 
   #begin(attempt: Attempt, { tag, fileBytes, keys }: FilePart): void {
-    this.#options.log.info({ from: attempt.source, bytes: fileBytes }, 'copying the data file of another member')
+    this.#options.log.info({ from: attempt.source, bytes: fileBytes }, 'copying the data files of another member')
     const creating = this.#files.receive(fileBytes)
     const progress = { awaited: new Map<number, number>(), probes: 0, nextOffset: 0, writtenBytes: 0, complete: null }
     const download = { tag, fileBytes, keys, creating, ...progress }
@@ -160,13 +160,13 @@ export class FileReceiver {
   }
 
   #request({ source, id, download }: Attempt, offset: number, length = this.#files.partBytes): void {
-    this.#send(source, { type: 'fileRequest', id, tag: download?.tag ?? '', offset, length })
+    this.#send(source, { type: 'fileRequest', id, tag: download?.tag ?? '', offset, length, takesSorted: true })
   }
 
   #giveUp(attempt: Attempt, why: string): void {
     if (attempt !== this.#attempt) return
     if (attempt.download !== null)
-      this.#options.log.warn({ from: attempt.source, why }, 'could not copy the data file of another member')
+      this.#options.log.warn({ from: attempt.source, why }, 'could not copy the data files of another member')
     this.#askNext()
   }
 

@@ -36,7 +36,7 @@ interface Host {
   freeBytes(): number
 }
 
-/** Sends this node's data file to a joining node, in the parts that it requests. See `FileReceiver`. */
+/** Sends this node's files to a joining node, as one long file, in the parts that it requests. See `FileReceiver`. */
 export class FileSource {
   readonly #log: Log
   readonly #host: Host
@@ -55,7 +55,7 @@ export class FileSource {
     const { id, tag, offset } = request
     const isKnown = this.#transfer?.to === from && this.#transfer.id === id
     const isCurrent = state.sync === null && state.syncMark === null && state.marks.complete > 0
-    if (!isKnown && tag === '' && isCurrent) this.#begin(from, id)
+    if (!isKnown && tag === '' && isCurrent && request.takesSorted) this.#begin(from, id)
     const transfer = this.#transfer
     if (transfer?.to !== from || transfer.id !== id || (tag !== '' && tag !== transfer.tag))
       return this.#host.send(from, { type: 'fileDeclined', id })
@@ -88,7 +88,7 @@ export class FileSource {
         if (transfer !== this.#transfer) return file?.release()
         if (file === null) return this.#abandon(transfer)
         transfer.file = file
-        this.#log.info({ to, bytes: file.bytes }, 'sending the data file to a new node')
+        this.#log.info({ to, bytes: file.bytes }, 'sending the data files to a new node')
         this.#send(transfer, 0, NOTHING)
       })
       .catch((error: unknown) => this.#abandon(transfer, error))
@@ -110,7 +110,7 @@ export class FileSource {
 
   #abandon(transfer: Transfer, err?: unknown): void {
     if (transfer !== this.#transfer) return
-    if (err !== undefined) this.#log.warn({ err }, 'stopped sending the data file to a new node')
+    if (err !== undefined) this.#log.warn({ err }, 'stopped sending the data files to a new node')
     this.#host.send(transfer.to, { type: 'fileDeclined', id: transfer.id })
     this.stop()
   }
@@ -118,7 +118,7 @@ export class FileSource {
   tick(tick: number): void {
     const transfer = this.#transfer
     if (transfer === null) return
-    // No page can be reused during the transfer, so every checkpoint makes the file grow.
+    // The offered files stay on the disk even after they have been merged.
     if (this.#host.freeBytes() < transfer.freeBytes / 2) this.#abandon(transfer, new Error('the disk is filling up'))
     else if (tick - transfer.requestedAt > this.#idleTicksMax) this.stop()
   }

@@ -12,7 +12,7 @@ import type { RetentionOptions } from './retention.ts'
 /** A peer's request for a snapshot chunk. The host must read the chunk's rows from the store. */
 export type ChunkRequestNotice = Extract<Notice, { type: 'serve' }>
 
-/** The store's part in copying a data file to a new node. See `DurableStore.offerFile` and the methods after it. */
+/** The store's part in copying files to a new node. See `DurableStore.offerFile` and the methods after it. */
 export interface FileHost {
   /** The size of the parts in which a file is requested. */
   readonly partBytes: number
@@ -38,12 +38,10 @@ export interface EngineHost {
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred?: boolean): void
   /** Starts to persist a deferred write. */
   flush(): void
-  /** Whether the storage has a long queue of writes, as while it rewrites its data file. */
+  /** Whether the storage has a long queue of writes, because checkpoints cannot keep up. */
   isBacklogged(): boolean
   /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
-  /** Whether the data file is being compacted. Another member should lead meanwhile, because checkpoints wait. */
-  isCompacting?(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
   /** See `OpenStorage.syncMs`. */
@@ -51,13 +49,13 @@ export interface EngineHost {
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
   /**
-   * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far. The
-   * chunk is null if one of its rows is damaged.
+   * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far. There
+   * is no call if the chunk would contain a lost entry.
    *
    * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for or from a
    * new leader is urgent, because the leader may be unable to serve clients until the transfer has finished.
    */
-  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (chunk: ChunkRead | null) => void): void
+  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (chunk: ChunkRead) => void): void
   /** Returns the part of a received chunk that can be merged in one turn, or null for all of it. See `shortenChunk`. */
   shorten(chunk: ChunkRead, wholeFrom: string | null): ChunkRead | null
   /**
@@ -118,7 +116,7 @@ export interface EngineOptions {
   readonly zoneRules?: string
   /** Whether this node asks to join an existing cluster when it starts without data. Default false. */
   readonly joins?: boolean | undefined
-  /** Whether the host can restart the engine, so that a joining node may copy a data file. Default false. */
+  /** Whether the host can restart the engine, so that a joining node may copy files. Default false. */
   readonly receivesFile?: boolean | undefined
   /**
    * Whether this node may form a new cluster. Default true. Pass false if the node has lost its data, because a new,

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import type { Core, Marks } from '../core/index.ts'
 import type { RepairBody } from '../peer/index.ts'
-import { openLmdbStore, openMemoryStore, type Store } from '../store/index.ts'
+import { openDiskStore, openMemoryStore, type Store } from '../store/index.ts'
 import { decree, merge, type PatchParts, result } from '../store/testing/conformance.ts'
 import { changeTable } from '../store/testing/damage.ts'
 import { Repair } from './repair.ts'
@@ -43,9 +43,9 @@ function stateOf(marks: Marks, more: Partial<State> = {}): State {
 async function damagedStore(): Promise<Store> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-repair-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  await (await mergeInto(await openLmdbStore(directory), marksOf(2))).close()
+  await (await mergeInto(await openDiskStore(directory), marksOf(2))).close()
   await changeTable(directory, 'sessions', (rows) => rows.clearSync())
-  const store = await mergeInto(await openLmdbStore(directory), marksOf(6))
+  const store = await mergeInto(await openDiskStore(directory), marksOf(6))
   expect(() => store.view.session('s1')).toThrow('damaged')
   store.view.mergePending?.({ isSpent: false, charge: () => false })
   // The checkpoint waits until the file has been mended.

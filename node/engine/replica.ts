@@ -14,7 +14,7 @@ import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 import type { KeepAlive } from './keep-alive.ts'
 import type { Lineage } from './lineage.ts'
 import type { Proposing } from './proposing.ts'
-import { Repair } from './repair.ts'
+import { rowCopies } from './row-copies.ts'
 import type { Uptime } from './uptime.ts'
 import type { Watching } from './watching.ts'
 
@@ -54,7 +54,6 @@ export class Replica {
   readonly #options: EngineOptions
   readonly #host: EngineHost
   readonly #parts: EngineParts
-  readonly #repair: Repair
   readonly #events: Event[] = []
   /** The latest chunk that was read for each node. A new request ends the node's previous series. */
   readonly #serving = new Map<NodeId, ChunkRequestNotice>()
@@ -73,10 +72,7 @@ export class Replica {
     this.#config = config
     parts.addresses.update(config)
     this.core = new Core(options.id, { ...options.restored, config }, options.core, options.seed)
-    this.#repair = new Repair(options, {
-      send: (to, body) => this.send(to, body),
-      checkpoint: (done) => host.measure(true, done),
-    })
+    logLostKeys(options)
     const { files } = host
     const send = this.send.bind(this)
     this.fileReceiver = new FileReceiver(options, this.core.state, files, send)
@@ -116,7 +112,6 @@ export class Replica {
     log.tick(this.core.state)
     guarded(() => {
       comparison.tick(this.core.state)
-      this.#repair.tick(this.core.state)
       this.fileReceiver.tick(this.core.state)
       if (this.#withheld !== null && !this.fileReceiver.isActive) {
         this.#parts.post(this.#withheld.to, { type: 'core', message: this.#withheld })
@@ -132,7 +127,8 @@ export class Replica {
     if (this.#host.isBacklogged() && this.#couldFillMemory(body)) return
     const isForThisNode = to === this.#options.id
     if (body.type === 'repairRequest' || body.type === 'repairCopies') {
-      if (isForThisNode) this.#repair.receive(from, body, this.core.state)
+      if (isForThisNode && body.type === 'repairRequest')
+        this.send(from, rowCopies(body, this.core.state, this.#options))
     } else if (body.type === 'compareRequest' || body.type === 'compareChunk') {
       if (isForThisNode) this.#parts.comparison.receive(from, body, this.core.state)
     } else if (body.type === 'fileRequest') {
@@ -287,10 +283,6 @@ export class Replica {
     this.#serving.set(to, request)
     this.#host.serve(request, isUrgent, (served) => {
       if (this.#isStopped) return
-      if (served === null) {
-        this.#repair.noteUnserved(to, behind, this.core.state.tick)
-        return this.step({ type: 'unserved', node: to })
-      }
       const { chunk, cursor } = served
       const left = { chunks: series.chunks - 1, bytes: series.bytes - chunk.length }
       const continues = cursor !== '' && left.chunks > 0 && left.bytes > 0 && this.#serving.get(to) === request
@@ -310,4 +302,10 @@ export class Replica {
     const message = { cluster: this.#config.cluster, from: this.#options.id, to, body }
     this.#parts.post(to, { type: 'core', message })
   }
+}
+
+function logLostKeys({ merged: { lostKeys }, log }: EngineOptions): void {
+  const [key] = lostKeys
+  const further = lostKeys.size > 1 ? { further: lostKeys.size - 1 } : {}
+  if (key !== undefined) log.error({ key, ...further }, 'a record is damaged, and no other node could supply a copy')
 }

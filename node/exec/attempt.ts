@@ -8,8 +8,8 @@ export type Postponement =
   | { readonly type: 'full' }
   /** The request needs more time than is left in this turn of the event loop. */
   | { readonly type: 'later' }
-  /** The request needs a key whose owner is being deleted, a row that awaits repair, or more deletions of overdue keys. */
-  | { readonly type: 'blocked'; readonly by: 'owner' | 'damage' | 'overdue' }
+  /** The request needs a key whose owner is being deleted, or more deletions of overdue keys. */
+  | { readonly type: 'blocked'; readonly by: 'owner' | 'overdue' }
 
 /** The result of `execute`. Unless it is `done`, the request has had no effect, and the caller must retry it. */
 export type Attempt =

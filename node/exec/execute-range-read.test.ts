@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Response } from '../../proto/gen/decree/v1/store.ts'
 import { encodeFullResult } from '../codec/result.ts'
-import { DamagedRowError } from '../store/index.ts'
+import { LostEntryError } from '../store/index.ts'
 import { readRows } from './execute-range-read.ts'
 import { OwnerBeingDeleted } from './expiry/owner-deletion.ts'
 import type { ExecutionContext } from './host.ts'
@@ -24,7 +24,7 @@ function read(fault: string, limit: number) {
     *scan(_: string, from: string) {
       if (from <= 'a') yield ['a', ENTRY]
       if (fault === 'being deleted') yield ['b', { ...ENTRY, owner: 'lease' }]
-      else throw new DamagedRowError('memory', 'entries', Buffer.from('b'), fault === 'lost')
+      else throw new LostEntryError('memory', 'entries', Buffer.from('b'), fault === 'lost')
     },
   } as unknown as Layers
   const result = readRows(
@@ -42,7 +42,7 @@ test.each(['damaged', 'lost', 'being deleted'])('a page can end just before a ro
 })
 
 test('a page that needs such a row waits, or fails if the row is lost', () => {
-  expect(() => read('damaged', 2)).toThrow(DamagedRowError)
+  expect(() => read('damaged', 2)).toThrow(LostEntryError)
   expect(() => read('being deleted', 2)).toThrow(OwnerBeingDeleted)
   expect(read('lost', 2)).toMatchObject({ code: 'internal' })
 })

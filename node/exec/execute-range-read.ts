@@ -4,7 +4,7 @@ import { costs } from '../../lang/limits.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { EXECUTOR_RANGES_MAX, type Page, PageReader, pageResult, validateQuery } from '../history/index.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
-import { DamagedRowError } from '../store/index.ts'
+import { LostEntryError } from '../store/index.ts'
 import { MoreOverdue, mayHaveOverdue, withoutOverdue } from './expiry/overdue-keys.ts'
 import { OwnerBeingDeleted } from './expiry/owner-deletion.ts'
 import type { ExecutionContext } from './host.ts'
@@ -51,7 +51,7 @@ export function readRows(
     deleteOverdue(layers, query, timeMs, context)
     return { type: 'committed', revision: layers.revision, reads: new Map(), value: null, complete: true }
   } catch (error) {
-    if (error instanceof DamagedRowError && error.isLost) return lostRowFailure(error, guard === undefined)
+    if (error instanceof LostEntryError) return lostRowFailure(error, guard === undefined)
     throw error
   }
 }
@@ -72,8 +72,8 @@ function readPage(layers: Layers, query: RowsQuery, timeMs: number, context: Exe
     try {
       if (page.read(Number.POSITIVE_INFINITY) === 'half deleted') throw new OwnerBeingDeleted()
     } catch (error) {
-      // A damaged row after the end of the page concerns only the next page.
-      if (!(error instanceof DamagedRowError && page.isFull)) throw error
+      // A lost entry after the end of the page concerns only the next page.
+      if (!(error instanceof LostEntryError && page.isFull)) throw error
       page.more = true
     }
     return page

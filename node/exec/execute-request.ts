@@ -2,7 +2,7 @@ import type { Guard } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { assert } from '../core/assert.ts'
-import { DamagedRowError } from '../store/index.ts'
+import { LostEntryError } from '../store/index.ts'
 import { checkNotRestoring } from './admin/restore.ts'
 import { authorizeCaller } from './admission/access.ts'
 import { checkOwners } from './admission/features.ts'
@@ -52,8 +52,7 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
     if (error instanceof BatchFull) return FULL
     if (error instanceof MoreOverdue) return { type: 'blocked', by: 'overdue' }
     if (error instanceof Interrupted) return { type: 'later' }
-    if (!(error instanceof DamagedRowError)) throw error
-    if (!error.isLost) return { type: 'blocked', by: 'damage' }
+    if (!(error instanceof LostEntryError)) throw error
     context.respond(work.respond, unrecordedLoss(error, leaderState.layers.view))
     return DONE
   }

@@ -2,7 +2,7 @@ import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { type Failure, failed } from '../codec/result.ts'
-import { type ReadView, unlessDamaged } from '../store/index.ts'
+import { type ReadView, unlessLost } from '../store/index.ts'
 import { type Page, PageReader } from './page-reader.ts'
 import { PastState } from './past-state.ts'
 import { queryBytes } from './query.ts'
@@ -134,9 +134,9 @@ export class History {
     const slice = (): number => {
       const result =
         this.#failureOf(read) ??
-        unlessDamaged(
+        unlessLost(
           () => this.#step(read.query, progress),
-          ({ isLost }) => (isLost ? LOST : 'waiting'),
+          () => LOST,
         )
       if (result === 'later') {
         this.#work.add(slice)

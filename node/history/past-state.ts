@@ -79,7 +79,7 @@ export class PastState {
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range
-    const needsNoEntry = (key: string) => this.#undone.has(key) || (keysOnly && this.#view.isDamaged?.(key) !== true)
+    const needsNoEntry = (key: string) => this.#undone.has(key) || (keysOnly && this.#view.isLost?.(key) !== true)
     const stored = this.#view.scan(prefix, from, to, isReverse, needsNoEntry)
     return this.#undone.size === 0 ? stored : mergeScans([this.#undoneIn(range), stored], isReverse)
   }

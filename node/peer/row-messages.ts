@@ -5,7 +5,7 @@ import type { MessageBody } from '../core/index.ts'
 /** Encoded rows. The fields have the same meaning as in a `syncChunk`. */
 type Rows = Pick<Extract<MessageBody, { type: 'syncChunk' }>, 'upTo' | 'floor' | 'chunk'>
 
-/** Asks for copies of damaged rows. The response repeats the asker's configuration `version` and `complete` mark. */
+/** A member of 0.9.0 asks for copies of its damaged rows. The response repeats the asker's configuration `version` and `complete` mark. */
 export type RepairBody = { readonly version: number; readonly after: number } & (
   | { readonly type: 'repairRequest'; readonly rows: readonly string[] }
   | ({ readonly type: 'repairCopies' } & Rows)
@@ -17,7 +17,7 @@ export type ComparisonBody = { readonly id: number; readonly cursor: string } & 
   | ({ readonly type: 'compareChunk' } & Rows)
 )
 
-/** Transfers a data file to a new node. `id` identifies the node's attempt, and is less than 2 ** 40. */
+/** Transfers files to a new node. `id` identifies the node's attempt, and is less than 2 ** 40. */
 export type FileBody = { readonly id: number } & (
   | ({ readonly type: 'fileRequest' } & FileRequest)
   | ({ readonly type: 'filePart'; readonly chunk: Uint8Array } & FilePart)

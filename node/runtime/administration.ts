@@ -55,11 +55,11 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
       }
     },
     compact: async (signal) => {
-      log.info({ free: reclaimableBytesOf(engine.capacity.usage) }, 'compacting the data file')
+      log.info({ free: reclaimableBytesOf(engine.capacity.usage) }, 'compacting the data files')
       try {
         return { ...(await store.compact(signal)), why: '' }
       } catch (error) {
-        log.warn({}, `the data file could not be compacted, and is used as it is: ${reasonOf(error)}`)
+        log.warn({}, `the data files could not be compacted: ${reasonOf(error)}`)
         return { bytesBefore: 0, bytesAfter: 0, why: reasonOf(error) }
       }
     },

@@ -10,7 +10,7 @@ type RestoreOnNode = (directory: string, request: RestoreRequest) => Promise<unk
 
 /**
  * Restores a backup into a directory without data, bypassing the log and consensus. A real node first restores the backup without
- * its entries, so the new cluster gets its id, revision, time and source as in any restore. The entries are then added to its file.
+ * its entries, so the new cluster gets its id, revision, time and source as in any restore. The entries are then added to its files.
  */
 export class DirectoryRestore {
   readonly #staging: Staging
@@ -43,11 +43,13 @@ export class DirectoryRestore {
     // As in `activateRestoredTokens`, the tokens count as written by the restore.
     const value = patch.entries.get(ACCESS_KEY)?.value
     const { revision } = this.#load
-    this.#load.add(value ? new Map(patch.entries).set(ACCESS_KEY, { revision, version: 0, value }) : patch.entries)
+    await this.#load.add(
+      value ? new Map(patch.entries).set(ACCESS_KEY, { revision, version: 0, value }) : patch.entries,
+    )
     const restored = request.from + patch.entries.size
     if (restored < request.entries) return restored
     await this.#load.finish()
-    await this.#staging.install()
+    this.#staging.install()
     return restored
   }
 

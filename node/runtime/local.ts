@@ -7,7 +7,7 @@ import {
   createMemoryDisk,
   damageIn,
   markDamaged,
-  openLmdbStore,
+  openDiskStore,
   openMemoryStore,
   openStore,
   type Storage,
@@ -72,7 +72,7 @@ export async function readStoredMembers(
 async function openStoreAt(place: string | Storage, isAlone: boolean): Promise<Store> {
   if (typeof place !== 'string') return openStore(place)
   try {
-    return await openLmdbStore(place)
+    return await openDiskStore(place)
   } catch (error) {
     const damage = damageIn(error)
     if (damage === null) throw error

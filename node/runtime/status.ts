@@ -8,7 +8,7 @@ import { FAULTS_MAX, recordAt } from '../engine/faults.ts'
 import { expiryLagMs } from '../exec/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import { VERSION } from '../shared/version.ts'
-import { damageIn, hashState, type ReadView, type Store, type Usage, unlessDamaged } from '../store/index.ts'
+import { hashState, LostEntryError, type ReadView, type Store, type Usage, unlessLost } from '../store/index.ts'
 import { ownMemoryBytes } from './process-memory.ts'
 
 /**
@@ -23,7 +23,7 @@ export async function statusOf(
 ): Promise<NodeReport> {
   const { core, config } = engine
   const state = core?.state
-  const hashed = wantsHash ? await hashState(store).catch(nullIfDamaged) : null
+  const hashed = wantsHash ? await hashState(store).catch(nullIfLost) : null
   const others = config?.members.filter((member) => member.id !== id) ?? []
   return {
     version: VERSION,
@@ -65,7 +65,7 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
     entries:
       engine.copiedKeys +
       view.rowCounts.entries -
-      unlessDamaged(
+      unlessLost(
         () => countHiddenEntries(view),
         () => 0,
       ),
@@ -73,7 +73,7 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
     reclaimableBytes: reclaimableBytesOf(usage),
-    expiryLagMs: unlessDamaged(
+    expiryLagMs: unlessLost(
       () => expiryLagMs(view, Math.max(view.timeMs, Math.round(nowMs - engine.time.aheadMs))),
       () => 0,
     ),
@@ -85,9 +85,9 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
   }
 }
 
-/** Estimates the space that compaction would release. A store without a data file has none. */
-export function reclaimableBytesOf({ fileBytes, reusableBytes, slackBytes = 0 }: Usage): number {
-  return Math.max(0, Math.min(fileBytes, reusableBytes + slackBytes))
+/** Estimates the space that compaction would release. A store without files has none. */
+export function reclaimableBytesOf({ fileBytes, reusableBytes, garbageBytes = 0 }: Usage): number {
+  return Math.max(0, Math.min(fileBytes, reusableBytes + garbageBytes))
 }
 
 /** Returns the status fields for the consistency check, in which members compare their data with each other. */
@@ -99,16 +99,16 @@ function comparisonStatusOf(
     ...recordAt(at),
     other: other.address,
   }))
-  for (const at of store.merged.damage.rows()) {
+  for (const key of store.merged.lostKeys) {
     if (faults.length >= FAULTS_MAX) break
-    faults.push({ ...recordAt(at), other: null })
+    faults.push({ key, other: null })
   }
   return { faults, comparedMs: comparison.comparedMs, comparisonMs: comparison.passMs }
 }
 
-/** The status reports damage in `faults`, so damage must not make the whole request fail. */
-function nullIfDamaged(error: unknown): null {
-  if (damageIn(error) === null) throw error
+/** The status reports lost entries in `faults`, so they must not make the whole request fail. */
+function nullIfLost(error: unknown): null {
+  if (!(error instanceof LostEntryError)) throw error
   return null
 }
 

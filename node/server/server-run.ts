@@ -20,7 +20,7 @@ import {
   RewrittenError,
   type Store,
   StoreError,
-  sortedDescriptors,
+  storeDescriptors,
   WriteError,
 } from '../store/index.ts'
 import { type AuditLog, openAuditLog } from './audit-log.ts'
@@ -121,7 +121,7 @@ export class ServerRun {
     const { protection, credentials } = configureTls(settings.tls, log)
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
-    const descriptors = sortedDescriptors(filesMax)
+    const descriptors = storeDescriptors(filesMax)
     const room = clientsMax(settings.addresses.length, filesMax - descriptors)
     const frontends = startFrontends(settings, room, log, (error) => this.#onEnd({ type: 'usage', error }))
     releases.unshift(() => frontends.close())
@@ -303,7 +303,7 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  /** Restarts the node in-process, because its data file has been replaced. */
+  /** Restarts the node in-process, because its files have been replaced. */
   async #restart(): Promise<void> {
     // The caller of `start` may still be waiting for this promise.
     await this.#httpReady
@@ -337,7 +337,7 @@ export class ServerRun {
       return
     }
     if (error instanceof ReplacedError) {
-      log.info({}, 'copied the data file; restarting the node')
+      log.info({}, 'copied the data files; restarting the node')
       return void this.#restart()
     }
     if (error instanceof RewrittenError) {

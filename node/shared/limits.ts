@@ -53,9 +53,9 @@ export const LIMITS = {
    * decrees. Further messages are dropped. That is safe, because a lagging peer later requests the data that it missed.
    */
   peerBufferBytesMax: 16 * MiB,
-  /** Maximum number of backups that a node serves concurrently. Each one occupies one of lmdb's 126 readers. */
+  /** Maximum number of backups that a node serves concurrently. Each one keeps the files of a snapshot. */
   backupsMax: 16,
-  /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
+  /** Maximum size of a stored row key. Members of 0.9.0 cannot store a longer one. */
   rowKeyBytesMax: 1_978,
   /**
    * Maximum size of the heartbeats and election messages queued for one peer. The limit is low, because such messages

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { encodePatch, openLmdbStore, type Patch, type Store } from './index.ts'
-import type { LmdbStoreOptions } from './lmdb/store.ts'
+import { encodePatch, openDiskStore, type Patch, type Store } from './index.ts'
+import type { DiskStoreOptions } from './lmdb/store.ts'
 
 const DEADLINE_MS = 60_000
 const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
@@ -29,12 +29,12 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
 function spawnChild(
   directory: string,
   script: string,
-  { within = [], ...options }: { readonly within?: readonly string[] } & Partial<LmdbStoreOptions> = {},
+  { within = [], ...options }: { readonly within?: readonly string[] } & Partial<DiskStoreOptions> = {},
   onCompaction = '',
 ): ChildProcessByStdio<null, Readable, null> {
   const source = `
     import { writeSync } from 'node:fs'
-    import { encodePatch, openLmdbStore } from ${JSON.stringify(BUILT_STORE)}
+    import { encodePatch, openDiskStore } from ${JSON.stringify(BUILT_STORE)}
     const config = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:50051' }] }
     const say = (text) => writeSync(1, text + '\\n')
     const merge = (slot) => {
@@ -51,7 +51,7 @@ function spawnChild(
       ]
     }
     const options = { ...${JSON.stringify(options)}, onCompaction: (_, failure) => { ${onCompaction} } }
-    const store = await openLmdbStore(${JSON.stringify(directory)}, options)
+    const store = await openDiskStore(${JSON.stringify(directory)}, options)
     say('open')
     ${script}`
   const flags = ['--input-type=module', '--eval', source]
@@ -80,7 +80,7 @@ function waitForExit(process: ChildProcessByStdio<null, Readable, null>): Promis
  * Returns a function that checks whether every key still has its expected value.
  */
 async function fillWithFreeSpace(directory: string): Promise<(store: Store) => boolean> {
-  const store = await openLmdbStore(directory)
+  const store = await openDiskStore(directory)
   const names = Array.from({ length: 2_000 }, (_, n) => `key${n}`)
   const long = { revision: 1, version: 0, value: 'x'.repeat(30_000) }
   const short = { revision: 2, version: 1, value: '' }
@@ -102,7 +102,7 @@ describe('a killed process', () => {
   })
 
   const continuous = { checkpointRows: 7, sliceRows: 2, segmentBytes: 40_000, firstSegmentBytes: 40_000 }
-  it.each<[string, Partial<LmdbStoreOptions>]>([
+  it.each<[string, Partial<DiskStoreOptions>]>([
     ['writing only to the journal', {}],
     ['syncing in the background', { slowSyncMs: 0 }],
     ['checkpointing continuously', continuous],
@@ -127,7 +127,7 @@ describe('a killed process', () => {
         })
         await over
 
-        const store = await openLmdbStore(directory, { isSorted: options.isSorted ?? false })
+        const store = await openDiskStore(directory, { isSorted: options.isSorted ?? false })
         const { revision } = store.view
         expect(reported).toBeGreaterThan(before)
         expect(revision).toBeGreaterThanOrEqual(reported)
@@ -153,7 +153,7 @@ describe('a killed process', () => {
       await waitForLine(copying, (text) => text === 'copying')
       copying.kill('SIGKILL')
       await over
-      const store = await openLmdbStore(directory)
+      const store = await openDiskStore(directory)
       expect(isRight(store)).toBe(true)
       await store.close()
     },
@@ -167,7 +167,7 @@ describe('a killed process', () => {
       try {
         await waitForLine(holder, (text) => text === 'open')
         holder.kill('SIGSTOP')
-        await expect(openLmdbStore(directory)).rejects.toMatchObject({
+        await expect(openDiskStore(directory)).rejects.toMatchObject({
           code: 'locked',
           message: expect.stringContaining(directory),
         })
@@ -176,7 +176,7 @@ describe('a killed process', () => {
         holder.kill('SIGKILL')
         await over
       }
-      const store = await openLmdbStore(directory)
+      const store = await openDiskStore(directory)
       await store.close()
     },
     DEADLINE_MS,
@@ -184,7 +184,7 @@ describe('a killed process', () => {
 })
 
 describe('a full disk', () => {
-  it.each<[string, Partial<LmdbStoreOptions>]>([
+  it.each<[string, Partial<DiskStoreOptions>]>([
     ['the log', {}],
     // Keep the log segments small and checkpoint often, so that the data file reaches the size limit first.
     ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
@@ -219,7 +219,7 @@ describe('a full disk', () => {
         const failed = Number(lines[1]?.split(' ')[1])
         expect(failed).toBeGreaterThan(10)
 
-        const store = await openLmdbStore(directory, { isSorted: options.isSorted ?? false })
+        const store = await openDiskStore(directory, { isSorted: options.isSorted ?? false })
         // The failed write may have survived, because a checkpoint error can fail a write that is already in the log.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()
@@ -251,7 +251,7 @@ describe('a full disk', () => {
         expect(lines).toEqual(['copying', 'failed', 'open'])
         expect(statSync(join(directory, 'data.mdb')).size).toBe(size)
         expect(readdirSync(directory)).not.toContain('compacted.tmp')
-        const store = await openLmdbStore(directory)
+        const store = await openDiskStore(directory)
         expect(isRight(store)).toBe(true)
         await store.close()
       } finally {

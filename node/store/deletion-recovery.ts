@@ -1,3 +1,4 @@
+import { reasonOf } from '../../proto/util/reason.ts'
 import type { EventLoop } from '../shared/event-loop.ts'
 import { RewrittenError, StoreError } from './errors.ts'
 import type { OpenStorage } from './storage.ts'
@@ -41,10 +42,11 @@ export class DeletionRecovery {
   #isDeleted = false
   #isClosing = false
   #saving: Promise<boolean> | null = null
-  /** Failed table writes that are waiting to be retried. */
+  /** Failed table writes that the next attempt retries. */
   readonly #pendingRetries: (() => void)[] = []
-  /** Callbacks that cancel scheduled retries. */
-  readonly #retryTimers = new Set<() => void>()
+  /** Ends the attempt that is waiting for a checkpoint. */
+  #abandon: ((failure: Error) => void) | null = null
+  #cancelRetry: (() => void) | null = null
 
   constructor(storage: OpenStorage, store: RecoveringStore, options: Partial<DeletionOptions>, loop: EventLoop) {
     this.#storage = storage
@@ -81,30 +83,25 @@ export class DeletionRecovery {
     if (again === null) return true
     // If the disk is full, the retries could continue forever. Do not make `close` wait for them.
     if (this.#isClosing) return false
-    if (this.#pendingRetries.length === 0) {
-      this.#options.onDeleted?.(thrown)
-      this.#scheduleRetry(() => {
-        for (const repeat of this.#pendingRetries.splice(0)) repeat()
-      })
-    }
     this.#pendingRetries.push(again)
+    this.#abandon?.(new Error(reasonOf(thrown), { cause: thrown }))
     return true
   }
 
   /** Call this when the store begins to close. If the files are deleted, the store must call `trySave` before it closes them. */
   stopRetrying(): void {
     this.#isClosing = true
-    for (const prevent of this.#retryTimers) prevent()
+    this.#cancelRetry?.()
   }
 
   /** Makes one attempt to save the data, or joins the attempt in progress. Returns whether the data is saved. */
   trySave(): Promise<boolean> {
-    const save = async (): Promise<void> => this.#storage.save?.((act) => this.#store.checkpoint(act))
+    const save = async (): Promise<void> => this.#storage.save?.((act) => this.#checkpoint(act))
     this.#saving ??= save().then(
       () => true,
       (thrown: unknown) => {
         this.#saving = null
-        if (thrown instanceof StoreError && thrown.code === 'locked') this.#store.fail(thrown)
+        if (thrown instanceof StoreError && ['locked', 'corrupt'].includes(thrown.code)) this.#store.fail(thrown)
         else this.#options.onDeleted?.(thrown)
         return false
       },
@@ -116,15 +113,21 @@ export class DeletionRecovery {
     if (this.#isClosing || this.#store.hasFailed()) return
     if (await this.trySave())
       return this.#store.fail(new RewrittenError(`the deleted files in ${this.#storage.tables.place} were rewritten.`))
-    this.#scheduleRetry(() => void this.#saveUntilDone())
+    if (this.#isClosing) return
+    const delayMs = this.#options.saveAgainMs ?? SAVE_RETRY_DELAY_MS
+    this.#cancelRetry = this.#loop.later(delayMs, () => void this.#saveUntilDone())
   }
 
-  /** Calls `run` after the retry delay, unless the store is closed by then. */
-  #scheduleRetry(run: () => void): void {
-    const prevent = this.#loop.later(this.#options.saveAgainMs ?? SAVE_RETRY_DELAY_MS, () => {
-      this.#retryTimers.delete(prevent)
-      run()
+  /** Rejects if a commit fails. The files may have been deleted again, so only a new attempt can make it succeed. */
+  #checkpoint<T>(act: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      let isAbandoned = false
+      this.#abandon = (failure) => {
+        isAbandoned = true
+        reject(failure)
+      }
+      this.#store.checkpoint(() => isAbandoned || resolve(act())).catch(reject)
+      for (const repeat of this.#pendingRetries.splice(0)) repeat()
     })
-    this.#retryTimers.add(prevent)
   }
 }

@@ -19,18 +19,16 @@ import { STORE_ID_BYTES } from './wal/frame.ts'
 export interface DurableStoreOptions extends CheckpointerOptions, DeletionOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
-  /** The store offers its data file only if it holds this many bytes. Default 32 MiB; less is quickly sent as rows. */
+  /** The store offers its files only if they hold this many bytes. Default 32 MiB; less is quickly sent as rows. */
   readonly offeredBytesMin: number
   /** Generates the 16-byte id of a new store. */
   readonly newStoreId: () => Uint8Array
 }
 
 const OFFERED_BYTES_MIN = 32 * 2 ** 20
-/** The store does not offer a file with more than this many free pages for each used one. */
-const OFFERED_REUSABLE_MAX = 3
 /** The checkpoint for a new node gives way to clients for at most this long. */
 const OFFER_PATIENCE_MS = 25_000
-/** Every write must be recorded for each open snapshot. */
+/** Each open snapshot keeps the rows that are replaced meanwhile. */
 const SNAPSHOTS_MAX = 100
 
 /**
@@ -62,7 +60,7 @@ export async function openStore(
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }
-    const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), { loop })
+    const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), loop)
     await opened.begin?.().catch((thrown: unknown) => Promise.reject(writeError(opened.tables.place, thrown)))
     const checkpointer = new Checkpointer(opened.tables, opened.log, host, options, recovered)
     await new Promise<void>((resolve, reject) => {
@@ -245,23 +243,21 @@ export class DurableStore {
   }
 
   /**
-   * Writes a checkpoint, and returns the resulting data file for a new node. The caller must release it. Returns null if
+   * Writes a checkpoint, and returns the resulting files for a new node. The caller must release them. Returns null if
    * the new node should copy rows instead.
    */
   async offerFile(): Promise<(OfferedFile & { readonly keys: number }) | null> {
     const { tables, transfer } = this.#storage
-    if (transfer === undefined || this.#closing !== null || this.merged.damage.isPresent) return null
-    const { used, reusable } = tables.bytes()
-    const bytes = used + this.checkpointer.bytesBehind
-    if (bytes < (this.#options.offeredBytesMin ?? OFFERED_BYTES_MIN) || reusable > OFFERED_REUSABLE_MAX * bytes)
-      return null
+    if (transfer === undefined || this.#closing !== null || this.merged.lostKeys.size > 0) return null
+    const bytes = tables.bytes().used + this.checkpointer.bytesBehind
+    if (bytes < (this.#options.offeredBytesMin ?? OFFERED_BYTES_MIN)) return null
     const hurryAtMs = this.#loop.nowMs() + OFFER_PATIENCE_MS
     const isUrgent = () => this.#loop.nowMs() > hurryAtMs
     // An earlier checkpoint would not do, because the members may have dropped the tombstones that follow it.
     return this.#checkpoint(() => ({ ...transfer.offer(), keys: tables.count('entries') }), isUrgent)
   }
 
-  /** Whether the store can take another member's data file. It must have no data and no vote to lose. */
+  /** Whether the store can take another member's files. It must have no data and no vote to lose. */
   get mayReceiveFile(): boolean {
     const isWorking = this.#terminalError === null && !this.#deletion.isDeleted
     return isWorking && this.#storage.transfer !== undefined && this.checkpointer.overlay.isBlank
@@ -325,31 +321,26 @@ export class DurableStore {
     if (this.#hasFailed) throw this.#terminalError
     this.#deletion.check()
     const measure = (): Usage => {
-      const { used, reusable, slack = 0 } = this.#storage.tables.bytes()
-      const usedBytes = used - slack + this.checkpointer.bytesBehind
-      return { usedBytes, slackBytes: slack, reusableBytes: reusable, ...this.#storage.measure() }
+      const { used, reusable, garbage = 0 } = this.#storage.tables.bytes()
+      const usedBytes = used + this.checkpointer.bytesBehind
+      return { usedBytes, garbageBytes: garbage, reusableBytes: reusable, ...this.#storage.measure() }
     }
-    // A checkpoint would wait for the compaction.
-    return isSettled && !this.isCompacting && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
-  }
-
-  get isCompacting(): boolean {
-    return this.#compaction !== null
+    return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }
 
   /**
-   * Rewrites the data file without its empty space, and without the values that were deleted before the call. Returns the
-   * file's size before and after. The store keeps working, even if the promise rejects because the copy has failed.
+   * Rewrites the files without the values that were deleted or replaced before the call. Returns the size of the stored rows
+   * before and after. The store keeps working, even if the promise rejects.
    */
   async compact(signal: AbortSignal): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> {
     const { tables } = this.#storage
-    if (tables.compact === undefined) throw new Error('this node has no data file')
+    if (tables.compact === undefined) throw new Error('this node has no data directory')
     if (this.#terminalError !== null || this.#deletion.isDeleted) throw closedError(this.#place)
     const fileBytes = (): number => {
       const { used, reusable, garbage = 0 } = tables.bytes()
       return used + reusable + garbage
     }
-    // There is nothing to remove, and a copy could collide with the installation of another member's file.
+    // There is nothing to remove, and a merge could collide with the installation of another member's files.
     if (this.mayReceiveFile) return { bytesBefore: fileBytes(), bytesAfter: fileBytes() }
     if (this.#compaction !== null) throw new Error('a compaction is already in progress')
     const compaction = new AbortController()
@@ -462,7 +453,7 @@ export class DurableStore {
 
   async #runCooperatively<T>(work: Pausable<T>): Promise<T> {
     try {
-      return await runInTurns(work, { loop: this.#loop })
+      return await runInTurns(work, this.#loop)
     } catch (thrown) {
       throw unreadable(`a record in ${this.#place}`, thrown)
     }

@@ -1,6 +1,5 @@
 import { brand } from '../../proto/util/brand.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
-import type { Row, Table } from './tables.ts'
 
 /**
  * Why a store cannot be opened or read:
@@ -23,60 +22,27 @@ export class StoreError extends Error {
 }
 brand(StoreError, 'StoreError')
 
-/** One row cannot be read. The store keeps working, and has recorded the row for repair. */
-export class DamagedRowError extends StoreError {
-  /** Whether no member has a copy of the row, so that waiting for a repair is pointless. */
-  readonly isLost: boolean
+/** A read needs an entry that a release up to 0.9.0 has lost. The store keeps working, and any write replaces the entry. */
+export class LostEntryError extends StoreError {
+  /** The interpreter recognizes the error by this property. See `orLost`. */
+  readonly isLost = true
   readonly key: string
 
-  constructor(place: string, table: Table, key: Uint8Array, isLost = false) {
-    const remedy = table === 'entries' ? '; write or delete the key, or restore it from a backup' : ''
-    const more = isLost ? `, and no other node has a copy${remedy}` : ''
-    super('corrupt', `the record of ${describeRow(table, Buffer.from(key))} in ${place} is damaged${more}.`)
-    this.isLost = isLost
-    this.key = Buffer.from(key).toString()
+  constructor(place: string, key: string) {
+    const remedy = 'write or delete the key, or restore it from a backup'
+    const what = `the record of the entry of ${JSON.stringify(key)} in ${place}`
+    super('corrupt', `${what} is damaged, and no other node has a copy; ${remedy}.`)
+    this.key = key
   }
 }
-// A `directoryStorage` throws this error, and can come from another copy of the library than its node.
-brand(DamagedRowError, 'DamagedRowError')
 
-/** Returns the result of `read`, or of `instead` if `read` needs a damaged row. */
-export function unlessDamaged<T, U>(read: () => T, instead: (error: DamagedRowError) => U): T | U {
+/** Returns the result of `read`, or of `instead` if `read` needs a lost entry. */
+export function unlessLost<T, U>(read: () => T, instead: (error: LostEntryError) => U): T | U {
   try {
     return read()
   } catch (thrown) {
-    if (thrown instanceof DamagedRowError) return instead(thrown)
+    if (thrown instanceof LostEntryError) return instead(thrown)
     throw thrown
-  }
-}
-
-/** Skips the damaged rows, and passes their keys to `onDamaged`. */
-export function* readableRows(rows: Iterable<Row>, onDamaged?: (key: Uint8Array) => void): Iterable<Row> {
-  for (const row of rows) {
-    const value = unlessDamaged(
-      () => row.value,
-      () => null,
-    )
-    if (value === null) onDamaged?.(row.key)
-    else yield row
-  }
-}
-
-function describeRow(table: Table, key: Buffer): string {
-  switch (table) {
-    case 'state':
-      return 'the node’s own state'
-    case 'journal':
-      return key.length === BigUint64Array.BYTES_PER_ELEMENT ? `slot ${key.readBigUInt64BE()}` : 'the accepted decree'
-    case 'entries':
-    case 'deletedEntries':
-    case 'expiries':
-      return `the entry of ${JSON.stringify(key.toString())}`
-    case 'sessions':
-    case 'deletedSessions':
-      return `the session ${key}`
-    default:
-      return table satisfies never
   }
 }
 
@@ -94,10 +60,10 @@ export class WriteError extends Error {
  */
 export class RewrittenError extends WriteError {}
 
-/** Thrown after another member's data file has replaced the store's own. Reopen the store to use the new file. */
+/** Thrown after another member's files have replaced the store's own. Reopen the store to use them. */
 export class ReplacedError extends RewrittenError {}
 
-/** Thrown if too many snapshots are open, or if one needs too much disk space. The store is unaffected. */
+/** Thrown if too many snapshots are open. The store is unaffected. */
 export class SnapshotLimitError extends StoreError {
   constructor(message: string) {
     super('unusable', message)
@@ -122,7 +88,7 @@ export function isBadSector(thrown: unknown): boolean {
 }
 
 /** Whether the error results from a failed allocation, which says nothing about the data. */
-export function isOutOfMemory(thrown: unknown): boolean {
+function isOutOfMemory(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false
   return (
     /^(Array buffer allocation failed|ENOMEM|(Failed to|Cannot) allocate memory)/.test(thrown.message) ||
@@ -135,11 +101,7 @@ export function closedError(place: string): StoreError {
   return new StoreError('unusable', `${place} is closed.`)
 }
 
-/**
- * Whether the error came from the operating system rather than from damaged data. System errors from lmdb have a
- * positive numeric `code`. System errors from Node.js have a `syscall` property.
- */
+/** Whether the error came from the operating system rather than from damaged data. */
 function isSystemError(thrown: unknown): boolean {
-  if (!(thrown instanceof Error && 'code' in thrown)) return false
-  return 'syscall' in thrown || (typeof thrown.code === 'number' && thrown.code > 0)
+  return thrown instanceof Error && 'syscall' in thrown
 }

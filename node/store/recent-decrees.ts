@@ -3,8 +3,7 @@ import { encoded } from '../../proto/wire/encode.ts'
 import { decodeAccepted, decodeDecree, encodeDecree } from '../codec/records.ts'
 import type { Accepted, ChosenDecree, Decree } from '../core/index.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
-import { unlessDamaged } from './errors.ts'
-import type { FrozenRows, Integrity, RowChange, Snapshot } from './tables.ts'
+import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
  * Maximum total size of the chosen decrees in the `journal` table. After a restart, the node uses these decrees to help
@@ -33,23 +32,11 @@ export class RecentDecrees {
    * Loads the decrees from the `journal` table. `mark` comes from the node's state record and identifies the accepted
    * decree. Throws an Error if a record cannot be read or the accepted decree is missing.
    */
-  constructor(snapshot: Snapshot, mark: AcceptedMark | undefined, integrity?: Integrity) {
-    const apart = unlessDamaged(
-      () => snapshot.get('journal', ACCEPTED_KEY),
-      (error) => {
-        // The accepted decree was usually chosen, in which case the table has a second copy.
-        const chosen = snapshot.get('journal', slotKey(mark?.slot ?? 0))
-        if (chosen !== undefined && integrity?.isCopy('journal', ACCEPTED_KEY, chosen) === true) return chosen
-        throw error
-      },
-    )
-    for (const row of snapshot.rows('journal', new Uint8Array())) {
-      const value = unlessDamaged(
-        () => row.value,
-        () => this.dropDamaged(row.key),
-      )
-      if (row.key.length !== SLOT_BYTES || value === undefined) continue
-      const slot = Number(Buffer.from(row.key).readBigUInt64BE())
+  constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
+    const apart = snapshot.get('journal', ACCEPTED_KEY)
+    for (const { key, value } of snapshot.rows('journal', new Uint8Array())) {
+      if (key.length !== SLOT_BYTES) continue
+      const slot = Number(Buffer.from(key).readBigUInt64BE())
       const decree = decode(value, slot)
       this.#restored.set(slot, decree)
       this.#chosen.push(slot)
@@ -102,11 +89,6 @@ export class RecentDecrees {
       // This decree has not been written to the table, so just cancel the pending write.
       else this.#changed.delete(slot)
     }
-  }
-
-  /** Schedules the deletion of a damaged row. Chosen decrees are only a cache, so they need no repair. */
-  dropDamaged(key: Uint8Array): undefined {
-    if (key.length === SLOT_BYTES) this.#changed.set(Number(Buffer.from(key).readBigUInt64BE()), null)
   }
 
   /** Number of slots that have changed since the last `freeze`. */

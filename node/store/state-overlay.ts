@@ -6,14 +6,13 @@ import { isOfKind } from '../codec/session-name.ts'
 import { assert } from '../core/assert.ts'
 import type { Config, Write } from '../core/index.ts'
 import { assertMarks, assertPromise, assertVote, voteOf } from '../core/invariants.ts'
-import { Damage } from './checked/damage.ts'
-import { unreadable, WriteError } from './errors.ts'
+import { StoreError, unreadable, WriteError } from './errors.ts'
 import { type Chunk, decodeChunk } from './format/chunk.ts'
-import { coveredBy, rangesOf } from './format/cursor.ts'
+import { coveredBy, cursorOf, positionOf, rangesOf } from './format/cursor.ts'
 import { decodeWrite, encodeWrite } from './format/log-record.ts'
 import { type NodeState, readState, type StoreLog, stateChange } from './format/node-state.ts'
 import { decodePatch, type Patch, type PatchEntry } from './format/patch.ts'
-import { decodeEntryMetadata, type Entry, withAttributes } from './format/rows.ts'
+import { decodeEntryMetadata, type Entry, isLostRow, withAttributes } from './format/rows.ts'
 import { newestSlotIn } from './merged/changed-keys.ts'
 import { CollectedRevision } from './merged/collected-revision.ts'
 import { Entries } from './merged/entries.ts'
@@ -71,15 +70,11 @@ export class StateOverlay {
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   #observer: MergeObserver | undefined
   #lineageChanges = 0
-  readonly #damage: Damage
-  /** The slots of the pending patches that were newer than everything in the store when they arrived. */
-  readonly #newestSlots = new Set<number>()
   /** The patches of chosen decrees that have not been merged into the rows yet. See `mergePending`. */
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
       const isLeftToSync = entry.value !== null && coveredBy(this.#state.sync, slot)('entries', key)
-      if (!isLeftToSync)
-        this.#entries.merge(key, toStoredEntry(slot, entry), this.#observer, this.#newestSlots.has(slot))
+      if (!isLeftToSync) this.#entries.merge(key, toStoredEntry(slot, entry), this.#observer)
     },
     session: (slot, timeMs, id, { dropped, acked, results }) => {
       const isLeftToSync = !dropped && coveredBy(this.#state.sync, slot)('sessions', id)
@@ -112,19 +107,10 @@ export class StateOverlay {
     this.log = log
     this.place = tables.place
     this.#state = { ...state }
-    this.#recentDecrees = new RecentDecrees(snapshot, accepted, tables.integrity)
-    this.#entries = new Entries(tables, state.marks, state.features)
+    this.#recentDecrees = new RecentDecrees(snapshot, accepted)
+    this.#entries = new Entries(tables, state.marks, state.features, lostKeysOf(state, tables))
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)
-    this.#damage = new Damage({
-      entries: this.#entries,
-      sessions: this.#sessions,
-      recentDecrees: this.#recentDecrees,
-      state: this.#state,
-      integrity: tables.integrity,
-      mergePending: () => this.mergePending(),
-    })
-    for (const at of state.damaged) this.#damage.note(at)
     const settled = (): this => {
       this.mergePending()
       return this
@@ -137,8 +123,7 @@ export class StateOverlay {
       (observer) => {
         this.#observer = observer
       },
-      this.#damage,
-      (bytes) => (tables.integrity ?? tables).scrub?.(bytes),
+      (bytes) => tables.scrub?.(bytes),
     )
     const entries = this.#entries
     const pending = this.#pending
@@ -149,7 +134,7 @@ export class StateOverlay {
         this.#pending.mergeEntry(key)
         return this.#entries.get(key)
       },
-      isDamaged: (key) => entries.damaged.has(key),
+      isLost: (key) => entries.lost.has(key),
       scan: (prefix, from, to = '', isReverse = false, isReplaced) =>
         settled().#entries.scanLiving([prefix, from, to, isReverse], isReplaced),
       session: (id) => {
@@ -221,7 +206,7 @@ export class StateOverlay {
 
   /** Starts to list the keys that checkpoints write, with `bytesMax` of memory for each table. See `ChangedKeys`. */
   listChangedKeys(bytesMax: number): void {
-    // A repair is not logged, so an interrupted checkpoint may have written a row that the replay has not seen.
+    // A release up to 0.9.0 may have stored a repaired row that its log does not mention.
     const since = Math.max(this.#newestSlot, this.#state.marks.applied)
     this.#state.newestSlot = since
     for (const { changedKeys } of [this.#entries, this.#sessions]) changedKeys.begin(since, bytesMax)
@@ -252,7 +237,6 @@ export class StateOverlay {
     if (this.#pending.isEmpty) return true
     this.#pending.merge(budget)
     if (!this.#pending.isEmpty) return false
-    this.#newestSlots.clear()
     this.#collect()
     this.#observer?.settled()
     return true
@@ -261,13 +245,7 @@ export class StateOverlay {
   /** The number of changed rows waiting for the next checkpoint. Excludes patches that have not been merged yet. */
   get changes(): number {
     const { changes: expiries } = this.#entries.expiries
-    return (
-      this.#entries.changes +
-      this.#sessions.changes +
-      this.#recentDecrees.changes +
-      expiries +
-      Number(this.#damage.wantsCheckpoint)
-    )
+    return this.#entries.changes + this.#sessions.changes + this.#recentDecrees.changes + expiries
   }
 
   /**
@@ -284,7 +262,6 @@ export class StateOverlay {
    */
   freeze(log: StoreLog): Checkpoint {
     this.mergePending()
-    this.#damage.wantsCheckpoint = false
     const { complete } = this.#state.marks
     const entries = this.#entries.freeze(complete)
     const sessions = this.#sessions.freeze(complete)
@@ -295,7 +272,7 @@ export class StateOverlay {
       ...this.#state,
       features: this.#entries.features,
       collectedRevision,
-      damaged: [...this.#damage.rows()],
+      damaged: [...this.#entries.lost].map((key) => cursorOf({ table: 'entries', key })),
       newestSlot: this.#newestSlot,
     }
     return {
@@ -379,7 +356,6 @@ export class StateOverlay {
     if ('patch' in prepared) {
       const { slot, decree } = prepared.write
       this.#pending.add(slot, prepared.patch)
-      if (prepared.patch.revision > this.#state.revision) this.#newestSlots.add(slot)
       this.#observer?.chosen(slot, prepared.patch, decree.body.length)
       this.#advance(prepared.patch.revision, prepared.patch.timeMs)
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
@@ -472,6 +448,19 @@ export class StateOverlay {
     this.#state.revision = Math.max(this.#state.revision, revision)
     this.#state.timeMs = Math.max(this.#state.timeMs, timeMs)
   }
+}
+
+/**
+ * Returns the keys that a conversion has marked as lost. Throws for any other damage that an earlier release has recorded.
+ * Another member may have a copy of such a row, and a session without its results could run a request twice.
+ */
+function lostKeysOf({ damaged, config }: NodeState, tables: Tables): readonly string[] {
+  return damaged.map(positionOf).map(({ table, key }) => {
+    const row = table === 'entries' && config?.members.length === 1 ? tables.get(table, Buffer.from(key)) : undefined
+    if (row !== undefined && isLostRow(row)) return key
+    const advice = 'run the previous release until its status reports no damage'
+    throw new StoreError('corrupt', `${tables.place} has damaged records, such as ${JSON.stringify(key)}; ${advice}.`)
+  })
 }
 
 /**

@@ -3,7 +3,7 @@ import type { FileTransfer } from './transfer/file-transfer.ts'
 import type { LogPlace } from './wal/log.ts'
 
 /**
- * Holds the durable state of one node. There are implementations for lmdb, memory and Redis.
+ * Holds the durable state of one node. There are implementations for a directory, memory and Redis.
  *
  * To add your own, implement the simpler `Backend` interface and use `createStorage`. Test the result with
  * `storageTests` from `decree/conformance`.
@@ -64,10 +64,10 @@ export interface OpenStorage {
    * Writes made after the snapshot are not saved.
    *
    * Rejects if saving is currently impossible. If the error is a `locked` StoreError, another process is using the same
-   * data, and this process must shut down.
+   * data. If it is `corrupt`, the data cannot be saved. In both cases, this process shuts down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
-  /** Present if a new node can copy the tables as one file. Custom storage does not need to provide it. */
+  /** Present if a new node can copy the tables' files. Custom storage does not need to provide it. */
   readonly transfer?: FileTransfer
   /**
    * Resolves if the storage abandons its pending operations, as in a simulated crash. Omit this property if operations

@@ -6,13 +6,14 @@ import type { StorageUsage } from './storage.ts'
 
 /**
  * A read-only view of the entries and sessions, as programs see them. It includes writes that are not yet durable. All
- * reads are synchronous. A read that needs a damaged row throws a DamagedRowError.
+ * reads are synchronous. A read throws a LostEntryError if it needs a lost entry, and another StoreError if it finds
+ * damage.
  */
 export interface ReadView {
   /** Returns the key's entry, or undefined if the key does not exist. */
   get(key: string): Entry | undefined
-  /** Whether the key's entry is known to be damaged on this node. It is then uncertain whether the key exists. */
-  isDamaged?(key: string): boolean
+  /** Whether the key's entry is lost. It is then uncertain whether the key exists. */
+  isLost?(key: string): boolean
   /**
    * Lazily yields the entries whose keys start with `prefix`, in code point order or in reverse. `from` is the
    * inclusive lower bound and `to` is the exclusive upper bound. An empty bound is ignored.
@@ -84,18 +85,12 @@ export interface RecordCounts {
 
 /** A store's space usage, in bytes. */
 export interface Usage extends StorageUsage {
-  /**
-   * The space used by the tables (including overhead) and by log records that have not been applied to the tables yet.
-   * Deleted rows still count until the next checkpoint.
-   */
+  /** The space of the live rows, and of the log records since the last checkpoint. Deleted rows count until the next one. */
   readonly usedBytes: number
-  /** The empty space in partly filled pages. It is neither used nor reusable, because only neighbouring keys fit there. */
-  readonly slackBytes?: number
-  /**
-   * Free space inside the store's files, available for new rows. If there is a lot of free space, the store shrinks its
-   * files at the next startup.
-   */
+  /** See `TableBytes.reusable`. */
   readonly reusableBytes: number
+  /** See `TableBytes.garbage`. */
+  readonly garbageBytes?: number
 }
 
 /** The state that a store recovered when it was opened. */

@@ -1,4 +1,3 @@
-import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { decodeString } from '../../proto/wire/wire-text.ts'
 import { asBuffer } from '../codec/records.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
@@ -33,17 +32,11 @@ export function forEachTable<T>(make: (table: Table) => T): Readonly<Record<Tabl
 
 export interface Row {
   readonly key: Uint8Array
-  /** Reading this property throws a StoreError `corrupt` if the row is damaged. */
   readonly value: Uint8Array
-  /** Like `value`, but avoids a copy. The next read from the tables may overwrite the bytes. */
-  peek?(): Uint8Array
 }
 
-/** The stored value of a row whose content is unknown because of damage. It is not a valid protobuf message. */
-export const UNKNOWN_ROW = Buffer.from('\x07unknown')
-
-export function isUnknownRow(value: Uint8Array): boolean {
-  return value.length === UNKNOWN_ROW.length && UNKNOWN_ROW.equals(value)
+export interface TableRow extends Row {
+  readonly table: Table
 }
 
 /** Decodes a row's key to a string. */
@@ -60,13 +53,11 @@ export interface RowChange {
 
 /** The disk usage of the tables, in bytes. */
 export interface TableBytes {
-  /** Space used by rows, including page overhead. */
+  /** The space of the live rows. `--max-bytes` limits it. */
   readonly used: number
-  /** Free space inside the file. New rows fill this space before the file grows. */
+  /** Free space inside the files, which new rows fill before the files grow. */
   readonly reusable: number
-  /** The part of `used` that is empty. Only rows with neighbouring keys can fill it. Default 0. */
-  readonly slack?: number
-  /** The space of replaced and deleted rows that a merge has yet to free. It is not part of `used`. Default 0. */
+  /** The space of replaced and deleted rows that the tables will free by themselves. Default 0. */
   readonly garbage?: number
 }
 
@@ -96,8 +87,8 @@ export interface Tables {
   /** The storage's name in error messages. */
   readonly place: string
   /**
-   * Returns a committed row. The next call to this `Tables` object may overwrite the returned bytes. Throws a
-   * StoreError `corrupt` if the row is damaged.
+   * Returns a committed row. The next call to this `Tables` object may overwrite the returned bytes. Like all
+   * reads, throws a StoreError `corrupt` if the data is damaged. The node then stops.
    */
   get(table: Table, key: Uint8Array): Uint8Array | undefined
   /** Counts the committed rows. Avoid frequent calls, because each one can block for a millisecond. */
@@ -130,32 +121,14 @@ export interface Tables {
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial?: boolean): void
   snapshot(): Snapshot
-  /** The size of a large row that a commit would have to copy for open snapshots if it changed the row, and otherwise 0. */
-  copiedBytes?(table: Table, key: Uint8Array): number
   /**
-   * Rewrites the tables' file without its empty space and deleted rows. Reads continue, but commits wait. If the copy
-   * fails or `signal` is aborted, the promise rejects, and the old file stays in use. Calls must not overlap. Custom
-   * storage does not need to provide this method.
+   * Removes all deleted and replaced rows from the files. Reads and commits continue. If that fails or `signal` is aborted,
+   * the promise rejects, and the tables stay usable. Calls must not overlap. Custom storage does not need to provide this
+   * method.
    */
   compact?(signal: AbortSignal): Promise<void>
   /** Verifies about `bytes` more of the stored data in the background. Custom storage does not need to provide this method. */
   scrub?(bytes: number): void
-  /** Present if the tables verify their rows. Custom storage does not need to provide it. */
-  readonly integrity?: Integrity
-}
-
-/** The damage detection of tables that verify their rows. */
-export interface Integrity {
-  /** Called whenever a row fails verification. The store sets this callback. */
-  onDamage: (table: Table, key: Uint8Array) => void
-  /** Verifies the next `bytesMax` bytes of rows, starting over after the last row. */
-  scrub(bytesMax: number): void
-  /** Whether `value` is exactly what the row should contain. */
-  isCopy(table: Table, key: Uint8Array, value: Uint8Array): boolean
-  /** Whether damage was found, and `scrub` has not verified all rows since. */
-  readonly isSuspect: boolean
-  /** Whether the file's structure is being checked or rebuilt, which may make damaged rows readable again. */
-  readonly isMending: boolean
 }
 
 /** Scans in descending key order. Uses `Tables.scanBack` if available, and otherwise reverses a forward scan. */
@@ -200,31 +173,12 @@ export function runToCompletion<T>(work: Pausable<T>): T {
   }
 }
 
-export interface TurnOptions {
-  /** Default: the real event loop. */
-  readonly loop?: EventLoop
-  /** The time budget of each turn. The default, 0, runs one step per turn, which suits steps of a millisecond or more. */
-  readonly turnMs?: number
-  /** Called before the work continues in a new turn. If it throws, the work stops. */
-  readonly check?: (() => void) | undefined
-}
-
-/** The `turnMs` of a pass over a data file, whose steps are single pages. */
-export const PASS_TURN_MS = 5
-
-/** Runs `work`, and lets the event loop run whenever a turn's budget is spent. */
-export async function runInTurns<T>(
-  work: Pausable<T>,
-  { loop = EVENT_LOOP, turnMs = 0, check }: TurnOptions = {},
-): Promise<T> {
-  const budget = new TimeBudget(turnMs, loop.workClock).renew()
+/** Runs one step of `work` in each turn of the event loop. */
+export async function runInTurns<T>(work: Pausable<T>, loop: EventLoop = EVENT_LOOP): Promise<T> {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
-    if (!budget.charge()) continue
     await new Promise<void>((resolve) => loop.soon(resolve))
-    check?.()
-    budget.renew()
   }
 }
 
@@ -235,11 +189,7 @@ export type Rows = Pick<Snapshot, 'rows'>
  * Yields all rows with keys greater than `after`, in key order. The rows are yielded in chunks, so that the caller can
  * pause between chunks.
  */
-export function* walk<T = Table>(
-  snapshot: { rows(table: T, after: Uint8Array): Iterable<Row> },
-  table: T,
-  after: Uint8Array,
-): Generator<readonly Row[]> {
+export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generator<readonly Row[]> {
   let next: Uint8Array | null = after
   while (next !== null) {
     const rows: Row[] = []

@@ -2,7 +2,7 @@ import { WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { unlessDamaged } from '../store/index.ts'
+import { unlessLost } from '../store/index.ts'
 import { type EncodedBatches, encodeRejection } from './batch.ts'
 import type { WatchOptions } from './options.ts'
 import type { Watch } from './watch.ts'
@@ -65,7 +65,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   readonly #hub: StreamHub<W>
   readonly #work: SlicedWork
   readonly #slice = (units: number): number =>
-    unlessDamaged(
+    unlessLost(
       () => this.#runSlice(units),
       () => this.#endAfterDamage(),
     )

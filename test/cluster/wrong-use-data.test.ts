@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { appendChecksum } from '../../node/store/checked/checksum.ts'
-import { openLmdbStore } from '../../node/store/index.ts'
+import { openDiskStore } from '../../node/store/index.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { LATEST } from '../../proto/wire/features.ts'
@@ -34,7 +34,7 @@ describe('a data directory', () => {
 
   /** Creates the data directory for the node at address `OURS`. `others` lists the other cluster members, if any. */
   async function fill(...others: readonly string[]): Promise<void> {
-    const store = await openLmdbStore(data)
+    const store = await openDiskStore(data)
     const id = '0123456789abcdef'
     const config = {
       cluster: 'c0ffee',
@@ -94,7 +94,7 @@ describe('a data directory', () => {
 
   it('is rejected if another node is using it', async () => {
     await fill()
-    const store = await openLmdbStore(data)
+    const store = await openDiskStore(data)
     try {
       const said = await start(data, OURS)
       expect(said).toBe(`the data directory ${data} is in use by process ${process.pid}; two nodes cannot share one.`)
@@ -102,7 +102,7 @@ describe('a data directory', () => {
     } finally {
       await store.close()
     }
-    const again = await openLmdbStore(data)
+    const again = await openDiskStore(data)
     expect(again.restored.promised.counter).toBe(7)
     await again.close()
   })

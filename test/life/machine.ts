@@ -6,7 +6,7 @@ import { Parser } from '../../node/parser/index.ts'
 import { connectPeers, createMemoryNetwork } from '../../node/peer/index.ts'
 import { Node } from '../../node/runtime/node.ts'
 import { isLockFile } from '../../node/store/directory/lock.ts'
-import { openLmdbStore, type Store } from '../../node/store/index.ts'
+import { openDiskStore, type Store } from '../../node/store/index.ts'
 import { LmdbTables } from '../../node/store/lmdb/tables.ts'
 import { Failure } from '../sim/failure.ts'
 import { fromStore, History } from './model.ts'
@@ -74,7 +74,7 @@ export class Machine {
     const process = new Process(`node ${address}`, this.#world)
     process.clockAheadMs = this.#clockAheadMs
     await process.run(async () => {
-      const store = await openLmdbStore(this.#path, SMALL_STORE)
+      const store = await openDiskStore(this.#path, SMALL_STORE)
       this.#history ??= this.#world.addHistory(new History(basename(this.#path), this.#stateOf(store)))
       const history = this.#history
       const write = store.write.bind(store)

@@ -7,7 +7,7 @@ import { connect } from '../../client/connect.ts'
 import { DecreeError } from '../../client/errors.ts'
 import { openRestoreTarget } from '../../client/in-process/local-data.ts'
 import { OVERDUE_MS } from '../../node/exec/expiry/overdue-keys.ts'
-import { openLmdbStore } from '../../node/store/index.ts'
+import { openDiskStore } from '../../node/store/index.ts'
 import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 import { fail } from './audit.ts'
 import { Machine } from './machine.ts'
@@ -85,7 +85,7 @@ async function choosePoint(world: World): Promise<{ from: string; at: RecoveryPo
 }
 
 async function checkUnusable(world: World, path: string): Promise<void> {
-  const store = await openLmdbStore(path).catch((error: Error) => error)
+  const store = await openDiskStore(path).catch((error: Error) => error)
   if (!(store instanceof Error && store.message.includes('has not finished')))
     fail('a node can start in the target of a failed restore')
   world.witnesses.add('unfinished directory rejected')

@@ -5,7 +5,7 @@ import { OVERDUE_MS } from '../../node/exec/expiry/overdue-keys.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { decodeResult } from '../../node/exec/sessions/result-encoding.ts'
 import { withScopedSession } from '../../node/exec/sessions/scoped-session.ts'
-import { unlessDamaged } from '../../node/store/errors.ts'
+import { unlessLost } from '../../node/store/errors.ts'
 import { decodePatch, encodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isIndexKey, isModuleKey } from '../../proto/wire/entries-format.ts'
 import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
@@ -209,7 +209,7 @@ export class Decrees {
     for (const [key, written] of this.#written) {
       const last = written.findLast(({ slot }) => slot <= complete)
       if (last === undefined) continue
-      const held = unlessDamaged(
+      const held = unlessLost(
         () => view.get(key),
         () => null,
       )

@@ -13,7 +13,7 @@ import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { type CheckpointerOptions, recover } from '../../node/store/checkpointer.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../../node/store/durable-store.ts'
-import { RewrittenError, unlessDamaged, WriteError } from '../../node/store/errors.ts'
+import { RewrittenError, unlessLost, WriteError } from '../../node/store/errors.ts'
 import type { StateOverlay } from '../../node/store/state-overlay.ts'
 import type { ReadView } from '../../node/store/store.ts'
 import { runToCompletion } from '../../node/store/tables.ts'
@@ -535,7 +535,7 @@ export class Machine {
     const view = this.#store?.view
     if (view === undefined) return false
     // Scan the entries instead of the expiry index, because a bug could leave a key out of the index.
-    return unlessDamaged(
+    return unlessLost(
       () => [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs),
       () => false,
     )

@@ -9,7 +9,7 @@ import {
   type Write,
 } from '../../node/core/index.ts'
 import type { MemberBody } from '../../node/peer/index.ts'
-import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessDamaged } from '../../node/store/index.ts'
+import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessLost } from '../../node/store/index.ts'
 import { type DecreeBounds, Decrees } from './decrees.ts'
 import { EpochTruth } from './epoch-truth.ts'
 import { Failure } from './failure.ts'
@@ -185,7 +185,7 @@ export class Truth {
   checkSessions(node: string, complete: number, view: ReadView): void {
     for (const [id, slots] of this.#sessionSlots) {
       const last = slots.findLast((slot) => slot <= complete) ?? 0
-      const held = unlessDamaged(
+      const held = unlessLost(
         () => view.session(id),
         () => undefined,
       )

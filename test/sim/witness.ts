@@ -4,7 +4,7 @@ import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
 import type { MemberBody } from '../../node/peer/index.ts'
 import { FILE_TABLES } from '../../node/store/checked/checksum.ts'
-import { unlessDamaged } from '../../node/store/errors.ts'
+import { unlessLost } from '../../node/store/errors.ts'
 import { decodeChunk } from '../../node/store/format/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
@@ -327,7 +327,7 @@ export class Witness {
         if (!state.sync.whole) return
         this.record('whole snapshot')
         if (
-          unlessDamaged(
+          unlessLost(
             () => hidesLiveRow(body.chunk, view),
             () => false,
           )

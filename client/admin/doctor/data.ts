@@ -1,7 +1,6 @@
-import { MiB, sizeText } from '../../../proto/util/size.ts'
 import { clientLine, quoteForShell } from '../command-lines.ts'
 import { faultRemarks } from '../remarks.ts'
-import { countText, durationText, listText } from '../words.ts'
+import { countText, durationText } from '../words.ts'
 import { addressesOf, type FindingDraft, membersOf, type Rule, runningMembers, type View } from './view.ts'
 
 /** Reports unreadable or divergent data that the nodes detected while comparing their copies. */
@@ -39,30 +38,6 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
     remedy:
       'In a cluster of three, the faulty node is the one that appears in two of these findings; otherwise compare what each node ' +
       `returns while it is the leader. Rebuild the faulty node: ${REBUILD_STEPS}. Please report this, because Decree may be the cause.`,
-  }
-}
-
-/** A busy node would soon need a smaller amount of space again. */
-const RECLAIMABLE_BYTES_MIN = 100 * MiB
-
-/** Reports data files that compaction would at least halve. */
-export const sparseFiles: Rule = (view) => {
-  const sparse = runningMembers(view).flatMap(({ address, held }) =>
-    held !== undefined && held.reclaimableBytes > Math.max(held.usedBytes, RECLAIMABLE_BYTES_MIN)
-      ? [{ address, bytes: held.reclaimableBytes }]
-      : [],
-  )
-  if (sparse.length === 0) return []
-  const nodes = sparse.map(({ address }) => address)
-  const amounts = sparse.map(({ address, bytes }) => `${sizeText(bytes)} on ${address}`)
-  return {
-    code: 'compaction-due',
-    nodes,
-    observed: `More than half of the data file is empty. Compaction would release about ${listText(amounts)}.`,
-    effect: 'The file takes more disk space and page cache than its data needs, and may still contain deleted values.',
-    remedy:
-      'Unless the data will grow again soon, compact the nodes. With three or more members, the cluster stays available meanwhile:',
-    commands: [clientLine(addressesOf(view), `compact ${nodes.map(quoteForShell).join(' ')}`)],
   }
 }
 

@@ -52,7 +52,6 @@ export const FINDINGS = {
   'not-a-member': 'attention',
   'node-ips-outdated': 'attention',
   'tombstones-kept': 'attention',
-  'compaction-due': 'attention',
 } as const
 
 export type FindingCode = keyof typeof FINDINGS

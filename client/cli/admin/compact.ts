@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { compareKeys } from '../../../lang/value-operations.ts'
 import { AdminClient, type CompactResponse, type MemberStatus } from '../../../proto/gen/decree/v1/store.ts'
 import { sizeText } from '../../../proto/util/size.ts'
-import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../../admin/fetch-status.ts'
+import type { ClusterAccess, ServerStatus } from '../../admin/fetch-status.ts'
 import { highestApplied } from '../../admin/health.ts'
 import {
   AdminRejection,
@@ -12,7 +12,6 @@ import {
   routeToLeader,
 } from '../../admin/leader-client.ts'
 import { nodeOf } from '../../admin/presence.ts'
-import { readyToStop } from '../../admin/ready-to-stop.ts'
 import { countText, listText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
@@ -20,12 +19,12 @@ import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { type Progress, runAndReport, showWaiting } from '../command-result.ts'
 import { addressOf, clusterOf, type Define, type Streams, timeoutOf } from '../shared-options.ts'
 
-/** How long a node may take to catch up before or after its compaction, in ms. */
+/** How long a node may take to catch up before its compaction, in ms. */
 const CATCH_UP_MS_MAX = 600_000
 const POLL_MS = 500
 
 export function addCompactCommand(define: Define, streams: Streams): void {
-  const description = 'shrinks the data files and removes deleted values from them, one node at a time'
+  const description = 'removes deleted and replaced values from the data files, one node at a time'
   define('compact [addresses...]', description, async (given, texts) => {
     const wanted = texts.map((text) => addressOf(text, 'compact'))
     const access = clusterOf(given)
@@ -40,22 +39,19 @@ export function addCompactCommand(define: Define, streams: Streams): void {
       const addresses = members.map(({ address }) => address)
       const unknown = wanted.find((address) => !addresses.includes(address))
       if (unknown !== undefined) throw invalid(`${unknown} is not a member; the members are ${listText(addresses)}`)
-      // The leader comes last, so that the leadership moves only once.
+      // The leader comes last, because a compaction slows it down.
       const order = [...members.filter(({ id }) => id !== leader.id), leader]
       const chosen = order.filter(({ address }) => wanted.length === 0 || wanted.includes(address))
       const nodes: object[] = []
       const compact = async (member: MemberStatus): Promise<void> => {
         const { address } = member
-        // A lagging node would copy values that the others have already deleted.
+        // A lagging node would keep values that the others have already deleted.
         await waitUntilCaughtUp(fetch, member, progress, access.signal)
-        // A smaller cluster cannot spare any node.
-        if (members.length > 2) await waitUntilSpare(access, address, options, nodes.length > 0, progress)
         const compacting = compactNode(access, address === leader.address ? route.address : address)
         const { bytesBefore, bytesAfter } = await showWaiting(progress, `compacting ${address}`, compacting)
         nodes.push({ address, bytesBefore, bytesAfter })
         if (!given.json)
           streams.stdout.write(`${address}: ${sizeText(bytesBefore)} before, ${sizeText(bytesAfter)} now\n`)
-        await waitUntilCaughtUp(fetch, member, progress, access.signal)
       }
       for (const member of chosen) {
         await compact(member).catch((error: unknown) => {
@@ -93,23 +89,6 @@ export async function waitUntilCaughtUp(
     await pause(POLL_MS, undefined, { signal })
   }
   throw new DecreeError('unreachable', `${address} has not caught up with the other members`)
-}
-
-/** Waits until the other members form a majority, because a node can fall behind during its compaction. */
-async function waitUntilSpare(
-  access: ClusterAccess,
-  address: string,
-  options: FetchStatusOptions,
-  mayWait: boolean,
-  progress: Progress,
-): Promise<void> {
-  const untilMs = performance.now() + (mayWait ? CATCH_UP_MS_MAX : 0)
-  for (;;) {
-    const { why } = await readyToStop(access, address, options)
-    if (why === null) return
-    if (performance.now() > untilMs) throw new DecreeError('unreachable', `${address} was not compacted: ${why}`)
-    progress.show(`waiting to compact ${address}: ${why}`)
-  }
 }
 
 async function compactNode({ credentials, signal }: ClusterAccess, address: string): Promise<CompactResponse> {

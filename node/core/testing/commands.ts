@@ -141,7 +141,7 @@ const COMMANDS: readonly Command[] = [
   // A node starts or finishes compiling stored programs.
   [/^preparing ([A-Z])$/, (world, name) => world.preparing.add(runningNodeOf(world, name))],
   [/^prepared ([A-Z])$/, (world, name) => world.preparing.delete(runningNodeOf(world, name))],
-  // A node with a damaged row cannot serve snapshots.
+  // The node reports damage, as a member of 0.9.0 does.
   [/^damage ([A-Z])$/, (world, name) => world.damaged.add(runningNodeOf(world, name))],
   // A crash loses all pending writes. With `keeping N`, the oldest N writes survive.
   [/^crash ([A-Z])(?: keeping (\d+))?$/, (world, name, kept) => world.crash(runningNodeOf(world, name), Number(kept))],

@@ -46,7 +46,7 @@ export interface Node {
  * delivers or drops it.
  */
 export class World {
-  /** The nodes that have a damaged row. */
+  /** The nodes that report damage in their heartbeat responses. */
   readonly damaged = new Set<Node>()
   /** A leader's work in each tick. */
   busyMs = 0
@@ -125,10 +125,6 @@ export class World {
     }
     for (const notice of notices) {
       if (notice.type !== 'serve') continue
-      if (this.damaged.has(node)) {
-        this.step(node, { type: 'unserved', node: notice.to })
-        continue
-      }
       const { to, nonce, after, upTo } = notice
       const chunk = node.view.chunk(after, notice.cursor, this.#rowsPerChunk)
       const { floor } = node.view.marks
@@ -159,7 +155,6 @@ export class World {
     const lines = this.#capture(() =>
       this.step(node, {
         type: 'tick',
-        isDamaged: this.damaged.has(node),
         isPreparing: this.preparing.has(node),
         busyMs: this.busyMs,
       }),
@@ -205,9 +200,12 @@ export class World {
    */
   #send(messages: readonly Message[]): void {
     const lines = new Map<string, string[]>()
-    for (const message of messages) {
-      this.seen.add(`message ${message.body.type}`)
-      const from = nameOf(message.from)
+    for (const sent of messages) {
+      this.seen.add(`message ${sent.body.type}`)
+      const from = nameOf(sent.from)
+      const isDamaged = [...this.damaged].some(({ name }) => name === from)
+      const message =
+        isDamaged && sent.body.type === 'heartbeatAck' ? { ...sent, body: { ...sent.body, isDamaged } } : sent
       const to = nameOf(message.to)
       const receiver = this.nodes.find(({ name }) => name === to)
       const isLost = this.cuts.has(`${from}->${to}`) || receiver === undefined || receiver.core === null

@@ -14,7 +14,7 @@ export type AdminRequest =
   | { readonly type: 'tokens'; readonly request: TokenRequest; readonly caller: Caller | undefined }
   | { readonly type: 'modules'; readonly request: ModuleRequest; readonly caller: Caller | undefined }
 
-/** Runs the request. Each kind finishes reading before it changes the batch, so a DamagedRowError leaves no trace. */
+/** Runs the request. Each kind finishes reading before it changes the batch, so a LostEntryError leaves no trace. */
 export function administer(state: LeaderState, admin: AdminRequest, respond: Respond, context: ChangeContext): void {
   if (admin.type === 'tokens') changeTokens(state, admin.request, admin.caller, respond, context)
   else if (admin.type === 'modules') manageModules(state, admin.request, admin.caller, respond, context)

@@ -4,19 +4,14 @@ import { requestBytes } from '../programs/run-program.ts'
 import { QueueCapacity } from '../scheduling/queue-capacity.ts'
 import { type WaitingWork, type Work, WorkQueue } from '../scheduling/work-queue.ts'
 
-/** The interval between attempts to execute a request that needs a damaged row. */
-const DAMAGE_RETRY_MS = 30
-
 /** The requests that wait to be executed. */
 export class Backlog {
   /** Limits both queues, together with the requests that wait for the parser. */
   readonly capacity: QueueCapacity
   /** Requests that need only a leader with time and space for them. */
   readonly ready: WorkQueue
-  /** Requests that wait until an owner or overdue keys have been deleted, or until a row has been repaired. */
+  /** Requests that wait until an owner or overdue keys have been deleted. */
   readonly #blocked: WorkQueue
-  /** When to retry the requests that wait for a repair. Infinity if there are none. */
-  #retryAtMs = Number.POSITIVE_INFINITY
   /** Whether a blocked request waits for the next batch. */
   #awaitsBatch = false
 
@@ -27,8 +22,8 @@ export class Backlog {
   }
 
   /** Adds a new request. Returns false if too many are waiting. */
-  add({ request, respond, program }: Work, why: Postponement, nowMs: number): boolean {
-    const queue = this.#queueFor(why, nowMs)
+  add({ request, respond, program }: Work, why: Postponement): boolean {
+    const queue = this.#queueFor(why)
     const bytes = requestBytes(request)
     if (!this.capacity.tryReserve(request.session, bytes, queue.headroom(request))) return false
     queue.push({ request, respond, program, bytes, parsed: null })
@@ -39,21 +34,14 @@ export class Backlog {
    * Returns a request that was taken from `ready`. If the batch was full, the request keeps its place. Otherwise it goes
    * to the back, to avoid holding up other requests.
    */
-  putBack(work: WaitingWork, why: Postponement, nowMs: number): void {
+  putBack(work: WaitingWork, why: Postponement): void {
     if (why.type === 'full') this.ready.putBack(work)
-    else this.#requeue(work, this.#queueFor(why, nowMs))
+    else this.#requeue(work, this.#queueFor(why))
   }
 
   /** Gives all blocked requests another attempt. */
   unblock(): void {
     for (const work of this.#blocked.takeAll()) this.#requeue(work, this.ready)
-  }
-
-  /** Calls `unblock` if a repair may have finished by now. */
-  retryIfDue(nowMs: number): void {
-    if (nowMs < this.#retryAtMs) return
-    this.#retryAtMs = Number.POSITIVE_INFINITY
-    this.unblock()
   }
 
   /** Call this when a new batch begins. */
@@ -71,9 +59,8 @@ export class Backlog {
   }
 
   /** Chooses a request's queue, and schedules a retry if the request needs one. */
-  #queueFor(why: Postponement, nowMs: number): WorkQueue {
+  #queueFor(why: Postponement): WorkQueue {
     if (why.type !== 'blocked') return this.ready
-    if (why.by === 'damage') this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + DAMAGE_RETRY_MS)
     if (why.by === 'overdue') this.#awaitsBatch = true
     return this.#blocked
   }

@@ -1,7 +1,6 @@
 import { EPOCHS_MAX } from '../../../proto/wire/epochs.ts'
 import { epochSession, readEpochs } from '../../codec/lineage.ts'
 import { isOfKind } from '../../codec/session-name.ts'
-import { unlessDamaged } from '../../store/index.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { Layers } from '../pending/layers.ts'
 
@@ -41,11 +40,7 @@ export class EpochRecorder {
 
 /** Returns the epochs' sessions, oldest first. The store may not have merged the previous leader's last decree yet. */
 function epochSessions({ view, fromTop }: Layers): readonly string[] {
-  const stored = unlessDamaged(
-    () => readEpochs(view),
-    () => [],
-  )
-  const names = new Set(stored.map(epochSession))
+  const names = new Set(readEpochs(view).map(epochSession))
   for (const [name, { dropped }] of fromTop.toReversed().flatMap(({ sessions }) => [...sessions])) {
     if (dropped) names.delete(name)
     else if (isOfKind('epoch', name)) names.add(name)

@@ -3,9 +3,8 @@ import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import { TimeBudget } from '../../../proto/util/time-budget.ts'
 import { FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { assert } from '../../core/assert.ts'
-import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
+import { type ReadView, unlessLost } from '../../store/index.ts'
 import { type AdminRequest, administer } from '../admin/administer.ts'
-import { LOST_TOKENS, latestTokens } from '../admission/access.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from '../admission/rejections.ts'
 import type { Postponement } from '../attempt.ts'
 import { execute } from '../execute-request.ts'
@@ -30,7 +29,7 @@ import { DecreeTime } from './decree-time.ts'
 import { EpochRecorder } from './epoch-recorder.ts'
 import { ReadStreak } from './read-streak.ts'
 
-/** How often a node looks for changed modules. Polling also finds those that arrive in a snapshot or a repair. */
+/** How often a node looks for changed modules. Polling also finds those that arrive in a snapshot. */
 const MODULES_INTERVAL_MS = 200
 /** Before it looks, the node merges chosen decrees for up to this long per tick. */
 const SCAN_MERGE_MS_MAX = 2
@@ -39,18 +38,13 @@ const TURN_MS_MAX = 100
 
 /**
  * The executor starts as a `follower`, and `deposed` returns it to that mode from any other. `candidate` makes a
- * follower a candidate. `leading` enters `leading` from any mode, or `stalled` if a row is damaged.
+ * follower a candidate. `leading` enters `leading` from any mode.
  */
 type Mode =
   /** All requests are redirected. */
   | { readonly type: 'follower'; readonly leader: Leader | null }
   /** Clients' requests wait for the election. Administrative requests are redirected. */
   | { readonly type: 'candidate' }
-  /**
-   * The node has won an election, but a row that every request needs is damaged, e.g. the access tokens. Requests wait
-   * as for a candidate, or fail if the row is lost. Each call to `expire` tries to enter `leading`.
-   */
-  | { readonly type: 'stalled'; readonly slot: number; readonly reproposed: Uint8Array | null; isEstablished: boolean }
   /** Requests are executed. Batches and their responses wait until the leader is `established`. */
   | { readonly type: 'leading'; readonly leaderState: LeaderState }
 
@@ -226,9 +220,9 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const mode = this.#mode
     if (mode.type !== 'leading') return this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
-    unlessDamaged(
+    unlessLost(
       () => administer(mode.leaderState, request, respond, this.#changeContext(mode.leaderState)),
-      (error) => (error.isLost ? this.#rejectLost(respond, error) : this.#redirect(respond, null)),
+      (error) => this.#respond({ respond, response: unrecordedLoss(error, this.#view) }),
     )
   }
 
@@ -300,7 +294,7 @@ export class Executor {
   warmUp(nowMs: number): void {
     const view = this.#view
     const warm = this.warm
-    const orNull = <T>(read: () => T) => unlessDamaged(read, () => null)
+    const orNull = <T>(read: () => T) => unlessLost(read, () => null)
     const hasModules = view.features.has('modules')
     // A scan would merge the store's whole backlog in one step.
     const canScan = () => view.mergePending?.(new TimeBudget(SCAN_MERGE_MS_MAX, this.#host.workClock).renew()) ?? true
@@ -332,16 +326,7 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     this.#epochs.leading(isHandoff)
     if (this.#mode.type === 'leading') this.#dropLeaderState(this.#mode.leaderState, null)
-    const leaderState = unlessDamaged(
-      () => new LeaderState(this.#view, slot, reproposed, this.#nowMs),
-      (error) => error,
-    )
-    if (leaderState instanceof DamagedRowError) {
-      this.#mode = { type: 'stalled', slot, reproposed, isEstablished: false }
-      if (leaderState.isLost)
-        for (const { respond } of this.#backlog.ready.takeAll()) this.#rejectLost(respond, leaderState)
-      return
-    }
+    const leaderState = new LeaderState(this.#view, slot, reproposed, this.#nowMs)
     leaderState.layers.isWatched = this.#isWatched
     this.#mode = { type: 'leading', leaderState }
     this.#backlog.unblock()
@@ -353,7 +338,6 @@ export class Executor {
    * must not call this method until that decree has been chosen in the current ballot.
    */
   established(): void {
-    if (this.#mode.type === 'stalled') this.#mode.isEstablished = true
     const leaderState = this.#leaderState
     if (leaderState === null || leaderState.established) return
     leaderState.established = true
@@ -482,7 +466,6 @@ export class Executor {
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#backlog.capacity.isUnused) this.#expireWaiting()
-    this.#retryAfterDamage()
     this.monitor.failures.flush()
     const leaderState = this.#leaderState
     if (leaderState === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
@@ -493,7 +476,7 @@ export class Executor {
     const isRestoring = leaderState.restore !== null && isRestoreInProgress(leaderState.restore)
     // Deletions that have already started (`markedOwners`) are not paused.
     const dueMs = this.#isRenewing ? (leaderState.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
-    unlessDamaged(
+    unlessLost(
       () => {
         leaderState.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
         ruleOutOverdue(leaderState.layers, timeMs)
@@ -505,23 +488,6 @@ export class Executor {
   /** Clients cannot renew their keys during an outage, so expiry is paused for a while after the cluster recovers. */
   get #isRenewing(): boolean {
     return this.#host.servedMs() < this.#options.renewalMs
-  }
-
-  #retryAfterDamage(): void {
-    const mode = this.#mode
-    if (mode.type === 'stalled') {
-      this.leading(mode.slot, mode.reproposed, this.#nowMs)
-      if (mode.isEstablished) this.established()
-    }
-    // Tokens that were considered lost may have been repaired after all.
-    if (mode.type === 'leading' && mode.leaderState.tokens === LOST_TOKENS) {
-      const { leaderState } = mode
-      leaderState.tokens = unlessDamaged(
-        () => latestTokens(leaderState.layers),
-        () => leaderState.tokens,
-      )
-    }
-    this.#backlog.retryIfDue(this.#nowMs)
   }
 
   /**
@@ -570,7 +536,7 @@ export class Executor {
   }
 
   #enqueue(work: Work, why: Postponement = { type: 'later' }): void {
-    if (!this.#backlog.add(work, why, this.#nowMs)) this.#rejectOverloaded(work.respond)
+    if (!this.#backlog.add(work, why)) this.#rejectOverloaded(work.respond)
   }
 
   /** Rejects a request because too many are waiting. */
@@ -629,7 +595,7 @@ export class Executor {
           return this.#charge(null)
         }
         const why = work && this.#execute(leaderState, work)
-        if (work && why) this.#backlog.putBack({ ...work, bytes: waiting.bytes, parsed: null }, why, this.#nowMs)
+        if (work && why) this.#backlog.putBack({ ...work, bytes: waiting.bytes, parsed: null }, why)
         this.#charge(work, why === null)
       }
     } finally {
@@ -672,10 +638,6 @@ export class Executor {
     for (const response of certain) this.#respond(response)
     for (const { respond } of proposed) this.#redirect(respond, leader, true)
     for (const { respond } of others) this.#redirect(respond, leader)
-  }
-
-  #rejectLost(respond: Respond, error: DamagedRowError): void {
-    this.#respond({ respond, response: unrecordedLoss(error, this.#view) })
   }
 
   /**

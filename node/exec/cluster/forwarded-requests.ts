@@ -1,5 +1,5 @@
 import { isOfKind } from '../../codec/session-name.ts'
-import { type ReadView, unlessDamaged } from '../../store/index.ts'
+import type { ReadView } from '../../store/index.ts'
 import type { Request, Respond } from '../requests.ts'
 import { decodeResult, isKnownComplete } from '../sessions/result-encoding.ts'
 import { withScopedSession } from '../sessions/scoped-session.ts'
@@ -44,11 +44,7 @@ export class ForwardedRequests {
   learned(): void {
     for (const waiting of this.#waiting) {
       const { session, number } = waiting.request
-      // If our copy of the session is damaged, the client still receives the leader's response.
-      const encoded = unlessDamaged(
-        () => this.#view.session(session)?.results.get(number),
-        () => undefined,
-      )
+      const encoded = this.#view.session(session)?.results.get(number)
       if (encoded === undefined) continue
       this.#waiting.delete(waiting)
       const result = decodeResult(encoded)

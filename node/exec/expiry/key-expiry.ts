@@ -2,7 +2,7 @@ import { orLost, type Value, valueBytes } from '../../../lang/index.ts'
 import { lifecycleOf } from '../../../lang/keys.ts'
 import type { TimeBudget } from '../../../proto/util/time-budget.ts'
 import { assert } from '../../core/assert.ts'
-import { DamagedRowError, type ReadView, unlessDamaged } from '../../store/index.ts'
+import { LostEntryError, type ReadView, unlessLost } from '../../store/index.ts'
 import { IndexWrites } from '../indexes/index-writes.ts'
 import type { ExecutorOptions } from '../options.ts'
 import type { Layers } from '../pending/layers.ts'
@@ -35,7 +35,7 @@ export class KeyExpiry {
   #dueMs: number | null = null
   /** The revision at which `findExpired` last ran. Null unless that run confirmed that no key was about to expire. */
   #quietRevision: number | null = null
-  /** The keys that wait for a repair. Until a pass has reached the last due key, later turns skip them. */
+  /** The keys whose deletion needs a lost entry. Until a pass has reached the last due key, later turns skip them. */
   readonly #skipped = new Set<string>()
   /** The number of deletions that are owed for the writes of earlier batches. Null unless expiry is behind. */
   #debt: number | null = null
@@ -100,7 +100,7 @@ export class KeyExpiry {
       if (isComplete) this.#debt = null
     } catch (error) {
       isInterrupted = error instanceof Interrupted
-      if (!isInterrupted && !(error instanceof DamagedRowError)) throw error
+      if (!isInterrupted && !(error instanceof LostEntryError)) throw error
     }
     if (building.revision === revision) building.count += 1
     // Requests must not wait for deletions that fail even in an empty batch. An interrupted deletion makes progress.
@@ -138,11 +138,11 @@ function deleteExpired(
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
   }
   for (const key of view.expiring(dueMs, (each) => skipped.has(each) || isOutdated(each))) {
-    const toDelete = unlessDamaged(
+    const toDelete = unlessLost(
       () => deletionsFor(key, layers, options),
       () => null,
     )
-    // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
+    // An owner must outlive its keys, so its deletion waits until a lost key has been replaced.
     // Programs wait for a marked owner, so it is tried again in every turn, without taking the turn from later keys.
     if (toDelete === null && layers.markedOwners.has(key)) {
       budget.resume()

@@ -1,5 +1,5 @@
 import { isOfKind, isPermanent } from '../../codec/session-name.ts'
-import { type ReadView, unlessDamaged } from '../../store/index.ts'
+import type { ReadView } from '../../store/index.ts'
 import type { ExecutorOptions } from '../options.ts'
 import { type Layers, sessionBytes } from '../pending/layers.ts'
 import { isRestoreInProgress, type Restore } from '../sessions/restore-progress.ts'
@@ -26,8 +26,6 @@ const CALLS_PER_SCAN = 500
 const CALLS_BETWEEN_SCANS = 100
 /** Maximum number of idle sessions that can be queued for removal. */
 const IDLE_IDS_MAX = 5_000
-/** Stands in for a session that no member can read. No request can have run in it since it was found to be idle. */
-const LOST = { timeMs: 0 }
 
 /**
  * Finds sessions that have been idle for too long, and removes them as part of a decree. We scan all sessions in id
@@ -65,7 +63,6 @@ export class SessionExpiry {
     if (left === 0) return
     for (const [id, changedMs] of view.sessionTimes(this.#last)) {
       if (changedMs !== undefined && timeMs - changedMs > idleTimeoutMs(id, options)) this.#idleIds.push(id)
-      else if (changedMs === LOST.timeMs && isPermanent(id)) this.#idleIds.push(id)
       this.#last = id
       left -= 1
       if (left === 0) return
@@ -89,14 +86,10 @@ export class SessionExpiry {
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return
       this.#idleIds.pop()
-      const session = unlessDamaged(
-        () => view.session(id),
-        ({ isLost }) => (isLost ? LOST : undefined),
-      )
-      if (session === undefined || (session === LOST ? building.sessions.has(id) : hasPendingChanges(layers, id)))
-        continue
+      const session = view.session(id)
+      if (session === undefined || hasPendingChanges(layers, id)) continue
       if (id === restore?.session && isRestoreInProgress(restore)) continue
-      if (session !== LOST && building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
+      if (building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
       building.drop(id)
       left -= 1
     }

@@ -6,7 +6,7 @@ import { recordPrefix } from '../../../lang/indexes/definition.ts'
 import { entriesIn, entryValue, type Index, matchEntry, recordKeyOf } from '../../../lang/indexes/entries.ts'
 import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../../lang/keys.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { DamagedRowError } from '../../store/index.ts'
+import { LostEntryError } from '../../store/index.ts'
 import type { Layers } from '../pending/layers.ts'
 import { readAll } from './index-writes.ts'
 
@@ -134,7 +134,7 @@ export function scanEntries(layers: Layers, prefix: string, from: string, limit:
       if (entries.push([entry, value]) >= limit || bytes >= STEP_BYTES) return { entries, isLast: false }
     }
   } catch (error) {
-    if (!(error instanceof DamagedRowError && error.isLost)) throw error
+    if (!(error instanceof LostEntryError)) throw error
     return { entries: [...entries, [error.key, null] as const], isLast: false }
   }
   return { entries, isLast: true }

@@ -245,7 +245,7 @@ export class Layers implements ProgramView {
   /** Raises `unexpiredMs` to `timeMs`, unless a key may expire by then. */
   checkUnexpired(timeMs: number): void {
     if (timeMs <= this.#unexpiredMs || this.fromTop.some((layer) => layer.earliestExpiryMs <= timeMs)) return
-    // The callback also sees damaged keys, which can be repaired at any moment.
+    // The callback sees each row of the index, without a lookup of its entry.
     let isIndexed = false
     const note = (): boolean => {
       isIndexed = true
@@ -414,9 +414,9 @@ export class Layers implements ProgramView {
     const scans = this.fromTop.filter(({ entries }) => entries.size > 0).map((layer) => layer.scan(...range))
     const [prefix, from, to, isReverse] = range
     const index = isIndexEntry(prefix) ? this.indexes.all.find((each) => prefix.startsWith(each.prefix)) : undefined
-    // A non-unique index has all its information in the keys. But a damaged entry may have missed its deletion.
+    // A non-unique index has all its information in the keys. But a lost entry may have missed its deletion.
     const isKeyEnough = (key: string): boolean =>
-      index?.definition.isUnique === false && this.view.isDamaged?.(key) === false
+      index?.definition.isUnique === false && this.view.isLost?.(key) === false
     const stored = this.view.scan(
       prefix,
       from,

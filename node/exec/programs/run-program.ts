@@ -14,7 +14,7 @@ import { reasonOf } from '../../../proto/util/reason.ts'
 import { toEncoded } from '../../codec/encoded-value.ts'
 import { withSubject } from '../../codec/result.ts'
 import { queryBytes } from '../../history/index.ts'
-import { DamagedRowError, type ReadView, StoreError } from '../../store/index.ts'
+import { LostEntryError, type ReadView, StoreError } from '../../store/index.ts'
 import { Interrupted } from '../pending/metadata-cache.ts'
 import { entryBytes } from '../pending/patch-size.ts'
 import { type Failure, failed, type Request, type Result } from '../requests.ts'
@@ -66,7 +66,7 @@ export function run(
     const result = withRunNotes({ type: 'committed', revision, reads, value, complete: true }, ran)
     return { result, writes, bytes, deferred: ran.deferred, gaps: ran.gaps, report }
   } catch (error) {
-    if (error instanceof DamagedRowError && error.isLost)
+    if (error instanceof LostEntryError)
       return runWithoutWrites(lostRowFailure(error, options.guard === undefined), report)
     // Any other store failure is not a program result, because the program could succeed on another node.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
@@ -75,12 +75,12 @@ export function run(
 }
 
 /** Like `lostRowFailure`, for a failure that is not recorded. Another attempt may have run, or may still run. */
-export function unrecordedLoss(error: DamagedRowError, view: ReadView): Failure {
+export function unrecordedLoss(error: LostEntryError, view: ReadView): Failure {
   return { ...lostRowFailure(error, !view.features.has('tokens')), outcome: 'unknown' }
 }
 
 /** The failure for a request that needs a lost row. A restricted caller must not learn the row's key. */
-export function lostRowFailure({ message }: DamagedRowError, mayNameKey: boolean): Failure {
+export function lostRowFailure({ message }: LostEntryError, mayNameKey: boolean): Failure {
   return failed('internal', mayNameKey ? message : 'a record that the request needs is damaged on every node')
 }
 

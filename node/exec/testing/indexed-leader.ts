@@ -6,7 +6,7 @@ import type { Module } from '../../../lang/module/module.ts'
 import { IndexReport, type IndexRequest } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
 import { callerWith, type Token } from '../../access/index.ts'
-import { DamagedRowError } from '../../store/index.ts'
+import { LostEntryError } from '../../store/index.ts'
 import type { AdminRequest } from '../admin/administer.ts'
 import type { Respond, Response } from '../requests.ts'
 import { createTestLeader, type TestLeader } from './lead.ts'
@@ -84,8 +84,7 @@ export function lose(lost: string): void {
   const scan = view.scan.bind(view)
   const revision = get(lost)?.revision
   const check = (key: string): void => {
-    if (key === lost && get(key)?.revision === revision)
-      throw new DamagedRowError('memory', 'entries', Buffer.from(key), true)
+    if (key === lost && get(key)?.revision === revision) throw new LostEntryError('memory', key)
   }
   const spies = [
     vi.spyOn(view, 'get').mockImplementation((key) => {

@@ -22,9 +22,9 @@ const GROUP_AND_OTHER_BITS = 0o077
  * Matches the files and directories that a node must be able to access. Other entries in the data directory, such as
  * `lost+found`, may belong to another user.
  */
-const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|list-.*|sorted-.*|compacted\.tmp)$/
+const NODE_FILE_PATTERN = /^(data\.mdb|journal-.*|list-.*|sorted-.*)$/
 
-/** lmdb's name for its data file. */
+/** Releases up to 0.9.0 keep their tables in this file. Later ones keep a stub here, which makes those releases exit. */
 export const DATA_FILE = 'data.mdb'
 
 /** Damaged files are set aside in this subdirectory of the data directory. */
@@ -126,11 +126,6 @@ export function inodeOf(path: string): number | null | undefined {
 /** Whether the file is known not to exist. */
 export function isMissing(path: string): boolean {
   return inodeOf(path) === null
-}
-
-/** Whether the directory may contain a data file. */
-export function hasData(directory: string): boolean {
-  return !isMissing(join(directory, DATA_FILE))
 }
 
 /**

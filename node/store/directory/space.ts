@@ -1,8 +1,8 @@
-import { rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { rmSync, statfsSync, statSync } from 'node:fs'
+import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { reasonOf } from '../../../proto/util/reason.ts'
-import { MiB, sizeText } from '../../../proto/util/size.ts'
-import { StoreError } from '../errors.ts'
+import { MiB } from '../../../proto/util/size.ts'
 import { OWNER_ONLY_FILE } from './directory.ts'
 
 export interface DiskSpace {
@@ -11,8 +11,8 @@ export interface DiskSpace {
 }
 
 /**
- * The reserve on a file system of at least 1 GiB. It is needed for the write-ahead log (160 MiB at most), for checkpoints,
- * and for writes that arrive before all nodes have learned of a shortage.
+ * The reserve on a file system of at least 1 GiB. It is needed for the write-ahead log (160 MiB at most), for checkpoints
+ * and merges, and for writes that arrive before all nodes have learned of a shortage.
  */
 export const RESERVE_BYTES_MAX = 256 * MiB
 
@@ -27,52 +27,42 @@ export function hasSpaceFor(bytes: number, space: DiskSpace, factor = 1): boolea
 }
 
 /**
- * Throws unless the free space is `factor` times the reserve. The data file's free pages count too, but the log needs some
- * space outside it.
+ * The **ballast** holds a quarter of the reserve, so that other processes cannot take it. Deleting data first needs space,
+ * which a completely full disk would otherwise lack.
  */
-export function checkReserve(directory: string, factor: number, reusableBytes = 0): void {
-  const space = diskSpaceAt(directory)
-  const neededBytes = factor * reserveOf(space)
-  if (space.freeBytes < Math.max(neededBytes - reusableBytes, neededBytes / 4))
-    throw new Error(`only ${sizeText(space.freeBytes)} of disk space is left, which the node needs as its reserve`)
-}
+export const BALLAST_FILE = 'ballast'
 
-/** The temporary file that we write to check for free disk space. */
-export const SPACE_CHECK_FILE = 'room.tmp'
-
-/** The size of `SPACE_CHECK_FILE`. It is slightly more than lmdb needs to open a new environment. */
-const SPACE_CHECK_BYTES = 256 * 1024
-
-/**
- * Throws a StoreError with the code `unusable` if the directory has no free space.
- *
- * On a full disk, writing to lmdb's memory-mapped files kills the process with no error message. So we try writing an
- * ordinary file first. This also detects quotas and process limits.
- */
-export function checkFreeSpace(directory: string): void {
-  const file = join(directory, SPACE_CHECK_FILE)
-  try {
-    writeFileSync(file, Buffer.alloc(SPACE_CHECK_BYTES), { mode: OWNER_ONLY_FILE })
-  } catch (thrown) {
-    const message = `the data directory ${directory} has no space for ${SPACE_CHECK_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
-    throw new StoreError('unusable', message, thrown)
-  } finally {
-    rmSync(file, { force: true })
-  }
-}
-
-/**
- * Returns the disk space available to this process and the total size of the file system. Both are infinite if the file
- * system reports no sizes, as is the case for some network file systems.
- */
+/** Returns the space that is available to the node, including its ballast, and the size of the file system. */
 export function diskSpaceAt(directory: string): DiskSpace {
+  const { freeBytes, diskBytes, ballastBytes } = measure(directory)
+  return { freeBytes: freeBytes + ballastBytes, diskBytes }
+}
+
+/** Adds 1 MiB to the ballast, unless the disk is short of space, or the ballast suffices to rewrite `tableBytes`. */
+export async function growBallast(directory: string, tableBytes: number): Promise<void> {
+  const space = measure(directory)
+  const reserve = reserveOf(space)
+  if (space.freeBytes < reserve || space.ballastBytes + MiB > Math.min(reserve / 4, 2 * tableBytes)) return
+  // A file system may compress zeros.
+  await appendFile(join(directory, BALLAST_FILE), randomBytes(MiB), { mode: OWNER_ONLY_FILE })
+}
+
+/** Deletes the ballast if the disk is almost full. Call this before creating a file. */
+export function dropBallastIfShort(directory: string): void {
+  const space = measure(directory)
+  if (space.freeBytes < reserveOf(space) / 8) rmSync(join(directory, BALLAST_FILE), { force: true })
+}
+
+/** The space is infinite if the file system reports no sizes, as some network file systems do. */
+function measure(directory: string): DiskSpace & { readonly ballastBytes: number } {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory)
-    if (blocks > 0) return { freeBytes: bavail * bsize, diskBytes: blocks * bsize }
+    const ballastBytes = statSync(join(directory, BALLAST_FILE), { throwIfNoEntry: false })?.size ?? 0
+    if (blocks > 0) return { freeBytes: bavail * bsize, diskBytes: blocks * bsize, ballastBytes }
   } catch {
     // If the free space is unknown, assume that there is enough. If the disk is in fact full, a later write will fail.
   }
-  return { freeBytes: Number.POSITIVE_INFINITY, diskBytes: Number.POSITIVE_INFINITY }
+  return { freeBytes: Number.POSITIVE_INFINITY, diskBytes: Number.POSITIVE_INFINITY, ballastBytes: 0 }
 }
 
 /**
@@ -81,10 +71,7 @@ export function diskSpaceAt(directory: string): DiskSpace {
  */
 const NEARLY_FULL_BYTES = 16 * MiB
 
-/**
- * Returns a hint to append to a write error if the disk is nearly full, or an empty string otherwise. The hint is
- * needed because lmdb reports every incomplete write as an I/O error, without mentioning disk space.
- */
+/** Returns advice to append to a write error if the disk is nearly full, or an empty string otherwise. */
 export function diskFullHint(directory: string): string {
   // A failing disk may be unable to report its free space. `diskSpaceAt` then returns infinity, so no hint is added.
   const { freeBytes } = diskSpaceAt(directory)

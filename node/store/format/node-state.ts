@@ -17,7 +17,7 @@ export interface NodeState
     Pick<ReadView, 'revision' | 'timeMs' | 'features'> {
   /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
-  /** The rows that are known to be damaged, as snapshot cursors. */
+  /** The entries that are stored as `LOST_ROW`, as snapshot cursors. Up to 0.9.0, also the rows that awaited repair. */
   readonly damaged: readonly string[]
   /** No row comes from a later slot. It can exceed `marks.applied` after a snapshot. Undefined if it is unknown. */
   readonly newestSlot: number | undefined
@@ -37,9 +37,6 @@ const EMPTY_STATE: NodeState = {
   damaged: [],
   newestSlot: 0,
 }
-
-/** The format of a data file with padded keys (see `FormatMark`). */
-export const PADDED_FORMAT = 11
 
 /** The key of the node's state record in the table `state`. */
 export const STATE_KEY = Buffer.from('state')

@@ -4,7 +4,7 @@ import { EntryRowTag, SessionRowTag } from '../../../proto/gen/decree/v1/record.
 import { type RecordedResult, SessionRow } from '../../../proto/gen/decree/v1/record.ts'
 import { encoded, encodeToSharedBuffer } from '../../../proto/wire/encode.ts'
 import { WireReader } from '../../../proto/wire/reader.ts'
-import { type ReadValue, readInPlace, readTrusted } from '../../codec/encoded-value.ts'
+import { type ReadValue, readInPlace, readTrusted, readUntrusted } from '../../codec/encoded-value.ts'
 import { asBuffer, asBytes } from '../../codec/records.ts'
 import { writeValueField } from '../../codec/value-writer.ts'
 
@@ -206,6 +206,28 @@ export function lifetimeOf(entry: Attributes | undefined): number | string | und
 export function isDeadRow(table: 'entries' | 'sessions', bytes: Uint8Array): boolean {
   if (table === 'entries') return fieldOf(bytes, EntryRowTag.value) === null
   return fieldOf(bytes, SessionRowTag.dropped) !== null
+}
+
+/** Re-encodes a row, because older versions may have encoded it differently. Returns null if it is malformed. */
+export function normalizeRow(table: 'entries' | 'sessions', row: Uint8Array): Buffer | null {
+  try {
+    return Buffer.from(
+      table === 'entries' ? encodeEntry(decodeEntry(row, readUntrusted)) : encodeSession(decodeSession(row)),
+    )
+  } catch {
+    return null
+  }
+}
+
+export function isReadable(table: 'entries' | 'sessions', row: Uint8Array): boolean {
+  return normalizeRow(table, row) !== null
+}
+
+/** The row of an entry that a release up to 0.9.0 has lost. Any write replaces it, and no real entry has revision 0. */
+export const LOST_ROW = Buffer.from(encodeEntry({ slot: 1, revision: 0, version: 0, value: true }))
+
+export function isLostRow(row: Uint8Array): boolean {
+  return row.length === LOST_ROW.length && LOST_ROW.equals(row)
 }
 
 /** Returns a reader positioned at the field's value, or null if the record has no such field. */

@@ -1,276 +1,166 @@
-import { closeSync, fstatSync, openSync, readdirSync, rmSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../../proto/util/reason.ts'
-import type { FileChange, FileTable } from '../checked/checksum.ts'
-import { loadManifest } from '../checked/loading.ts'
-import type { Manifest } from '../checked/manifest.ts'
-import { CheckedTables, type Compaction, type RowFile } from '../checked/tables.ts'
+import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
+import { FEATURES } from '../../../proto/wire/features.ts'
 import { DATA_FILE } from '../directory/directory.ts'
-import { checkReserve, diskSpaceAt, hasSpaceFor } from '../directory/space.ts'
-import { isOutOfMemory, StoreError, unreadable } from '../errors.ts'
-import { PASS_TURN_MS, type Pausable, runInTurns, type TableBytes } from '../tables.ts'
-import { isSegmentFile } from '../wal/files.ts'
-import { LoadedTwiceError } from './library.ts'
-import { type Copy, openLmdbTables, openTables } from './opening.ts'
-import { checkMetaPages, readHeader } from './pages/meta.ts'
-import { PageFile } from './pages/pages.ts'
-import { throwIfUnopenable } from './pages/probe.ts'
-import { ReadAhead } from './pages/read-ahead.ts'
-import { checkAndLoad, checkStructure } from './pages/structure.ts'
-import type { DataFileEvents } from './progress.ts'
-import { CRASHES_MAX, CrashRecord } from './repair/crash-record.ts'
-import { recoverManifest } from './repair/recover-manifest.ts'
-import type { Verified } from './replace/carry-over.ts'
-import { checkSpaceForCopy } from './replace/conversion.ts'
-import { rewrite } from './replace/rewrite.ts'
-import { ScratchFile } from './scratch-file.ts'
-import type { LmdbTables } from './tables.ts'
+import { StoreError } from '../errors.ts'
+import { cursorOf } from '../format/cursor.ts'
+import { STATE_KEY } from '../format/node-state.ts'
+import { isDeadRow, isReadable } from '../format/rows.ts'
+import { forEachTable, type Row, TABLES, type Table, type TableRow, textOf } from '../tables.ts'
+import { FILE_TABLES, hasManifestTag, unsealed } from './checksum.ts'
+import { unpadded, unpaddedRows } from './padding.ts'
+import { PageFile } from './pages.ts'
 
-/**
- * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
- * a StoreError `corrupt`, `newer_format` or `unusable`. If the caller has `verified` the file,
- * the file is neither checked nor compacted.
- */
-export async function openDataFile(
-  directory: string,
-  events: Partial<DataFileEvents>,
-  failed: (failure: unknown) => void,
-  verified: Verified | null = null,
-): Promise<{ readonly file: DataFile; readonly tables: CheckedTables }> {
-  throwIfUnopenable(directory)
-  const crashes = new CrashRecord(directory)
-  let file: DataFile | undefined
-  try {
-    const known = verified && { manifest: verified.manifest, changes: [], isNew: false }
-    const { blocks, wasRewritten, entryBytes } =
-      known === null ? await checkAtStartup(directory, crashes.isLooping, events) : {}
-    const lmdb = await crashes.write(() =>
-      known === null ? openLmdbTables(directory, events.onCompaction, events.onConversion) : openTables(directory),
-    )
-    lmdb.entryBytes ??= verified?.entryBytes ?? entryBytes
-    file = new DataFile(lmdb, crashes, events)
-    const pages = new PageFile(file.descriptor)
-    const loaded =
-      known ??
-      (await reading(
-        `a record in ${directory}`,
-        loadManifest(directory, (table) => pages.rows(table), blocks),
-      ))
-    const wasRepaired = !loaded.isNew && loaded.changes.length > 0
-    const tables = new CheckedTables(file, loaded, failed, wasRewritten || wasRepaired)
-    // The commit fails, which has the file mended.
-    file.onDamagedHeader = () => tables.commit([], (failure) => failure !== null && failed(failure))
-    return { file, tables }
-  } catch (thrown) {
-    await (file ?? crashes).close()
-    throw thrown
-  }
-}
+/** The format of 0.1.0. It has no checksums, and keeps tombstones among the live rows. */
+const FIRST_FORMAT = 2
+const LIVE_TABLES: Partial<Record<Table, Table>> = { deletedEntries: 'entries', deletedSessions: 'sessions' }
+/** The row with the number of rows in each table, and the sum of their checksums. */
+const SUMMARY_KEY = Buffer.from('manifest')
+/** A file with padded keys has another format number and a second checksum after its state, in this many bytes. */
+const PADDING_MARK_BYTES = 8
+/** The value of a row that was damaged when a write had to be merged into it. */
+const UNKNOWN = Buffer.from('\x07unknown')
 
-function reading<T>(what: string, work: Pausable<T>): Promise<T> {
-  return runInTurns(work, { turnMs: PASS_TURN_MS }).catch((thrown: unknown) => Promise.reject(unreadable(what, thrown)))
-}
+/** The LMDB file of a release up to 0.9.0. See "Converting old data" in docs/internals/formats.md. */
+export class DataFile {
+  /** The state row in the current encoding, or undefined if it is absent or damaged. */
+  readonly state: WireState | undefined
+  /** The entries that the release has found damaged, and that are still unreadable. It is exact after a pass over them. */
+  readonly lostKeys = new Set<string>()
+  /** The checksums that the manifest lists for the entries that the release has found damaged. */
+  readonly #suspects = new Map<string, number>()
+  readonly #descriptor: number
+  readonly #pages: PageFile
+  readonly #storedState: Buffer | undefined
+  readonly #hasChecksums: boolean
 
-/**
- * Checks the file, and rewrites it if it is damaged or seems to make lmdb crash. `blocks` is the content of the resulting
- * file's table `manifest`, if known.
- */
-async function checkAtStartup(
-  directory: string,
-  isCrashing: boolean,
-  events: Partial<DataFileEvents>,
-): Promise<{ readonly blocks?: Manifest; readonly wasRewritten?: boolean } & Partial<Pick<Copy, 'entryBytes'>>> {
-  // Without a log, the file is new or belongs to another application.
-  if (!readdirSync(directory).some(isSegmentFile)) return {}
-  const path = join(directory, DATA_FILE)
-  const descriptor = openSync(path, 'r')
-  try {
-    const pages = new PageFile(descriptor)
-    const checked = await reading(path, checkAndLoad(pages))
-    const { fault, blocks, entryBytes } = checked
-    if (fault === null && !isCrashing) return { blocks, entryBytes }
+  /** Throws a StoreError `unusable` if the file belongs to another application. */
+  constructor(directory: string) {
+    this.#descriptor = openSync(join(directory, DATA_FILE), 'r')
     try {
-      const { manifest, isNew } = await reading(`a record in ${directory}`, recoverManifest(directory, pages, checked))
-      if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
-      events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
-      checkSpaceForRewrite(directory, pages)
-      const copy = await rewrite(directory, pages, manifest, [])
-      copy.replacement.install()
-      return { blocks: manifest, wasRewritten: true, entryBytes: copy.entryBytes }
-    } catch (thrown) {
-      if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
-      events.onRewriteSkipped?.(thrown)
-      return { entryBytes }
-    }
-  } finally {
-    closeSync(descriptor)
-  }
-}
-
-function checkSpaceForRewrite(place: string, { pageBytes, usedBytes }: PageFile): void {
-  checkSpaceForCopy({ place, pageBytes, bytes: () => ({ used: usedBytes, reusable: 0 }) }, 'rewriting the data')
-}
-
-/** Returns the error for a damaged file whose rewrite has failed with `thrown`. */
-function unmendable(message: string, thrown: unknown): StoreError {
-  const code = thrown instanceof StoreError ? thrown.code : null
-  if (thrown instanceof StoreError && code === 'newer_format') return thrown
-  const more = code === 'corrupt' ? '' : ` ${reasonOf(thrown)}`
-  return new StoreError(
-    isOutOfMemory(thrown) || thrown instanceof LoadedTwiceError ? 'unusable' : 'corrupt',
-    `${message}${more}`,
-    thrown,
-  )
-}
-
-/** The open data file. To repair or compact it, it is replaced while reads continue. */
-export class DataFile implements RowFile {
-  readonly place: string
-  lmdb: LmdbTables
-  /** Stays open, so that we can detect that the file was deleted or moved. */
-  descriptor: number
-  /** Whether the file's path may already refer to its replacement. */
-  isBeingReplaced = false
-  /** Called if the header is found damaged between commits. */
-  onDamagedHeader = (): void => undefined
-  readonly #crashes: CrashRecord
-  readonly #events: Partial<DataFileEvents>
-  #bytes: TableBytes = { used: 0, reusable: 0 }
-  /** The changes that the last rewrite included. Committing them again could repeat the failure that caused it. */
-  #rewritten = new WeakSet<FileChange>()
-  #writing: Promise<void> = Promise.resolve()
-  #isClosed = false
-  readonly #readAhead = new ReadAhead(() => new PageFile(this.descriptor, this.lmdb.pageBytes))
-  /** The header as lmdb last wrote it, or null during a commit. */
-  #header: Buffer | null
-
-  constructor(lmdb: LmdbTables, crashes: CrashRecord, events: Partial<DataFileEvents>) {
-    this.place = lmdb.place
-    this.lmdb = lmdb
-    this.#crashes = crashes
-    this.#events = events
-    this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
-    this.#header = this.#readHeader()
-  }
-
-  #readHeader(): Buffer {
-    return readHeader(this.descriptor, this.lmdb.pageBytes)
-  }
-
-  /** lmdb reads the header for every commit, and would overwrite or extend the file according to a damaged one. */
-  #headerFault(): string | null {
-    if (this.#header === null) return null
-    return this.#header.equals(this.#readHeader()) ? checkMetaPages(this.descriptor) : 'has a damaged header'
-  }
-
-  get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
-    this.#readAhead.beforeLookup(table, key)
-    const value = this.#crashes.read(() => this.lmdb.get(table, key))
-    this.#readAhead.afterLookup(value?.length ?? 0)
-    return value
-  }
-
-  readAhead(table: FileTable, key: Uint8Array): void {
-    this.#readAhead.scanning(table, key)
-  }
-
-  /** A node measures its store every second, so this also checks the header of an idle file. */
-  bytes(): TableBytes {
-    if (!this.isBeingReplaced && this.#headerFault() !== null) {
-      this.onDamagedHeader()
-      return this.#bytes
-    }
-    const bytes = this.#crashes.read(() => this.lmdb.bytes())
-    // lmdb's statistics can be damaged too, and an absurd size would make the cluster reject writes.
-    if (bytes.used >= 0 && bytes.used <= fstatSync(this.descriptor).size) this.#bytes = bytes
-    return this.#bytes
-  }
-
-  scratch(): ScratchFile {
-    return new ScratchFile(this.place, () => this.#bytes.reusable)
-  }
-
-  commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
-    this.#run(async () => {
-      const fault = this.#headerFault()
-      if (fault !== null) throw new StoreError('corrupt', `the data file in ${this.place} ${fault}.`)
-      this.#header = null
-      try {
-        await this.lmdb.commit(changes.filter((change) => !this.#rewritten.has(change)))
-      } finally {
-        this.#header = this.#readHeader()
+      this.#pages = new PageFile(this.#descriptor)
+      const names = [...this.#pages.tables.keys()]
+      if (names.length > 0 && !FILE_TABLES.some((table) => names.includes(table))) {
+        const message = `the data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`
+        throw new StoreError('unusable', message)
       }
-    }, done)
-  }
-
-  mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
-    this.#run(async () => {
-      const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
-      const fault = this.#headerFault() ?? (await runInTurns(checkStructure(pages), { turnMs: PASS_TURN_MS })).fault
-      if (fault === null && !this.lmdb.hasFailed) return
-      this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
-      this.isBeingReplaced = true
-      checkSpaceForRewrite(this.place, pages)
-      await this.#install(await rewrite(this.place, pages, manifest, unwritten), unwritten)
-    }, done)
-  }
-
-  compact(
-    manifest: Manifest,
-    unwritten: readonly FileChange[],
-    compaction: Compaction,
-    done: (failure: unknown) => void,
-  ): void {
-    const { place, lmdb } = this
-    // The copy must not make the cluster reject writes. A node that is already full may use half of its reserve.
-    const reserveShare = hasSpaceFor(0, diskSpaceAt(place)) ? 1 : 1 / 2
-    const check = (): void => {
-      compaction.signal.throwIfAborted()
-      checkReserve(place, reserveShare)
+    } catch (thrown) {
+      this.close()
+      throw thrown
     }
-    const writeCopy = async (): Promise<Copy> => {
-      const { used, slack = 0 } = this.bytes()
-      checkSpaceForCopy(
-        { place, pageBytes: lmdb.pageBytes, bytes: () => ({ used: used - slack, reusable: 0 }) },
-        'compacting the data',
-      )
-      return rewrite(place, new PageFile(this.descriptor, lmdb.pageBytes), manifest, unwritten, {
-        check,
-        needsAllRows: true,
-      })
+    const stored = this.#pages.get('state', STATE_KEY)
+    const unmarked = stored?.subarray(0, -PADDING_MARK_BYTES)
+    this.#storedState = unmarked && unsealed('state', STATE_KEY, unmarked) ? unmarked : stored
+    const checked = this.#storedState && unsealed('state', STATE_KEY, this.#storedState)
+    const first = checked === null ? firstFormatState(stored) : undefined
+    this.#hasChecksums = first === undefined
+    this.state = checked ? WireState.decode(checked.value) : first
+    this.#findSuspects()
+  }
+
+  get bytes(): number {
+    return this.#pages.bytes
+  }
+
+  /** The number of rows that the file claims to have. */
+  get count(): number {
+    return TABLES.reduce((total, table) => total + this.#pages.count(table), 0)
+  }
+
+  /** Yields the intact rows of a table in key order. The state is not among them. */
+  *rows(table: Table, onRow?: (checksum: number) => void): Generator<Row> {
+    if (table === 'state') return
+    const source = this.#hasChecksums ? table : (LIVE_TABLES[table] ?? table)
+    for (const row of unpaddedRows(this.#pages, source)) {
+      const { key } = row
+      const intact = this.#hasChecksums ? unsealed(table, key, row.value) : { value: row.value, checksum: 0 }
+      if (intact === null || (table === 'entries' && this.#isLost(key, intact))) continue
+      const isMixed = !this.#hasChecksums && (source === 'entries' || source === 'sessions')
+      if (isMixed && isDeadRow(source, row.value) === (table === source)) continue
+      if (intact.value.length === UNKNOWN.length && UNKNOWN.equals(intact.value)) continue
+      onRow?.(intact.checksum)
+      yield { key, value: intact.value }
     }
-    this.#run(async () => {
-      const copy = await writeCopy().catch(compaction.reject)
-      if (copy !== undefined) await this.#install(copy, unwritten)
-    }, done)
   }
 
-  /** Continues with a rewritten file, which includes the changes in `unwritten`. */
-  async #install({ replacement, entryBytes }: Copy, unwritten: readonly FileChange[]): Promise<void> {
-    this.isBeingReplaced = true
-    replacement.install()
-    // lmdb identifies an open environment by its lock file, so the new file needs a new one.
-    rmSync(join(this.place, 'lock.mdb'), { force: true })
-    const old = this.lmdb
-    this.lmdb = await openTables(this.place)
-    this.lmdb.entryBytes = entryBytes
-    closeSync(this.descriptor)
-    this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
-    this.#header = this.#readHeader()
-    this.isBeingReplaced = false
-    this.#rewritten = new WeakSet(unwritten)
-    await old.close()
+  /**
+   * Yields the `rows` of all tables. Returns null if they are exactly what the release had stored, and otherwise a phrase
+   * that completes the sentence "The data file ...".
+   */
+  *allRows(): Generator<TableRow, string | null> {
+    const counts = { ...forEachTable(() => 0) }
+    let sum = 0
+    const add = (table: Table, checksum: number): void => {
+      counts[table] += 1
+      sum = (sum + checksum) >>> 0
+    }
+    for (const table of TABLES)
+      for (const { key, value } of this.rows(table, (checksum) => add(table, checksum))) yield { table, key, value }
+    const pages = this.#pages
+    if (this.state === undefined || this.#storedState === undefined)
+      return pages.fault ?? (this.count > 0 ? 'is damaged: the node’s own state is unreadable' : null)
+    add('state', unsealed('state', STATE_KEY, this.#storedState)?.checksum ?? 0)
+    const summary = pages.get('state', SUMMARY_KEY)
+    // After a downgrade, an earlier release changes the rows without updating the manifest.
+    const hasManifest = this.#hasChecksums && hasManifestTag(this.#storedState)
+    if (!hasManifest || (summary === undefined && pages.count('manifest') === 0)) {
+      const read = TABLES.reduce((total, table) => total + counts[table], 0)
+      const isComplete = read === this.count - Number(summary !== undefined)
+      return pages.fault ?? (isComplete ? null : 'is damaged: some of its rows are unreadable')
+    }
+    for (const key of this.lostKeys) add('entries', this.#suspects.get(key) ?? 0)
+    const expected = summary && unsealed('state', SUMMARY_KEY, summary)?.value.toString()
+    if (expected === [...TABLES.map((table) => counts[table]), sum].join(' ')) return null
+    return pages.fault ?? 'is damaged: its rows contradict its manifest'
   }
 
-  #run(write: () => Promise<void>, done: (failure: unknown) => void): void {
-    if (!this.#isClosed) this.#writing = this.#crashes.write(write).then(() => done(null), done)
+  close(): void {
+    closeSync(this.#descriptor)
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true
-    await this.#writing
-    await this.lmdb.close()
-    closeSync(this.descriptor)
-    this.#crashes.close()
+  /** A block of the manifest lists some keys of one table, whose number begins the block's key. */
+  #findSuspects(): void {
+    const damaged = new Set(this.state?.damaged)
+    for (const row of damaged.size === 0 ? [] : this.#pages.rows('manifest')) {
+      const key = unpadded(row.key)
+      const block = TABLES[key[0] as number] === 'entries' ? unsealed('manifest', key, row.value) : null
+      for (const item of block === null ? [] : itemsOf(block.value)) {
+        const name = textOf(item.key)
+        if (!damaged.has(cursorOf({ table: 'entries', key: name }))) continue
+        this.#suspects.set(name, item.checksum)
+        this.lostKeys.add(name)
+      }
+    }
+  }
+
+  /** A suspect may be readable again, if only the disk's connection had failed. */
+  #isLost(key: Buffer, { value, checksum }: { readonly value: Buffer; readonly checksum: number }): boolean {
+    const listed = this.#suspects.size === 0 ? undefined : this.#suspects.get(textOf(key))
+    if (listed === undefined) return false
+    if (listed === checksum && isReadable('entries', value)) this.lostKeys.delete(textOf(key))
+    return this.lostKeys.has(textOf(key))
+  }
+}
+
+/** An item has two lengths of 12 bits, the bytes of its key that differ from the previous key, and a checksum. */
+function* itemsOf(block: Buffer): Generator<{ readonly key: Buffer; readonly checksum: number }> {
+  let key: Buffer = Buffer.alloc(0)
+  for (let at = 0; at < block.length; at += 4) {
+    const lengths = block.readUIntLE(at, 3)
+    const start = at + 3
+    at = start + (lengths >> 12)
+    key = Buffer.concat([key.subarray(0, lengths & 0xfff), block.subarray(start, at)])
+    yield { key, checksum: block.readUInt32LE(at) }
+  }
+}
+
+function firstFormatState(stored: Buffer | undefined): WireState | undefined {
+  try {
+    const state = stored && WireState.decode(stored)
+    return state?.format === FIRST_FORMAT ? { ...state, format: FEATURES.base.disk } : undefined
+  } catch {
+    // The row is a damaged one of a later format.
+    return undefined
   }
 }

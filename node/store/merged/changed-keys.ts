@@ -1,25 +1,17 @@
-import { ByteMap } from '../../shared/byte-map/byte-map.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
-import { readableRows } from '../errors.ts'
 import { slotOf } from '../format/rows.ts'
-import { type Pausable, type Rows, textOf, walk } from '../tables.ts'
+import { type Pausable, type Rows, walk } from '../tables.ts'
+import { KeySlots } from './key-slots.ts'
 
-/** The memory that a listed key takes in addition to its text, in bytes. */
-const KEY_OVERHEAD_BYTES = 8
 /** A larger table gets proportionally more memory than `bytesMax`. */
 const ROWS_PER_LIMIT = 8_000_000
 const LISTS_MAX = 4
-/** A `ByteMap` holds 32-bit numbers. */
-const SLOTS_PER_LIST = 2 ** 32
 /** A search also yields one of this many older keys, so that its caller can pause during a long run of them. */
 const SKIPPED_KEYS_MAX = 64
 
 interface List {
-  /** Maps each key to its slot minus `baseSlot`. An earlier slot counts as `baseSlot`. */
-  readonly slots: ByteMap
-  readonly baseSlot: number
+  readonly slots: KeySlots
   newestSlot: number
-  bytes: number
 }
 
 /**
@@ -44,19 +36,18 @@ export class ChangedKeys {
   }
 
   /** `rows` is the size of the table. */
-  add(key: Uint8Array, slot: number, rows: number): void {
-    const list = this.#listWithSpace(slot, this.#bytesMax * Math.max(1, rows / ROWS_PER_LIMIT))
-    const previous = list.slots.set(key, Math.max(0, slot - list.baseSlot))
-    if (previous === undefined) list.bytes += key.length + KEY_OVERHEAD_BYTES
+  add(key: Buffer, slot: number, rows: number): void {
+    const list = this.#listWithSpace(this.#bytesMax * Math.max(1, rows / ROWS_PER_LIMIT))
+    list.slots.set(key, slot)
     list.newestSlot = Math.max(list.newestSlot, slot)
   }
 
-  #listWithSpace(slot: number, bytesMax: number): List {
+  #listWithSpace(bytesMax: number): List {
     const last = this.#lists.at(-1)
-    if (last !== undefined && last.bytes < bytesMax / LISTS_MAX && slot - last.baseSlot < SLOTS_PER_LIST) return last
+    if (last !== undefined && last.slots.bytes < bytesMax / LISTS_MAX) return last
     const dropped = this.#lists.length === LISTS_MAX ? this.#lists.shift() : undefined
     this.since = Math.max(this.since, dropped?.newestSlot ?? 0)
-    const list = { slots: new ByteMap(), baseSlot: Math.max(0, slot - SLOTS_PER_LIST / 2), newestSlot: 0, bytes: 0 }
+    const list = { slots: new KeySlots(), newestSlot: 0 }
     this.#lists.push(list)
     return list
   }
@@ -75,13 +66,11 @@ export class ChangedKeys {
     from: string,
     unlisted: readonly Iterable<Keyed<{ readonly slot: number }>>[],
   ): Iterable<string> {
-    const lists = this.#lists.filter(({ newestSlot }) => newestSlot > slot).map((list) => rowsOf(list, from))
+    const lists = this.#lists
+      .filter(({ newestSlot }) => newestSlot > slot)
+      .map(({ slots }) => slots.rows(Buffer.from(from)))
     for (const [key] of mergeScans([...unlisted, ...lists].map((rows) => mostlyAfter(slot, rows)))) yield key
   }
-}
-
-function* rowsOf({ slots, baseSlot }: List, from: string): Iterable<Keyed<{ readonly slot: number }>> {
-  for (const { key, value } of slots.items(Buffer.from(from))) yield [textOf(key), { slot: baseSlot + value }]
 }
 
 function* mostlyAfter<T extends Keyed<{ readonly slot: number }>>(slot: number, rows: Iterable<T>) {
@@ -89,24 +78,14 @@ function* mostlyAfter<T extends Keyed<{ readonly slot: number }>>(slot: number, 
   for (const row of rows) if (row[1].slot > slot || ++skipped % SKIPPED_KEYS_MAX === 0) yield row
 }
 
-/** Returns the highest slot of any readable row. */
+/** Returns the highest slot of any row. */
 export function* newestSlotIn(snapshot: Rows): Pausable<number> {
-  const readable: Rows = { rows: (table, after) => readableRows(snapshot.rows(table, after)) }
   let newest = 0
   for (const table of ['entries', 'deletedEntries', 'sessions', 'deletedSessions'] as const) {
-    for (const rows of walk(readable, table, new Uint8Array())) {
-      for (const { value } of rows) newest = Math.max(newest, slotIfReadable(value))
+    for (const rows of walk(snapshot, table, new Uint8Array())) {
+      for (const { value } of rows) newest = Math.max(newest, slotOf(value))
       yield
     }
   }
   return newest
-}
-
-function slotIfReadable(row: Uint8Array): number {
-  try {
-    return slotOf(row)
-  } catch {
-    // On storage without checksums, a damaged row is merely malformed. Its repair lists the key.
-    return 0
-  }
 }

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { compareKeys } from '../../../lang/value-operations.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { NO_MARKS } from '../../core/types.ts'
-import { DamagedRowError } from '../errors.ts'
+import { LostEntryError } from '../errors.ts'
 import { encodeEntry, isDeadRow, slotOf } from '../format/rows.ts'
 import { MemoryTables } from '../memory/memory-tables.ts'
 import { type RowChange, UNKNOWN_ROW } from '../tables.ts'
@@ -191,8 +191,8 @@ test('checks, syncs and repairs see the damage to a cached row, and then so do r
   store(UNKNOWN_ROW)
   expect(entries.get('a')?.value).toBe('stored')
   expect([...entries.stored('')]).toEqual([['a', UNKNOWN_ROW]])
-  expect(() => [...entries.rows(new Uint8Array())]).toThrow(DamagedRowError)
-  expect(() => entries.encodedRow('a')).toThrow(DamagedRowError)
-  expect(() => entries.get('a')).toThrow(DamagedRowError)
-  expect(() => [...entries.scanLiving(['', ''])]).toThrow(DamagedRowError)
+  expect(() => [...entries.rows(new Uint8Array())]).toThrow(LostEntryError)
+  expect(() => entries.encodedRow('a')).toThrow(LostEntryError)
+  expect(() => entries.get('a')).toThrow(LostEntryError)
+  expect(() => [...entries.scanLiving(['', ''])]).toThrow(LostEntryError)
 })

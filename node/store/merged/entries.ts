@@ -1,29 +1,29 @@
 import type { ScanRange } from '../../../lang/index.ts'
-import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { isIndexKey, isModuleKey, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import type { FeatureName } from '../../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import type { Marks } from '../../core/index.ts'
 import { Gaps, scanLive } from '../../shared/gaps.ts'
 import type { Keyed } from '../../shared/merge-scans.ts'
-import { UNKNOWN_SLOT } from '../checked/row-states.ts'
+import { LostEntryError } from '../errors.ts'
 import { decodeEntry, decodeEntryMetadata, type Entry, encodeEntry, lifetimeOf } from '../format/rows.ts'
 import type { Tables } from '../tables.ts'
 import { Expiries } from './expiries.ts'
 import type { MergeObserver } from './merge-observer.ts'
 import { MergedTable, type RowKind } from './merged-table.ts'
 
+const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
+
 const KIND: RowKind<Entry> = {
   table: 'entries',
   deleted: 'deletedEntries',
-  unknown: { slot: UNKNOWN_SLOT, revision: 0, version: 0, value: true },
+  placeholder: PLACEHOLDER,
   isDead: ({ value }) => value === null,
   dead: ({ slot, revision }) => ({ slot, revision, version: 0, value: null }),
   encode: encodeEntry,
   decode: decodeEntry,
 }
-
-const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
 /** Adds the features that an entry uses. An owned key also counts as `expiry`, because both use the same index. */
 export function addFeaturesOf(features: Set<FeatureName>, key: string, entry: Omit<Entry, 'slot'>): void {
@@ -40,15 +40,42 @@ export class Entries extends MergedTable<Entry> {
   readonly #gaps = new Gaps()
   /** See `ReadView.features`. */
   readonly features: Set<FeatureName>
+  /** The keys that are stored as `LOST_ROW`. Reading one throws a LostEntryError. */
+  readonly lost: Set<string>
+  readonly #place: string
 
   constructor(
     tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>,
     marks: Marks,
     features: Iterable<FeatureName>,
+    lost: Iterable<string> = [],
   ) {
     super(tables, KIND, marks)
     this.features = new Set(features)
     this.expiries = new Expiries(tables, this.features)
+    this.lost = new Set(lost)
+    this.#place = tables.place
+  }
+
+  #throwIfLost(key: string): void {
+    if (this.lost.size > 0 && this.lost.has(key)) throw new LostEntryError(this.#place, key)
+  }
+
+  override get(key: string): Entry | undefined {
+    this.#throwIfLost(key)
+    return super.get(key)
+  }
+
+  override encodedRow(key: string): Uint8Array | undefined {
+    this.#throwIfLost(key)
+    return super.encodedRow(key)
+  }
+
+  override *encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
+    for (const row of super.encodedRows(prefix, from)) {
+      this.#throwIfLost(row[0])
+      yield row
+    }
   }
 
   override set(key: string, row: Entry, before: Entry | undefined): void {
@@ -71,12 +98,9 @@ export class Entries extends MergedTable<Entry> {
     try {
       for (const [key, expiresMs] of this.expiries.until(timeMs)) {
         if (isSkipped?.(key) === true) continue
-        const entry = this.getIncludingDeleted(key, decodeEntryMetadata)
-        if (entry?.slot === UNKNOWN_SLOT) {
-          // A damaged key can expire after its repair. But readers must know which owners are being deleted.
-          if (lifecycleOf({ expiresMs }) === 'beingDeleted' && this.lost.has(key)) yield key
-          else if (timeMs === BEING_DELETED_EXPIRY) throw this.damageAt(key)
-        } else if (entry?.expiresMs === expiresMs) yield key
+        const isListed = this.getIncludingDeleted(key, decodeEntryMetadata)?.expiresMs === expiresMs
+        // A lost key does not expire, but the deletion of an owner must finish.
+        if (isListed || (this.lost.has(key) && lifecycleOf({ expiresMs }) === 'beingDeleted')) yield key
         else leftOver.push([key, expiresMs])
       }
     } finally {
@@ -88,7 +112,7 @@ export class Entries extends MergedTable<Entry> {
   *scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
     const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
     for (const found of scanLive(this.#gaps, range, (part) => this.scan(part, substitute))) {
-      if (found[1].slot === UNKNOWN_SLOT && isReplaced?.(found[0]) !== true) throw this.damageAt(found[0])
+      if (found[1] !== PLACEHOLDER) this.#throwIfLost(found[0])
       yield found
     }
   }
@@ -98,26 +122,18 @@ export class Entries extends MergedTable<Entry> {
    * identical, because only one decree is chosen per slot and a decree writes each key only once.
    *
    * If the arriving entry wins, the old entry is first passed to `observer`.
-   *
-   * A damaged entry has no known slot. It is replaced only if `isNewest` guarantees that no later write was merged.
    */
-  merge(key: string, arriving: Entry, observer?: MergeObserver, isNewest = false): void {
+  merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     this.newestSlot = Math.max(this.newestSlot, arriving.slot)
     const held = this.getReplaced(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
-    if (held?.slot === UNKNOWN_SLOT) {
-      observer?.close()
-      if (isNewest) return this.set(key, arriving, held)
-      this.noteFeatures(key, arriving)
-      this.expiries.changed(key, undefined, lifetimeOf(arriving), arriving.slot)
-      return this.setUnknown(key, held)
-    }
     if (held !== undefined && held.slot >= arriving.slot) {
       // Update the expiry index even if the entry is already stored. A checkpoint interrupted by a crash may have
       // written the entry but not its index row.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, lifetimeOf(held), held.slot)
       return
     }
-    observer?.replacing(key, held)
+    if (this.lost.size > 0 && this.lost.delete(key)) observer?.close()
+    else observer?.replacing(key, held)
     this.set(key, arriving, held)
   }
 }

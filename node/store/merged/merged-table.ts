@@ -4,10 +4,9 @@ import type { Marks } from '../../core/index.ts'
 import { Fifo } from '../../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { ABSENT_SLOT, UNKNOWN_SLOT } from '../checked/row-states.ts'
-import { DamagedRowError, StoreError } from '../errors.ts'
+import { unreadable } from '../errors.ts'
 import type { KeyRange } from '../format/cursor.ts'
-import { type FrozenRows, isUnknownRow, type Row, scanBack, type Tables, textOf, UNKNOWN_ROW } from '../tables.ts'
+import { type FrozenRows, type Row, scanBack, type Tables, textOf } from '../tables.ts'
 import { ChangedKeys } from './changed-keys.ts'
 import { type Frozen, Overlay } from './overlay.ts'
 import { RowCache } from './row-cache.ts'
@@ -18,8 +17,8 @@ export interface RowKind<T> {
   readonly table: 'entries' | 'sessions'
   /** The table that holds the tombstones for `table`. */
   readonly deleted: 'deletedEntries' | 'deletedSessions'
-  /** A live row with the slot `UNKNOWN_SLOT`, which stands in for a damaged row. */
-  readonly unknown: T
+  /** Any live row. */
+  readonly placeholder: T
   /** Whether the row is a tombstone. */
   isDead(row: T): boolean
   /** The tombstone that replaces a live row. */
@@ -29,7 +28,7 @@ export interface RowKind<T> {
   decode(bytes: Uint8Array): T
 }
 
-type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 'integrity'>
+type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
  * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes are
@@ -38,9 +37,7 @@ type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 
  * A deleted row leaves a tombstone, so that merging an older write cannot bring the row back. The tombstone is kept
  * until no member needs it (see `collect`).
  *
- * Reading a damaged row throws a DamagedRowError, until a newer write or `repair` replaces the row.
- *
- * Only `get`, `scan` and `getReplaced` use the cache. Checks, repairs and snapshots must see what is on disk.
+ * Only `get`, `scan` and `getReplaced` use the cache. Comparisons and snapshots must see what is on disk.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -71,10 +68,6 @@ export class MergedTable<T extends { readonly slot: number }> {
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
   #frozenComplete = 0
-  /** The keys whose row or tombstone is known to be damaged. */
-  readonly damaged = new Set<string>()
-  /** The damaged keys of which no member has a copy, each with the cluster time at which that was established. */
-  readonly lost = new Map<string, number>()
 
   constructor(tables: TableDisk, kind: RowKind<T>, { complete, applied, floor }: Marks) {
     this.storedThrough = complete
@@ -93,15 +86,13 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
   get(key: string, decode = this.kind.decode): T | undefined {
-    if (this.lost.size > 0 && this.lost.has(key)) throw this.damageAt(key)
     const held = this.#cached(key, decode) ?? this.#overlay.get(key) ?? this.#load(key, false, decode, true)
-    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
     return held === undefined || this.kind.isDead(held) ? undefined : held
   }
 
   /**
    * Like `get`, but also returns tombstones. A merge needs them to tell whether an incoming row is older than a
-   * deletion. A damaged row is returned with the slot `UNKNOWN_SLOT`.
+   * deletion.
    */
   getIncludingDeleted(key: string, decode = this.kind.decode): T | undefined {
     return this.#latest(key, this.#overlay.get(key), decode)
@@ -113,8 +104,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   #latest(key: string, inMemory: T | undefined, decode: RowKind<T>['decode']): T | undefined {
-    const held = inMemory ?? this.#load(key, false, decode) ?? this.#load(key, true, decode)
-    return held?.slot === ABSENT_SLOT ? undefined : held
+    return inMemory ?? this.#load(key, false, decode) ?? this.#load(key, true, decode)
   }
 
   /** The number of reads that the cache has answered. */
@@ -122,54 +112,14 @@ export class MergedTable<T extends { readonly slot: number }> {
     return this.#cache?.hits ?? 0
   }
 
-  /** Ignores the copy of a row that is known to be damaged, so that all readers agree on the row's state. */
   #cached(key: string, decode: RowKind<T>['decode']): T | undefined {
-    const bytes = this.damaged.size > 0 && this.damaged.has(key) ? undefined : this.#cache?.get(key)
+    const bytes = this.#cache?.get(key)
     return bytes && this.#read(key, bytes, decode)
   }
 
   #load(key: string, isTombstone: boolean, decode: RowKind<T>['decode'], shouldCache = false): T | undefined {
-    const { table, unknown, dead } = this.kind
-    let bytes: Uint8Array | undefined
-    try {
-      bytes = isTombstone ? this.#tombstones.get(key) : this.#tables.get(table, Buffer.from(key))
-    } catch (thrown) {
-      bytes = unknownIfCorrupt(thrown)
-    }
-    return bytes && (this.#read(key, bytes, decode, shouldCache) ?? (isTombstone ? dead(unknown) : unknown))
-  }
-
-  protected damageAt(key: string): DamagedRowError {
-    return new DamagedRowError(this.#tables.place, this.kind.table, Buffer.from(key), this.lost.has(key))
-  }
-
-  /** Records that the key's row on disk is damaged. That is irrelevant if there is a newer row in memory. */
-  noteDamage(key: string): void {
-    if (this.#overlay.get(key) === undefined) this.damaged.add(key)
-  }
-
-  /**
-   * Records that a write could not be merged into a damaged row. The next checkpoint replaces the row with
-   * `UNKNOWN_ROW`, so that the outdated content cannot be mistaken for a repair.
-   */
-  protected setUnknown(key: string, before: T): void {
-    this.set(key, this.kind.unknown, before)
-    this.damaged.add(key)
-  }
-
-  /** Replaces a damaged row or tombstone. `row` is undefined if the key should have neither. */
-  repair(key: string, row: T | undefined): void {
-    const { dead, unknown } = this.kind
-    this.newestSlot = Math.max(this.newestSlot, row?.slot ?? 0)
-    this.set(key, row ?? { ...dead(unknown), slot: ABSENT_SLOT }, this.getIncludingDeleted(key))
-  }
-
-  /** Whether `bytes` is exactly the row or tombstone that was stored for a damaged key. */
-  isCopy(key: string, bytes: Uint8Array): boolean {
-    const held = this.getIncludingDeleted(key)
-    if (held === undefined || isUnknownRow(bytes) || this.#overlay.get(key) !== undefined) return false
-    const { isDead, table, deleted } = this.kind
-    return this.#tables.integrity?.isCopy(isDead(held) ? deleted : table, Buffer.from(key), bytes) === true
+    const bytes = isTombstone ? this.#tombstones.get(key) : this.#tables.get(this.kind.table, Buffer.from(key))
+    return bytes && this.#read(key, bytes, decode, shouldCache)
   }
 
   /** Writes a row. `before` must be the key's current row, as returned by `getIncludingDeleted`. */
@@ -177,10 +127,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     this.#cache?.delete(key)
     const wasLiving = before !== undefined && !this.kind.isDead(before)
     const isLiving = !this.kind.isDead(row)
-    const wasDamaged = this.damaged.size > 0 && this.damaged.delete(key)
-    if (wasDamaged) this.lost.delete(key)
-    // Treat a damaged tombstone like a stored row, so that the next checkpoint is certain to replace it.
-    this.#overlay.set(key, row, wasLiving || wasDamaged)
+    this.#overlay.set(key, row, wasLiving)
     if (isLiving !== wasLiving) this.living += isLiving ? 1 : -1
     if (isLiving) return
     if (row.slot > this.#floor) this.#dead.push({ slot: row.slot, key })
@@ -199,15 +146,15 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Yields the rows in `range`. A deleted row shows up as undefined until a checkpoint removes it from disk. The scan
-   * is lazy, so do not call `set` while iterating. A damaged row is yielded with the slot `UNKNOWN_SLOT`.
+   * is lazy, so do not call `set` while iterating.
    *
    * If `substitute` returns a placeholder for a key, the scan yields the placeholder instead of reading the row from
    * disk.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
-    const { decode, unknown } = this.kind
+    const { decode } = this.kind
     const read = (key: string, row: Row): T =>
-      substitute?.(key) ?? this.#cached(key, decode) ?? this.#read(key, bytesOf(row, true), decode, true) ?? unknown
+      substitute?.(key) ?? this.#cached(key, decode) ?? this.#read(key, row.value, decode, true)
     if (!this.#overlay.mayHaveRowIn(range)) return this.#stored(range, read, true)
     return mergeScans<T | undefined>([this.#overlay.living(...range), this.#stored(range, read)], range[3])
   }
@@ -216,13 +163,12 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Like `scan`, but extracts only what the caller needs from each row, e.g. a timestamp. `ofRow` extracts it from a
    * row in memory, and `ofBytes` from an encoded row on disk.
    */
-  protected scanParts<R>(from: string, ofRow: (row: T, key: string) => R, ofBytes: (bytes: Uint8Array) => R) {
+  protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
     const parts = function* (): Iterable<Keyed<R | undefined>> {
-      for (const [key, row] of living) yield [key, ofRow(row, key)]
+      for (const [key, row] of living) yield [key, ofRow(row)]
     }
-    const read = (key: string, row: Row): R =>
-      this.#read(key, bytesOf(row, true), ofBytes) ?? ofRow(this.kind.unknown, key)
+    const read = (key: string, row: Row): R => this.#read(key, row.value, ofBytes)
     return mergeScans<R | undefined>([parts(), this.#stored(['', from], read)])
   }
 
@@ -240,7 +186,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     let bytes = 0
     this.getIncludingDeleted(key, ({ length }) => {
       bytes = length
-      return this.kind.unknown
+      return this.kind.placeholder
     })
     return bytes
   }
@@ -272,15 +218,15 @@ export class MergedTable<T extends { readonly slot: number }> {
     for (const [key, value] of rows) yield { key: Buffer.from(key), value }
   }
 
-  /** The keys of all rows that were written after this slot are in memory. A damaged row has no known slot. */
+  /** The keys of all rows that were written after this slot are in memory. */
   get listedAfter(): number {
-    return this.damaged.size > 0 ? Number.POSITIVE_INFINITY : Math.max(this.changedKeys.since, this.#floor)
+    return Math.max(this.changedKeys.since, this.#floor)
   }
 
   *#changedRows(from: string, slot: number): Iterable<Keyed<Uint8Array>> {
     const unlisted = [this.#overlay.living('', from), this.#overlay.dead('', from)]
     // The caller pauses by counting rows. A key whose tombstone was collected therefore yields one that the caller skips.
-    const collected = slot > 0 ? this.kind.encode({ ...this.kind.dead(this.kind.unknown), slot }) : undefined
+    const collected = slot > 0 ? this.kind.encode({ ...this.kind.dead(this.kind.placeholder), slot }) : undefined
     for (const key of this.changedKeys.after(slot, from, unlisted)) {
       const bytes = this.encodedRow(key) ?? collected
       if (bytes !== undefined) yield [key, bytes]
@@ -300,54 +246,35 @@ export class MergedTable<T extends { readonly slot: number }> {
     ]
     // The sources yield undefined instead of skipping a row. Otherwise, every short scan would first pass over all the
     // changed rows that follow it.
-    for (const [key, bytes] of mergeScans(sources)) {
-      if (bytes === undefined) continue
-      if (isUnknownRow(bytes)) throw this.damageAt(key)
-      yield [key, bytes]
-    }
+    for (const [key, bytes] of mergeScans(sources)) if (bytes !== undefined) yield [key, bytes]
   }
 
   *#encoded(rows: Iterable<Keyed<T>>): Iterable<Keyed<Uint8Array | undefined>> {
-    for (const [key, row] of rows) yield [key, row.slot === ABSENT_SLOT ? undefined : this.#encode(row)]
-  }
-
-  #encode(row: T): Uint8Array {
-    return row.slot === UNKNOWN_SLOT ? UNKNOWN_ROW : this.kind.encode(row)
+    for (const [key, row] of rows) yield [key, this.kind.encode(row)]
   }
 
   /** Returns the key's latest row or tombstone in the on-disk encoding. */
   encodedRow(key: string): Uint8Array | undefined {
     const held = this.getIncludingDeleted(key)
-    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
     return held === undefined ? undefined : this.kind.encode(held)
   }
 
   /**
-   * Walks the keys on disk for an integrity check. Only keys greater than `after` are visited, so pass an empty string
-   * to visit them all.
-   *
-   * Yields each key's latest encoded row, which may be an update or a tombstone that is still in memory. The bytes of
-   * a damaged row cannot be decoded.
+   * For a comparison, yields the keys on disk that are greater than `after`. Each comes with its latest encoded row, which
+   * may be an update or a tombstone that is still in memory.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array>> {
     for (const row of this.#tables.scan(this.kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
       const key = textOf(row.key)
       const held = this.#overlay.get(key)
-      if (held?.slot !== ABSENT_SLOT) yield [key, held === undefined ? bytesOf(row) : this.#encode(held)]
+      yield [key, held === undefined ? row.value : this.kind.encode(held)]
     }
-  }
-
-  /** Like `stored`, for one key that has no live row on disk. */
-  unstored(key: string): Uint8Array | undefined {
-    const held = this.getIncludingDeleted(key)
-    return held === undefined ? undefined : this.#encode(held)
   }
 
   *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array | undefined>> {
     for (const row of rows) {
       const name = textOf(row.key)
-      // Reading `row.value` verifies a checksum, so avoid it for rows that have a newer version in memory.
-      yield [name, this.#overlay.get(name) === undefined ? bytesOf(row) : undefined]
+      yield [name, this.#overlay.get(name) === undefined ? row.value : undefined]
     }
   }
 
@@ -368,12 +295,9 @@ export class MergedTable<T extends { readonly slot: number }> {
     const absent: Keyed<T>[] = []
     for (const [key, row] of this.scanParts(successorKey(after), (held) => held, decode)) {
       if (through !== null && compareKeys(key, through) > 0) break
-      if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? ABSENT_SLOT) < row.slot) absent.push([key, row])
+      if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? 0) < row.slot) absent.push([key, row])
     }
-    for (const [key, row] of absent) {
-      if (row.slot === UNKNOWN_SLOT) this.setUnknown(key, row)
-      else this.set(key, this.kind.dead(row), row)
-    }
+    for (const [key, row] of absent) this.set(key, this.kind.dead(row), row)
   }
 
   /**
@@ -409,7 +333,7 @@ export class MergedTable<T extends { readonly slot: number }> {
       const bytes = Buffer.from(key)
       // All members have the slots up to the floor, or need a whole snapshot.
       if (value.slot > this.#floor) this.changedKeys.add(bytes, value.slot, this.living)
-      if (isLiving || isStored) yield { table, key: bytes, value: isLiving ? this.#encode(value) : null }
+      if (isLiving || isStored) yield { table, key: bytes, value: isLiving ? encode(value) : null }
       const isNeeded = !isLiving && value.slot > floor
       const tombstone = this.#tombstones.change(key, isNeeded ? encode(value) : null, value.slot)
       if (tombstone !== null) yield tombstone
@@ -423,19 +347,17 @@ export class MergedTable<T extends { readonly slot: number }> {
     this.#deadAtCheckpointStart = null
   }
 
-  /** Decodes a stored row. Returns undefined if the row is damaged. */
-  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R, shouldCache = false): R | undefined {
-    if (shouldCache && this.cacheBytes > 0 && !isUnknownRow(bytes)) {
+  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R, shouldCache = false): R {
+    if (shouldCache && this.cacheBytes > 0) {
       this.#cache ??= new RowCache(this.cacheBytes)
       this.#cache.set(key, bytes)
     }
     try {
-      if (!isUnknownRow(bytes)) return read(bytes)
-    } catch {
+      return read(bytes)
+    } catch (thrown) {
       // On storage without checksums, a decoding error is the only symptom of damage.
+      throw unreadable(`the record of ${JSON.stringify(key)} in ${this.#tables.place}`, thrown)
     }
-    this.damaged.add(key)
-    return undefined
   }
 }
 
@@ -450,17 +372,3 @@ const SWEEP_WEIGHT = 10
  * trigger a checkpoint.
  */
 const DELETED_ROW_WEIGHT = 9
-
-/** If `mayPeek` is set, the bytes are valid only until the next read from the tables. */
-function bytesOf(row: Row, mayPeek = false): Uint8Array {
-  try {
-    return mayPeek && row.peek !== undefined ? row.peek() : row.value
-  } catch (thrown) {
-    return unknownIfCorrupt(thrown)
-  }
-}
-
-function unknownIfCorrupt(thrown: unknown): Uint8Array {
-  if (thrown instanceof StoreError && thrown.code === 'corrupt') return UNKNOWN_ROW
-  throw thrown
-}

@@ -1,8 +1,6 @@
-import { isOfKind, isPermanent } from '../../codec/session-name.ts'
 import type { Marks } from '../../core/index.ts'
 import type { Keyed } from '../../shared/merge-scans.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { UNKNOWN_SLOT } from '../checked/row-states.ts'
 import { decodeSession, encodeSession, type Session, timeOf } from '../format/rows.ts'
 import type { Tables } from '../tables.ts'
 import { mergeSession } from './merge-session.ts'
@@ -11,7 +9,7 @@ import { MergedTable, type RowKind } from './merged-table.ts'
 const KIND: RowKind<Session> = {
   table: 'sessions',
   deleted: 'deletedSessions',
-  unknown: { slot: UNKNOWN_SLOT, timeMs: 0, dropped: false, acked: 0, results: new Map() },
+  placeholder: { slot: 0, timeMs: 0, dropped: false, acked: 0, results: new Map() },
   isDead: ({ dropped }) => dropped,
   dead: ({ slot, timeMs }) => ({ slot, timeMs, dropped: true, acked: 0, results: new Map() }),
   encode: encodeSession,
@@ -51,9 +49,6 @@ export class Sessions extends MergedTable<Session> {
   merge(id: string, arriving: Session): void {
     this.newestSlot = Math.max(this.newestSlot, arriving.slot)
     const held = this.getIncludingDeleted(id)
-    // A session's row combines many updates, so only a deletion can replace a damaged row.
-    const replacesRow = arriving.dropped && (isOfKind('client', id) || this.lost.has(id))
-    if (held?.slot === UNKNOWN_SLOT && !replacesRow) return this.setUnknown(id, held)
     const merged = mergeSession(id, held, arriving)
     if (merged !== held) this.set(id, merged, held)
   }
@@ -68,20 +63,6 @@ export class Sessions extends MergedTable<Session> {
    * get all sessions. For a deleted session that is still on disk, the time is `undefined`.
    */
   times(after: string): Iterable<Keyed<number | undefined>> {
-    return this.scanParts(
-      successorKey(after),
-      ({ slot, timeMs }, id) => (slot === UNKNOWN_SLOT ? this.#assumedTime(id) : timeMs),
-      timeOf,
-    )
-  }
-
-  /**
-   * The time by which a damaged session expires. A lost client session expires immediately, so that its client opens a
-   * new one. So does a permanent one, because the node would stay damaged forever. Other lost sessions must last as
-   * long as usual, because a retry would otherwise run again.
-   */
-  #assumedTime(id: string): number {
-    if (this.lost.has(id) && (isOfKind('client', id) || isPermanent(id))) return 0
-    return this.lost.get(id) ?? Number.POSITIVE_INFINITY
+    return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)
   }
 }

@@ -1,7 +1,6 @@
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { readableRows, unlessDamaged } from '../errors.ts'
 import { slotOf } from '../format/rows.ts'
-import { type Row, type RowChange, type Table, type Tables, walk } from '../tables.ts'
+import { type Row, type RowChange, type Table, type Tables, textOf, walk } from '../tables.ts'
 
 /** An extra checkpoint is worthwhile only if it can delete at least this many tombstones. */
 const SWEPT_MIN = 10_000
@@ -64,10 +63,7 @@ export class Tombstones {
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
     if (value === null && this.size === 0) return null
-    const isHeld = unlessDamaged(
-      () => this.get(key) !== undefined,
-      () => true,
-    )
+    const isHeld = this.get(key) !== undefined
     if (value === null && !isHeld) return null
     if (value !== null) {
       this.#writtenSlotMax = Math.max(this.#writtenSlotMax, slot)
@@ -95,10 +91,7 @@ export class Tombstones {
     const isDue =
       this.#sweepProgress !== null || floor >= awaitedSlot || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
     if (this.size === 0 || !isDue) return
-    const source = {
-      // The slots of damaged tombstones are unknown, so they must be repaired before they can be dropped.
-      rows: (_: Table, after: Uint8Array) => readableRows(this.scan('', successorKey(Buffer.from(after).toString()))),
-    }
+    const source = { rows: (_: Table, after: Uint8Array) => this.scan('', successorKey(textOf(after))) }
     const round = this.#sweepProgress ?? { after: NOTHING, newest: 0 }
     let left = EXAMINED_MAX
     for (const rows of walk(source, this.#table, round.after)) {

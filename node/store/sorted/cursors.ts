@@ -1,6 +1,6 @@
 import type { Gaps } from '../../shared/gaps.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
-import { BlockReader, compareRows, type Kind, rowBytes, type StoredRow } from './block.ts'
+import { BlockReader, compareRows, type Kind, rowBytes, type StoredRow } from '../format/block.ts'
 import type { Block } from './block-cache.ts'
 import type { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'

@@ -90,6 +90,10 @@ export class FileReader {
     }
   }
 
+  isOpen({ name }: FileInfo): boolean {
+    return this.#open.has(name)
+  }
+
   /** Frees the descriptors and the memory of the files that are not in use. */
   forgetUnless(isUsed: (name: string) => boolean): void {
     for (const name of this.#open.keys()) if (!isUsed(name)) this.#close(name)

@@ -4,7 +4,16 @@
 // a salvage reads it, if both lists are lost.
 import { crc32 } from 'node:zlib'
 import { violated } from '../../core/assert.ts'
-import { BlockBuilder, FIRST, type Kind, keyText, rowBytes, type StoredRow, storedRow, TOMBSTONE } from './block.ts'
+import {
+  BlockBuilder,
+  FIRST,
+  type Kind,
+  keyText,
+  rowBytes,
+  type StoredRow,
+  storedRow,
+  TOMBSTONE,
+} from '../format/block.ts'
 import { type WritableFile, writeAll } from './files.ts'
 import { buildFilter, hashKey } from './filter.ts'
 import type { Extent, FileInfo } from './list.ts'

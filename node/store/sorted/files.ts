@@ -1,9 +1,9 @@
-import { closeSync, fdatasync, openSync, readdirSync, readSync, renameSync, statSync, writeSync } from 'node:fs'
+import { closeSync, fdatasync, openSync, readdirSync, readSync, renameSync, writeSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { OWNER_ONLY_FILE } from '../directory/directory.ts'
-import { diskSpaceAt, reserveOf } from '../directory/space.ts'
+import { DATA_FILE, inodeOf, OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { diskSpaceAt, dropBallastIfShort, reserveOf } from '../directory/space.ts'
 import { StoreError } from '../errors.ts'
 
 /**
@@ -23,6 +23,9 @@ export interface Files {
   syncNames(): Promise<void>
   /** The free space beyond the node's reserve. It is negative if the disk is full. */
   spareBytes(): number
+  freeBytes(): number
+  /** From now on, rejects changes unless the directory's current stub is in place. Another store could be using the path. */
+  attach?(): void
 }
 
 export interface ReadableFile {
@@ -61,24 +64,24 @@ export function readAll(file: ReadableFile, target: Uint8Array, position: number
 }
 
 export function directoryFiles(place: string): Files {
-  const { dev, ino } = statSync(place, { bigint: true })
-  /** After a move, another store could have this path, and would lose its files. */
+  const stub = join(place, DATA_FILE)
+  let inode: ReturnType<typeof inodeOf>
   const pathOf = (name: string): string => {
-    const now = statSync(place, { bigint: true, throwIfNoEntry: false })
-    if (now?.dev === dev && now.ino === ino) return join(place, name)
-    throw new StoreError('unusable', `the data directory ${place} was moved or replaced while it was in use.`)
+    if (inode === undefined || inodeOf(stub) === inode) return join(place, name)
+    throw new StoreError('unusable', `the files in ${place} were moved or deleted while they were in use.`)
   }
   return {
     place,
     names: () => readdirSync(place),
     open(name) {
-      const descriptor = openSync(pathOf(name), 'r')
+      const descriptor = openSync(join(place, name), 'r')
       return {
         read: (target, position) => readSync(descriptor, target, 0, target.length, position),
         close: () => closeSync(descriptor),
       }
     },
     create(name) {
+      dropBallastIfShort(place)
       const descriptor = openSync(pathOf(name), 'w', OWNER_ONLY_FILE)
       return {
         write: (bytes) => writeSync(descriptor, bytes),
@@ -95,6 +98,10 @@ export function directoryFiles(place: string): Files {
     spareBytes() {
       const space = diskSpaceAt(place)
       return space.freeBytes - reserveOf(space)
+    },
+    freeBytes: () => diskSpaceAt(place).freeBytes,
+    attach() {
+      inode = inodeOf(stub)
     },
   }
 }

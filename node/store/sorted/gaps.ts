@@ -2,7 +2,7 @@
 // not have to read them, the list records the long stretches of tombstones as gaps.
 import { type Gap, Gaps } from '../../shared/gaps.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
-import { keyText, type StoredRow, TOMBSTONE } from './block.ts'
+import { keyText, type StoredRow, TOMBSTONE } from '../format/block.ts'
 import { MergingCursor } from './cursors.ts'
 import type { FileReader } from './file-reader.ts'
 import { keyAfterPrefix, keyOfText } from './key.ts'

@@ -2,7 +2,7 @@ import { asBuffer } from '../../codec/records.ts'
 import type { EventLoop } from '../../shared/event-loop.ts'
 import type { Gap } from '../../shared/gaps.ts'
 import { closedError } from '../errors.ts'
-import { BlockReader, compareRows, rowBytes, type StoredRow } from './block.ts'
+import { BlockReader, compareRows, rowBytes, type StoredRow } from '../format/block.ts'
 import { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'
 import type { Files } from './files.ts'
@@ -101,6 +101,11 @@ export class LocalJobs {
 
   saveList(list: List): Promise<void> {
     return saveList(this.#files, list)
+  }
+
+  /** See `Files.attach`. */
+  attach(): void {
+    this.#files.attach?.()
   }
 
   /** Makes the jobs in progress reject at their next pause. */

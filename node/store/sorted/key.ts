@@ -10,10 +10,15 @@ export interface Key {
 }
 
 export function keyOf(table: Table, key: Uint8Array): Key {
+  const bytes = keyBytesOf(table, key)
+  return { bytes, text: bytes.toString('latin1') }
+}
+
+export function keyBytesOf(table: Table, key: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(1 + key.length)
   bytes[0] = TABLES.indexOf(table)
   bytes.set(key, 1)
-  return { bytes, text: bytes.toString('latin1') }
+  return bytes
 }
 
 export function keyOfText(text: string): Key {

@@ -57,6 +57,7 @@ export const EMPTY_LIST: List = {
 }
 
 export const LIST_FILES: readonly string[] = ['list-1', 'list-2']
+
 export const NEW_LIST_FILE = 'list-new'
 
 /** The name of a job's `index`th file. No two jobs have the same number, unless all files of the first one are gone. */

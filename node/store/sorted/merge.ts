@@ -1,4 +1,4 @@
-import { FIRST, keyText, REPLACEMENT, rowBytes, TOMBSTONE } from './block.ts'
+import { FIRST, keyText, REPLACEMENT, rowBytes, TOMBSTONE } from '../format/block.ts'
 import { MergingCursor, type RunCursor } from './cursors.ts'
 import type { FileReader } from './file-reader.ts'
 import { keyOfText } from './key.ts'

@@ -1,5 +1,5 @@
 import { after, type EventLoop } from '../../shared/event-loop.ts'
-import { closedError } from '../errors.ts'
+import { closedError, StoreError } from '../errors.ts'
 import type { Files } from './files.ts'
 import type { Jobs } from './jobs.ts'
 import { type FileInfo, garbageBytes, type List, type Run, sizeOf, sum } from './list.ts'
@@ -22,6 +22,8 @@ interface Sweep {
 const SPEED_MIN = 2
 /** With a debt of more than this many files, each further file delays every slice of a checkpoint by 1 ms. */
 const DEBT_FILES_MAX = 8
+/** A step needs this multiple of a file's size in free space. */
+const STEP_SPACE_FACTOR = 1.25
 /** How often `mergeAll` looks at its progress. */
 const POLL_MS = 20
 
@@ -166,6 +168,9 @@ export class Merger {
   }
 
   async #merge(rank: number, runs: readonly Run[], isOldest: boolean, sweep?: Sweep): Promise<void> {
+    // A step that fills the disk could make a write to the log fail.
+    if (this.#files.freeBytes() < STEP_SPACE_FACTOR * Math.min(this.#settings.fileBytes, sum(runs.flat(), sizeOf)))
+      throw new StoreError('unusable', 'the disk is full')
     const step: MergeStep = { runs, isOldest, damaged: [...this.#damaged] }
     const isUrgent = this.#request !== undefined || this.#debt > this.#settings.fileBytes
     await this.#versions.runJob(async (job) => {

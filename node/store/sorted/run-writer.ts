@@ -1,4 +1,4 @@
-import type { Kind, StoredRow } from './block.ts'
+import type { Kind, StoredRow } from '../format/block.ts'
 import { FileWriter } from './file-writer.ts'
 import type { Files, WritableFile } from './files.ts'
 import { type FileInfo, sortedFileName } from './list.ts'

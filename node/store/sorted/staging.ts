@@ -1,5 +1,5 @@
+import { BlockBuilder, FIRST, REPLACEMENT, rowBytes, storedRow, TOMBSTONE } from '../format/block.ts'
 import type { RowChange, Table } from '../tables.ts'
-import { BlockBuilder, FIRST, REPLACEMENT, rowBytes, storedRow, TOMBSTONE } from './block.ts'
 import type { Jobs } from './jobs.ts'
 import { keyOf } from './key.ts'
 import type { List } from './list.ts'

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { EVENT_LOOP, type EventLoop } from '../../shared/event-loop.ts'
-import { openLmdbStore, setAside } from '../index.ts'
+import { openDiskStore, setAside } from '../index.ts'
 import type { RowChange } from '../tables.ts'
 import { marks, merge } from '../testing/conformance.ts'
 import { directoryFiles, type Files } from './files.ts'
@@ -262,12 +262,12 @@ it('a call to a closed thread is rejected', async () => {
 it('a directory opens only with its own engine, and can be set aside', async () => {
   for (const isSorted of [true, false]) {
     const place = newDirectory()
-    const store = await openLmdbStore(place, { isSorted })
+    const store = await openDiskStore(place, { isSorted })
     await store.write([merge(1, { entries: { a: 'A' } }), marks(1)])
     await store.close()
-    await expect(openLmdbStore(place, { isSorted: !isSorted })).rejects.toMatchObject({ code: 'unusable' })
+    await expect(openDiskStore(place, { isSorted: !isSorted })).rejects.toMatchObject({ code: 'unusable' })
     await setAside(place)
-    const empty = await openLmdbStore(place, { isSorted })
+    const empty = await openDiskStore(place, { isSorted })
     expect(empty.view.revision).toBe(0)
     await empty.close()
   }

@@ -2,15 +2,18 @@ import { reasonOf } from '../../../proto/util/reason.ts'
 import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { after, type EventLoop } from '../../shared/event-loop.ts'
 import { closedError, StoreError } from '../errors.ts'
+import { copy, type StoredRow } from '../format/block.ts'
 import type { Row, RowChange, Snapshot, Table, TableBytes, Tables } from '../tables.ts'
 import type { FileTransfer, OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
-import { copy, type StoredRow } from './block.ts'
 import { FileReader } from './file-reader.ts'
 import type { Files } from './files.ts'
 import type { Jobs, StartJobs } from './jobs.ts'
 import { keyAfterPrefix, keyOf, keyOfText } from './key.ts'
-import { garbageBytes, type List, loadList, sizeOf, sum } from './list.ts'
+import { garbageBytes, LIST_FILES, type List, loadList, sizeOf, sum } from './list.ts'
+import { Loader } from './loader.ts'
 import { Merger } from './merger.ts'
+import { Rescue } from './rescue.ts'
+import { RunWriter } from './run-writer.ts'
 import { Scrubber } from './scrubber.ts'
 import type { Settings } from './settings.ts'
 import { Staging } from './staging.ts'
@@ -28,6 +31,8 @@ export interface SortedTablesHost {
   failed(failure: unknown): void
   /** Reports corrected damage, and background work that has failed and will be repeated. */
   warn(message: string): void
+  /** Returns the error to report for a failed commit. */
+  explain?(failure: unknown): unknown
 }
 
 /** The number of places with many tombstones that scans can report between two commits. */
@@ -90,6 +95,39 @@ export class SortedTables implements Tables, FileTransfer {
     await this.#versions.begin()
   }
 
+  /** See `Files.attach`. */
+  attach(): void {
+    this.#host.files.attach?.()
+    this.#jobs.attach()
+  }
+
+  /** The files without which the tables could not be opened again. */
+  get names(): readonly string[] {
+    return [...LIST_FILES, ...filesOf([this.#current]).keys()]
+  }
+
+  /** Writes the files again that were deleted behind the tables' back. See `Rescue.restore`. */
+  async restoreFiles(): Promise<void> {
+    // The list comes first, because a salvage needs it even if a file is gone for good.
+    await this.#versions.save()
+    await this.#versions.runJob((job, list) => new Rescue(list, this.#reader, this.#host).restore(job))
+  }
+
+  /** Opens the current files again, so that they can be restored even after the tables are closed. */
+  keepOpen(): Rescue {
+    return Rescue.open(this.#current.list, this.#host)
+  }
+
+  /** Begins to add rows in bulk. No commit may be partial when the loader finishes. */
+  load(): Loader {
+    const { files, settings, loop } = this.#host
+    const job = this.#versions.beginJob()
+    const output = new RunWriter(files, settings, job.number)
+    return new Loader(job, output, new Turns(loop, settings, true), (change) =>
+      this.#commits.run(() => this.#versions.save(change)),
+    )
+  }
+
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
     return this.#current.get(keyOf(table, key))
   }
@@ -138,15 +176,22 @@ export class SortedTables implements Tables, FileTransfer {
 
   /** Partial changes stay in memory. After a failure, the same commit may be repeated. */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial = false): void {
-    const committed = this.#commits.run(async () => {
+    const finish = (failure: unknown): void => this.#host.loop.soon(() => done(failure))
+    this.write(changes, isPartial).then(
+      () => finish(null),
+      (thrown: unknown) => finish(this.#host.explain?.(thrown) ?? thrown),
+    )
+  }
+
+  /** Like `commit`, with a promise. */
+  write(changes: readonly RowChange[], isPartial = false): Promise<void> {
+    return this.#commits.run(async () => {
       this.#staging ??= this.#newStaging(this.#current.list)
       await this.#staging.add(changes, (key) => this.#current.find(key))
       if (!isPartial) return this.#writeStaged(this.#staging)
       const { delayMs } = this.#merger
       if (delayMs > 0) await after(delayMs, this.#host.loop)
     })
-    const finish = (failure: unknown): void => this.#host.loop.soon(() => done(failure))
-    committed.then(() => finish(null), finish)
   }
 
   /** Merges all runs. Resolves once no file contains a row that was deleted or replaced before the call. */

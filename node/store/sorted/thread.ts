@@ -53,6 +53,7 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
     stage: (block) =>
       send({ method: 'stage', args: [block] }, block.length > Buffer.poolSize ? [block.buffer as ArrayBuffer] : []),
     clearStaged: () => send({ method: 'clearStaged', args: [] }),
+    attach: () => send({ method: 'attach', args: [] }),
     abort: () => send({ method: 'abort', args: [] }),
     writeStaged: (...args) => call('writeStaged', ...args),
     merge: (...args) => call('merge', ...args),

@@ -1,7 +1,7 @@
 import { assert, violated } from '../../core/assert.ts'
 import { Gaps } from '../../shared/gaps.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
-import { BlockReader, keyText, type StoredRow, TOMBSTONE } from './block.ts'
+import { BlockReader, keyText, type StoredRow, TOMBSTONE } from '../format/block.ts'
 import { MergingCursor } from './cursors.ts'
 import type { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'

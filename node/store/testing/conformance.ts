@@ -10,13 +10,13 @@ import {
   createMemoryDisk,
   encodePatch,
   hashState,
-  openLmdbStore,
+  openDiskStore,
   openMemoryStore,
   type PatchEntry,
   type SessionUpdate,
   type Store,
 } from '../index.ts'
-import type { LmdbStoreOptions } from '../lmdb/store.ts'
+import type { DiskStoreOptions } from '../lmdb/store.ts'
 import { createDataFile } from './damage.ts'
 
 export const NODE = '0123456789abcdef'
@@ -148,13 +148,13 @@ const LONG_ONLY = [
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
-async function directoryFixture(options: Partial<LmdbStoreOptions>, pageBytes?: number): Promise<StoreFixture> {
+async function directoryFixture(options: Partial<DiskStoreOptions>, pageBytes?: number): Promise<StoreFixture> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))
   if (pageBytes !== undefined) await createDataFile(directory, pageBytes)
   return {
     hasFiles: true,
     keepsSpace: options.isSorted !== true,
-    open: () => openLmdbStore(directory, options),
+    open: () => openDiskStore(directory, options),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   }
 }

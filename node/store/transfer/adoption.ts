@@ -11,8 +11,8 @@ export function adoptionOf(theirs: Pick<Tables, 'place' | 'get'>, ours: Tables):
   const { state: source } = readState(theirs, theirs.place)
   const { state: own, log } = readState(ours, ours.place)
   if (log === null || source.config?.cluster !== own.config?.cluster || source.marks.complete === 0)
-    throw new StoreError('unusable', `the file in ${theirs.place} contains no data of this cluster.`)
-  if (source.damaged.length > 0) throw new StoreError('corrupt', `the file in ${theirs.place} has damaged rows.`)
+    throw new StoreError('unusable', `the files in ${theirs.place} contain no data of this cluster.`)
+  if (source.damaged.length > 0) throw new StoreError('corrupt', `the files in ${theirs.place} have lost entries.`)
   const { marks, sync, revision, timeMs, features, collectedRevision, newestSlot } = source
   const state = { ...own, marks, sync, revision, timeMs, features, collectedRevision, newestSlot }
   return [{ table: 'journal', key: ACCEPTED_KEY, value: null }, stateChange(state, null, log)]

@@ -1,12 +1,11 @@
 import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import type { Keyed } from '../../shared/merge-scans.ts'
-import { type ComparisonResult, compareRows, isReadable } from '../checked/compare-rows.ts'
-import type { Damage } from '../checked/damage.ts'
 import type { ChunkRead } from '../format/chunk.ts'
-import { cursorOf, positionOf } from '../format/cursor.ts'
+import { positionOf } from '../format/cursor.ts'
 import type { Entries } from '../merged/entries.ts'
 import type { MergeObserver } from '../merged/merge-observer.ts'
 import type { Sessions } from '../merged/sessions.ts'
+import { type ComparisonResult, compareRows } from './compare-rows.ts'
 import { shortenChunk } from './shorten-chunk.ts'
 
 interface Tables {
@@ -16,7 +15,7 @@ interface Tables {
 }
 
 /**
- * Direct access to the stored entries and sessions, for comparing nodes and detecting damage. All functions are
+ * Direct access to the stored entries and sessions, for watches and for comparing nodes. All functions are
  * synchronous and see every write made so far. Rows are identified by cursors, which encode a table and a key (see
  * `positionOf`).
  */
@@ -29,11 +28,18 @@ export type MergedRows = ReturnType<typeof mergedRows>
 export function mergedRows(
   tables: () => Tables,
   observe: (observer: MergeObserver) => void,
-  damage: Damage,
   scrub: (bytes: number) => void,
 ) {
   return {
-    damage,
+    /** See `Entries.lost`. */
+    get lostKeys(): ReadonlySet<string> {
+      return tables().entries.lost
+    },
+    /** Returns the encoded entry, session or tombstone at a cursor. */
+    rowAt: (cursor: string): Uint8Array | undefined => {
+      const { table, key } = positionOf(cursor)
+      return tables()[table].encodedRow(key)
+    },
     /** See `Tables.scrub`. */
     scrub,
     /** Registers an observer to be notified of changes to the entries. There can be only one observer. */
@@ -76,24 +82,6 @@ export function mergedRows(
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(BEING_DELETED_EXPIRY)
       return marked !== undefined
-    },
-    /**
-     * Checks about `bytesMax` bytes of rows for damage, starting after `cursor`. Pass an empty cursor to start at the
-     * first row. Returns the cursor for the next call, which is empty once all rows have been checked.
-     */
-    check: (cursor: string, bytesMax: number): string => {
-      const position = positionOf(cursor)
-      const own = tables()
-      let bytes = 0
-      for (const table of ['entries', 'sessions'] as const) {
-        if (table === 'entries' && position.table === 'sessions') continue
-        for (const [key, row] of own[table].stored(table === position.table ? position.key : '')) {
-          if (!isReadable(table, row)) own[table].noteDamage(key)
-          bytes += key.length + row.length
-          if (bytes >= bytesMax) return cursorOf({ table, key })
-        }
-      }
-      return ''
     },
   }
 }

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
-import { closedError, readableRows } from '../errors.ts'
+import { closedError, LostEntryError } from '../errors.ts'
 import { readChunk } from '../format/chunk.ts'
 import { positionOf } from '../format/cursor.ts'
 import { readState } from '../format/node-state.ts'
-import { isDeadRow, slotOf } from '../format/rows.ts'
+import { isDeadRow, isLostRow, slotOf } from '../format/rows.ts'
 import type { StateOverlay } from '../state-overlay.ts'
 import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tables, textOf, walk } from '../tables.ts'
 
@@ -29,7 +29,17 @@ export function takeSnapshot(
     if (held === null) throw closedError(place)
     return held
   }
-  const rows: Rows = { rows: (table, after) => open().rows(table, after) }
+  const rowsUnlessLost = (onLost: OnLost): Rows => ({
+    *rows(table, after) {
+      for (const row of open().rows(table, after)) {
+        if (table === 'entries' && isLostRow(row.value)) onLost(textOf(row.key))
+        else yield row
+      }
+    },
+  })
+  const rows = rowsUnlessLost((key) => {
+    throw new LostEntryError(place, key)
+  })
   const state = () => {
     const { marks, sync, revision, timeMs, features } = readState(open(), place).state
     return {
@@ -46,12 +56,8 @@ export function takeSnapshot(
       features,
     }
   }
-  function* checkedRows(slot: number, table: Table, onDamaged?: OnDamaged): Generator<readonly Row[]> {
-    for (const chunk of walk(
-      onDamaged === undefined ? rows : skippingDamaged(rows, onDamaged),
-      table,
-      new Uint8Array(),
-    )) {
+  function* checkedRows(slot: number, table: Table, source = rows): Generator<readonly Row[]> {
+    for (const chunk of walk(source, table, new Uint8Array())) {
       for (const { value } of chunk) {
         if (slotOf(value) > slot) throw new Error(`${place} contains entries written after slot ${slot}.`)
       }
@@ -76,16 +82,16 @@ export function takeSnapshot(
      * Yields chunks of encoded entries (`EntryRow`) in key order. Each chunk takes about a millisecond to produce, and
      * may be empty. The caller must finish using each chunk before returning to the event loop.
      *
-     * A damaged entry is skipped and passed to `onDamaged`. Without that callback, it causes a DamagedRowError.
+     * A lost entry is skipped and passed to `onLost`. Without that callback, it causes a LostEntryError.
      *
      * Throws an Error if the store is closed or the snapshot is inconsistent.
      */
-    *entries(onDamaged?: OnDamaged): Iterable<readonly Row[]> {
+    *entries(onLost?: OnLost): Iterable<readonly Row[]> {
       // A snapshot taken while the node was copying data from a peer may be inconsistent. To detect this, `checkedRows`
       // throws if a row is newer than `slot`. Check the tombstones too, even though they are not part of the output.
       const { slot } = state()
-      for (const _ of checkedRows(slot, 'deletedEntries', () => undefined)) yield []
-      yield* checkedRows(slot, 'entries', onDamaged)
+      for (const _ of checkedRows(slot, 'deletedEntries')) yield []
+      yield* checkedRows(slot, 'entries', onLost && rowsUnlessLost(onLost))
     },
     /** Releases the snapshot, so that the disk space of replaced rows can be reused. Idempotent. */
     release: (): void => {
@@ -96,11 +102,7 @@ export function takeSnapshot(
   }
 }
 
-type OnDamaged = (key: string) => void
-
-function skippingDamaged(source: Rows, onDamaged: OnDamaged): Rows {
-  return { rows: (table, after) => readableRows(source.rows(table, after), (key) => onDamaged(textOf(key))) }
-}
+type OnLost = (key: string) => void
 
 /**
  * Hashes all data written before the call. Returns the hash and the slot that it applies to. See `StoreSnapshot.hash`.

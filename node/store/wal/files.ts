@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
-import { diskFullHint, diskSpaceAt } from '../directory/space.ts'
+import { diskFullHint, diskSpaceAt, dropBallastIfShort } from '../directory/space.ts'
 import type { StorageUsage } from '../storage.ts'
 import { DiskSync, RecentSyncs, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
@@ -205,7 +205,8 @@ export class DirectorySegmentFiles implements SegmentFiles {
     const path = join(this.place, NEW_SEGMENT_FILE)
     rmSync(path, { force: true })
     const spare = this.#takeSpare(bytes)
-    if (spare !== null) renameSync(spare, path)
+    if (spare === null) dropBallastIfShort(this.place)
+    else renameSync(spare, path)
     const file = await open(path, constants.O_RDWR | constants.O_CREAT, OWNER_ONLY_FILE)
     try {
       const zeros = Buffer.alloc(Math.min(ZERO_FILL_BYTES, bytes))

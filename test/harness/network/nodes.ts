@@ -1,4 +1,4 @@
-import { openLmdbStore, type Store } from '../../../node/store/index.ts'
+import { openDiskStore, type Store } from '../../../node/store/index.ts'
 import { type Launch, ProcessCluster } from '../../support/cluster.ts'
 import { waitFor } from '../../support/wait.ts'
 import type { Network } from './network.ts'
@@ -108,7 +108,7 @@ export class Nodes extends ProcessCluster {
     this.#hasEnded = true
     await this.killAll()
     for (const address of this.addresses) {
-      const store = await openLmdbStore(this.dataDirectory(address))
+      const store = await openDiskStore(this.dataDirectory(address))
       await use(address, store).finally(() => store.close())
     }
   }

@@ -1,7 +1,7 @@
 import { hashDefinition } from '../../../../lang/indexes/hash.ts'
 import { callerLoad, withLoad } from './caller-cases.ts'
 import { type Case, D, WITH_TOMBSTONES } from './case.ts'
-import { A, B, C, DEFAULT_STORAGE_STATUS, healthy, settings } from './statuses.ts'
+import { A, B, C, healthy, settings } from './statuses.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -342,18 +342,6 @@ export const MACHINE_CASES = {
       servers: healthy({ [A]: withHeavyRun(0.6, 5_000), [B]: withHeavyRun(1.5, 600_000) }),
       fragments: [/^The program seats.map used 150000 of .* 5 s\w* ago/, 'Calls have failed'],
       nodes: [],
-    },
-  ],
-  'compaction-due': [
-    {
-      servers: healthy({
-        [A]: { held: { ...DEFAULT_STORAGE_STATUS, usedBytes: 2 ** 30, reclaimableBytes: 2 ** 31 } },
-        [B]: { held: { ...DEFAULT_STORAGE_STATUS, usedBytes: 2 ** 31, reclaimableBytes: 2 ** 30 } },
-        [C]: { held: { ...DEFAULT_STORAGE_STATUS, usedBytes: 2 ** 20, reclaimableBytes: 2 ** 26 } },
-      }),
-      fragments: [`Compaction would release about 2 GiB on ${A}.`],
-      nodes: [A],
-      commands: [/ compact 10.0.0.1:50051$/],
     },
   ],
   'tombstones-kept': [
