@@ -7,13 +7,10 @@ import { crashTests } from './crash-tests.ts'
 import { storageTests } from './storage-tests.ts'
 import { apply, MapBackend } from './testing/map-backend.ts'
 
-describe.each([
-  ['lmdb', false],
-  ['sorted files', true],
-])('%s', (_, isSorted) => {
+describe('a data directory', () => {
   const create = () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-storage-'))
-    return { storage: diskStorage(directory, { isSorted }), remove: () => rmSync(directory, { recursive: true }) }
+    return { storage: diskStorage(directory), remove: () => rmSync(directory, { recursive: true }) }
   }
   for (const { name, run } of storageTests(create)) test(name, run)
 })

@@ -17,7 +17,6 @@ const EVENTS: Record<Event['type'], true> = {
   confirm: true,
   persisted: true,
   unreachable: true,
-  unserved: true,
   handoff: true,
   reconfigure: true,
 }

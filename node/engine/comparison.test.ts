@@ -5,7 +5,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import type { Config, Core } from '../core/index.ts'
 import { openDiskStore, openMemoryStore, type Store, StoreError } from '../store/index.ts'
 import { marks, merge, type PatchParts } from '../store/testing/conformance.ts'
-import { damageEntry, removeManifest } from '../store/testing/damage.ts'
+import { damageEntry } from '../store/testing/damage.ts'
 import { Comparison } from './comparison.ts'
 
 const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
@@ -139,7 +139,6 @@ async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
   await before.close()
   await damageEntry(directory, 'k7', how)
   // A manifest would reveal the missing row without any comparison.
-  if (how === 'remove') await removeManifest(directory)
   return openDiskStore(directory)
 }
 
@@ -188,13 +187,10 @@ it('reports a key that one node has lost', async () => {
   expect(faultsOf(three)).toEqual([[['ek7', '2']], [['ek7', '3']], []])
 })
 
-it('replaces a damaged entry with an identical copy, from another member if the next one is unreachable', async () => {
-  const damaged = await damagedStore('garble')
-  const three = cluster([await memoryStore(), damaged, await memoryStore()])
-  three.away.add(IDS[2] ?? '')
-  expect(() => damaged.view.get('k7')).toThrow('the record of the entry of "k7"')
-  await three.until(() => damaged.merged.damage.count === 0)
-  expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
+it('stops a node whose own entry is malformed', async () => {
+  const { merged } = await damagedStore('garble')
+  const { chunk } = await (await memoryStore()).chunk(0, '', 2 ** 20)
+  expect(() => merged.compare(chunk, '', '')).toThrow(expect.objectContaining({ code: 'corrupt' }))
 })
 
 it('reports no missing row until a majority has reported its accepted slots', async () => {
@@ -204,10 +200,13 @@ it('reports no missing row until a majority has reported its accepted slots', as
   expect(three.said).toEqual([])
 })
 
-it('finds a damaged entry in a single-node cluster', async () => {
-  const store = await damagedStore('garble')
-  await cluster([store]).compareAll()
-  expect([...store.merged.damage.rows()]).toEqual(['ek7'])
+it('has a single node verify its files', async () => {
+  const store = await memoryStore()
+  const scrub = vi.spyOn(store.merged, 'scrub')
+  const one = cluster([store])
+  one.usedBytes = 2 ** 20
+  await one.until(() => one.nodes[0]!.comparedMs > 0)
+  expect(scrub.mock.calls).toEqual(Array(16).fill([2 ** 16]))
 })
 
 it.each([
@@ -221,8 +220,7 @@ it.each([
 })
 
 it.each([
-  [1, 1, 100],
-  [1, 10, 500],
+  [3, 1, 100],
   [3, 10, 500],
   [3, 50, 1_000],
 ])('%i nodes with a large store, whose chunks take %i ms, pause for %i ms', async (nodes, chunkMs, pauseMs) => {
@@ -230,7 +228,6 @@ it.each([
   const large = cluster(stores, 100)
   large.usedBytes = 2 ** 34
   const { merged } = stores[0]!
-  const check = merged.check.bind(merged)
   const compare = merged.compare.bind(merged)
   let chunks = 0
   const slowly = <T>(result: T): T => {
@@ -238,7 +235,6 @@ it.each([
     large.nowMs += chunkMs
     return result
   }
-  vi.spyOn(merged, 'check').mockImplementation((...given) => slowly(check(...given)))
   vi.spyOn(merged, 'compare').mockImplementation((...given) => slowly(compare(...given)))
   await large.until(() => chunks === 80)
   expect(large.nodes[0]!.passMs / (large.usedBytes / 2 ** 16) / pauseMs).toBeCloseTo(1, 1)

@@ -24,7 +24,7 @@ function read(fault: string, limit: number) {
     *scan(_: string, from: string) {
       if (from <= 'a') yield ['a', ENTRY]
       if (fault === 'being deleted') yield ['b', { ...ENTRY, owner: 'lease' }]
-      else throw new LostEntryError('memory', 'entries', Buffer.from('b'), fault === 'lost')
+      else throw new LostEntryError('memory', 'b')
     },
   } as unknown as Layers
   const result = readRows(
@@ -37,12 +37,11 @@ function read(fault: string, limit: number) {
   return Response.decode(encodeFullResult(result)).kind?.value
 }
 
-test.each(['damaged', 'lost', 'being deleted'])('a page can end just before a row that is %s', (fault) => {
+test.each(['lost', 'being deleted'])('a page can end just before a row that is %s', (fault) => {
   expect(read(fault, 1)).toMatchObject({ rows: { entries: [{ key: 'a' }], more: true } })
 })
 
 test('a page that needs such a row waits, or fails if the row is lost', () => {
-  expect(() => read('damaged', 2)).toThrow(LostEntryError)
   expect(() => read('being deleted', 2)).toThrow(OwnerBeingDeleted)
   expect(read('lost', 2)).toMatchObject({ code: 'internal' })
 })

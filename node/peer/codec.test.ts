@@ -112,6 +112,7 @@ const bodies: { [Type in MemberBody['type']]: fc.Arbitrary<Extract<MemberBody, {
   compareChunk: fc.record({ type: fc.constant('compareChunk'), id: nonce, cursor, ...rows }),
   fileRequest: fc.record({
     type: fc.constant('fileRequest'),
+    takesSorted: fc.boolean(),
     id: fc.nat(),
     tag: text,
     offset: count,

@@ -260,22 +260,6 @@ describe('a checkpointer', () => {
       expect([bench.commits.length, bench.timers.size]).toEqual([1, 0])
     })
 
-    it('accepts a bounded amount of additional writes while the data file is being checked', () => {
-      const { bench, checkpointer, write } = resting()
-      const integrity = { isMending: true }
-      Object.assign(bench.tables, { integrity })
-      write(51, 199)
-      write(200, 200)
-      expect(checkpointer.isHolding).toBe(false)
-      integrity.isMending = false
-      write(201, 205)
-      expect(checkpointer.isHolding).toBe(false)
-      integrity.isMending = true
-      write(206, 300)
-      write(301, 301)
-      expect(checkpointer.isHolding).toBe(true)
-    })
-
     it('hurries if a caller needs a checkpoint', () => {
       const { bench, checkpointer } = resting()
       checkpointer.checkpoint(() => undefined)

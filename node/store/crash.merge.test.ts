@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import type { DiskStoreOptions } from './disk/open.ts'
 import { encodePatch, openDiskStore, type Patch, type Store } from './index.ts'
-import type { DiskStoreOptions } from './lmdb/store.ts'
 
 const DEADLINE_MS = 60_000
 const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
@@ -106,7 +106,7 @@ describe('a killed process', () => {
     ['writing only to the journal', {}],
     ['syncing in the background', { slowSyncMs: 0 }],
     ['checkpointing continuously', continuous],
-    ['checkpointing to sorted files', { ...continuous, isSorted: true, hasThread: true }],
+    ['checkpointing in a thread', { ...continuous, hasThread: true }],
   ])(
     'keeps every acknowledged write and leaves no partial write when %s',
     async (_, options) => {
@@ -127,7 +127,7 @@ describe('a killed process', () => {
         })
         await over
 
-        const store = await openDiskStore(directory, { isSorted: options.isSorted ?? false })
+        const store = await openDiskStore(directory)
         const { revision } = store.view
         expect(reported).toBeGreaterThan(before)
         expect(revision).toBeGreaterThanOrEqual(reported)
@@ -186,15 +186,13 @@ describe('a killed process', () => {
 describe('a full disk', () => {
   it.each<[string, Partial<DiskStoreOptions>]>([
     ['the log', {}],
-    // Keep the log segments small and checkpoint often, so that the data file reaches the size limit first.
-    ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
+    // Keep the log segments small, so that a sorted file reaches the size limit first.
     [
       'a sorted file',
       {
         checkpointBytes: 12 * 10 ** 6,
         segmentBytes: 10 ** 6,
         firstSegmentBytes: 10 ** 6,
-        isSorted: true,
         hasThread: true,
       },
     ],
@@ -219,7 +217,7 @@ describe('a full disk', () => {
         const failed = Number(lines[1]?.split(' ')[1])
         expect(failed).toBeGreaterThan(10)
 
-        const store = await openDiskStore(directory, { isSorted: options.isSorted ?? false })
+        const store = await openDiskStore(directory)
         // The failed write may have survived, because a checkpoint error can fail a write that is already in the log.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest'
-import { Manifest } from './checked/manifest.ts'
 import { createMemoryDisk, openMemoryStore } from './index.ts'
 import { marks, merge } from './testing/conformance.ts'
 
@@ -18,10 +17,4 @@ it('replaying a long log does not block the event loop', async () => {
   expect(turns).toBeGreaterThanOrEqual(20)
   expect(store.restored.marks.complete).toBe(20)
   await store.close()
-})
-
-it('loading a large manifest pauses', () => {
-  const manifest = new Manifest()
-  for (let n = 0; n < 1_000; n += 1) manifest.set('entries', Buffer.from(String(n).padEnd(1_000)), n)
-  expect([...Manifest.load(manifest.rows())]).toHaveLength(3)
 })

@@ -32,10 +32,6 @@ describeStores('the disk usage of a store', (subject) => {
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)
     if (!subject.hasFiles) return
-    if (subject.keepsSpace) {
-      expect(empty.fileBytes).toBeGreaterThan(5_000_000)
-      expect(empty.reusableBytes).toBeGreaterThan(4_500_000)
-    }
     expect(empty.freeBytes).toBeGreaterThan(0)
     expect(empty.diskBytes).toBeGreaterThan(empty.freeBytes)
   })

@@ -55,7 +55,7 @@ test.each([
     const row = Buffer.from(encodeEntry({ slot: 1, revision: 1, version: 0, value }))
     tables.apply([{ table: 'entries', key: Buffer.from(key), value: row }])
   }
-  const layers = new Layers({ ...view, isDamaged: (key) => key.endsWith('damaged') }, 2, null)
+  const layers = new Layers({ ...view, isLost: (key) => key.endsWith('damaged') }, 2, null)
   layers.put(`${prefix}deleted`, { revision: 2, version: 0, value: null })
   expect(Array.from(layers.scan(prefix, ''), ([key, { value }]) => [key, value])).toEqual(
     ['damaged', 'sound'].map((name) => [prefix + name, read.includes(name) ? 'read' : true]),

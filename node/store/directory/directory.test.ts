@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -41,7 +41,7 @@ vi.mock('node:fs', async (importOriginal) => {
 // the tests, so that the mock does not leak into other test files.
 vi.resetModules()
 const { isMissing, prepareDirectory } = await import('./directory.ts')
-const { diskFullHint: lackOfRoom, checkFreeSpace: rejectFull } = await import('./space.ts')
+const { diskFullHint: lackOfRoom } = await import('./space.ts')
 const { StoreError } = await import('../errors.ts')
 afterAll(() => {
   vi.resetModules()
@@ -117,12 +117,6 @@ describe('the data directory', () => {
       true,
       false,
     ])
-  })
-
-  it('is checked for free space without leaving a file behind', () => {
-    rejectFull(parent)
-    expect(readdirSync(parent)).toEqual([])
-    expect(() => rejectFull(join(parent, 'absent'))).toThrow(/has no space for 256 KiB: ENOENT/)
   })
 
   it('is reported as low on space only if it really is', () => {

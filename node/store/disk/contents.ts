@@ -44,9 +44,7 @@ export function checkDirectoryContents(path: string, isExpectedFile?: (name: str
     const remedy = `repeat it, or cancel it with \`decree-client restore --undo --directory ${path}\``
     throw new StoreError('unusable', `a restore into ${path} has not finished; ${remedy}.`)
   }
-  if (names.includes(DATA_FILE) || names.some(isEngineFile)) return
-  if (names.some(isSegmentFile))
-    throw new StoreError('corrupt', `the data directory ${path} contains a write-ahead log, but its data is missing.`)
+  if (names.some((name) => name === DATA_FILE || isEngineFile(name) || isSegmentFile(name))) return
   const foreign = names.filter(
     (name) => !IGNORED_FILES.has(name) && !isLockFile(name) && !isSpareFile(name) && !isExpectedFile?.(name),
   )

@@ -16,6 +16,7 @@ import { STUB_FORMAT, stubFile } from '../lmdb/stub.ts'
 import { isEngineFile } from '../sorted/list.ts'
 import type { SortedTables } from '../sorted/tables.ts'
 import { type Pausable, pauseCounter, type Row, runInTurns, TABLES, type TableRow, walk } from '../tables.ts'
+import { isSegmentFile } from '../wal/files.ts'
 import { NEW_STUB_FILE, OLD_COPIES, OLD_FILES, removeFiles, STAGING_DIRECTORY } from './contents.ts'
 
 /** Reports the progress of a conversion, from 0 to 1. It is called often. */
@@ -67,7 +68,11 @@ export class Conversion {
       // An interrupted copy may have filled the disk.
       for (const copy of OLD_COPIES) rmSync(join(directory, copy, DATA_FILE), { force: true })
       await this.#checkSpace(source)
-    }
+    } else if (readdirSync(directory).some(isSegmentFile))
+      throw new StoreError(
+        'corrupt',
+        `the data directory ${directory} contains a write-ahead log, but its data is missing.`,
+      )
     writeFileSync(join(directory, NEW_STUB_FILE), stubFile(), { mode: OWNER_ONLY_FILE, flush: true })
     syncDirectory(directory)
   }

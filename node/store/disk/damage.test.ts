@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { damageIn, markDamaged, openDiskStore, StoreError, setAside, WriteError, wasSetAside } from '../../index.ts'
-import { merge } from '../../testing/conformance.ts'
+import { damageIn, markDamaged, openDiskStore, StoreError, setAside, WriteError, wasSetAside } from '../index.ts'
+import { merge } from '../testing/conformance.ts'
 
 describe('damaged data', () => {
   let directory: string
@@ -34,11 +34,15 @@ describe('damaged data', () => {
       markDamaged(directory, 'Damaged.')
       expect(await setAside(directory)).toBe(join(directory, 'damaged'))
       expect(wasSetAside(directory)).toBe(true)
-      expect(readdirSync(join(directory, 'damaged')).sort()).toEqual([
+      const names = readdirSync(join(directory, 'damaged')).map((name) => name.replace(/^sorted-.*/, 'sorted'))
+      expect([...new Set(names)].sort()).toEqual([
         'damage-found',
         'data.mdb',
         'journal-1',
         'journal-synced',
+        'list-1',
+        'list-2',
+        'sorted',
       ])
       const store = await openDiskStore(directory)
       expect(store.view.get('a')).toBeUndefined()

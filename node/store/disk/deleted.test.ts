@@ -1,15 +1,16 @@
-import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { lockDirectory } from '../../directory/lock.ts'
-import type { DurableStore as Store } from '../../durable-store.ts'
-import { openStore } from '../../durable-store.ts'
-import { RewrittenError, StoreError } from '../../errors.ts'
-import type { OpenStorage, Storage } from '../../storage.ts'
-import { hashOf, marks, merge } from '../../testing/conformance.ts'
-import { diskStorage, openDiskStore } from '../store.ts'
-import { CarryOver } from './carry-over.ts'
+import { lockDirectory } from '../directory/lock.ts'
+import type { DurableStore as Store } from '../durable-store.ts'
+import { openStore } from '../durable-store.ts'
+import { RewrittenError, StoreError } from '../errors.ts'
+import type { OpenStorage, Storage } from '../storage.ts'
+import { hashOf, marks, merge } from '../testing/conformance.ts'
+import { sortedFilesIn } from '../testing/damage.ts'
+import { CarryOver } from './deleted.ts'
+import { diskStorage, openDiskStore } from './open.ts'
 
 const IDENTITY = '0123456789abcdef'
 const isNotLockFile = (path: string) => !path.includes('held-by-')
@@ -39,7 +40,7 @@ describe('a store whose files are deleted while it is open', () => {
     return store
   }
 
-  /** Wraps the lmdb storage so that the result of each `open` call is appended to the given array. */
+  /** Wraps the storage so that the result of each `open` call is appended to the given array. */
   const spied = (opened: OpenStorage[]): Storage => ({
     open: async (failed) => {
       const one = await diskStorage(directory, { carryOver }).open(failed)
@@ -69,7 +70,9 @@ describe('a store whose files are deleted while it is open', () => {
     ['all files', () => readdirSync(directory)],
     ['the log', () => readdirSync(directory).filter((name) => name.startsWith('journal-'))],
     ['the lock', () => readdirSync(directory).filter((name) => name.startsWith('held-by-'))],
-    ['the data file', () => ['data.mdb']],
+    ['the stub', () => ['data.mdb']],
+    ['the lists', () => ['list-1', 'list-2']],
+    ['a sorted file', () => sortedFilesIn(directory).slice(-1)],
     ['the directory', () => ['']],
   ])('rewrites its files and stops after losing %s', async (_, names) => {
     const store = await fill()
@@ -112,7 +115,7 @@ describe('a store whose files are deleted while it is open', () => {
   it.each([
     ['all files', ''],
     ['the log', 'journal-'],
-    ['the data file', 'data.mdb'],
+    ['the sorted files', 'sorted-'],
   ])('reopens intact or not at all if killed at any point after losing %s', async (_, prefix) => {
     const store = await fill()
     const hash = await hashOf(store)
@@ -121,7 +124,10 @@ describe('a store whose files are deleted while it is open', () => {
     const end = rewritten(store)
     const look = () => {
       const names = readdirSync(directory, { recursive: true }).map(String)
-      const state = names.sort().join(' ')
+      const state = names
+        .sort()
+        .map((name) => `${name} ${statSync(join(directory, name)).size > 0}`)
+        .join(' ')
       if (states.has(state)) return
       const copy = join(parent, `killed-${states.size}`)
       states.set(state, copy)
@@ -158,7 +164,6 @@ describe('a store whose files are deleted while it is open', () => {
     await store.close()
     rmSync(directory, { recursive: true })
     await expectAll(hash, { carryOver })
-    expect(carryOver.savedIn(directory)).toBeNull()
   })
 
   it('rewrites its files if they are deleted during the final checkpoint on close', async () => {
@@ -187,7 +192,10 @@ describe('a store whose files are deleted while it is open', () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] })
     try {
       await store.measure(false)
-      await vi.waitFor(() => expect(onDeleted.mock.calls).toEqual([[null], [new Error('no room')]]), 50_000)
+      await vi.waitFor(
+        () => expect(onDeleted.mock.calls).toEqual([[null], [expect.objectContaining({ message: 'no room' })]]),
+        50_000,
+      )
       vi.advanceTimersByTime(10_000)
     } finally {
       vi.useRealTimers()
@@ -195,6 +203,30 @@ describe('a store whose files are deleted while it is open', () => {
     await rewritten(store)
     await store.close()
     await expectAll(hash)
+  })
+
+  it('rewrites its files if they are deleted just before a commit', async () => {
+    const store = await fill()
+    const hash = await hashOf(store)
+    await store.write([promise(8)])
+    const checkpointed = store.measure(true)
+    rmSync(directory, { recursive: true })
+    await checkpointed
+    await rewritten(store)
+    await store.close()
+    expect(onDeleted.mock.calls).toEqual([[null]])
+    await expectAll(hash)
+  })
+
+  it('saves the open files for a salvage, and stops, if a deleted file was not open', async () => {
+    const store = await fill(diskStorage(directory, { carryOver, descriptors: 2 }))
+    await hashOf(store)
+    rmSync(directory, { recursive: true })
+    await store.measure(false)
+    await expect.poll(() => store.failure?.message).toMatch(/was deleted while it was not open/)
+    await store.close()
+    expect(sortedFilesIn(directory)).toHaveLength(2)
+    await expect(openDiskStore(directory)).rejects.toMatchObject({ code: 'corrupt' })
   })
 
   it('does not overwrite a new store that another process has created in the directory', async () => {
@@ -207,7 +239,9 @@ describe('a store whose files are deleted while it is open', () => {
     await vi.waitFor(() => expect(onDeleted).toHaveBeenLastCalledWith(expect.any(StoreError)), 20_000)
     await other.close()
     await store.close()
-    expect(onDeleted.mock.lastCall?.[0]).toMatchObject({ message: expect.stringContaining('another data.mdb is in') })
+    expect(onDeleted.mock.lastCall?.[0]).toMatchObject({
+      message: expect.stringContaining('the files of another node are in'),
+    })
     expect(await hashOf(await openDiskStore(directory))).not.toBe(hash)
   })
 

@@ -42,6 +42,8 @@ export class FileSaver {
   #stub: number | undefined
   /** Whether `stat` and `fstat` report the same inode for the stub. On some network file systems they do not. */
   #hasStableInode = true
+  /** Whether this process has begun to write the files again, so that any stub in the directory is its own. */
+  #isSaving = false
 
   constructor(parts: StoreParts, lock: Lock) {
     this.#path = parts.tables.place
@@ -49,13 +51,11 @@ export class FileSaver {
     this.#lock = lock
   }
 
-  /** Call this whenever a new stub is in place. */
+  /** Call this once the stub is in place. */
   begin(): void {
     const path = join(this.#path, DATA_FILE)
-    const stub = openSync(path, 'r')
-    if (this.#stub !== undefined) closeSync(this.#stub)
-    this.#stub = stub
-    this.#hasStableInode = inodeOf(path) === fstatSync(stub).ino
+    this.#stub = openSync(path, 'r')
+    this.#hasStableInode = inodeOf(path) === fstatSync(this.#stub).ino
     this.#parts.tables.attach()
   }
 
@@ -71,11 +71,14 @@ export class FileSaver {
     return this.#stub !== undefined && !this.isInPlace() && fstatSync(this.#stub).nlink > 0
   }
 
-  /** See `OpenStorage.isDeleted`. */
+  /** See `OpenStorage.isDeleted`. If the result is true, the tables stop using the directory. */
   isDeleted(): boolean {
     const { tables, segments } = this.#parts
-    if (!this.isInPlace()) return !this.isMoved()
-    return segments.isDeleted() || !this.#lock.isHeld() || lacksAny(this.#path, tables.names)
+    const isDeleted = this.isInPlace()
+      ? segments.isDeleted() || !this.#lock.isHeld() || lacksAny(this.#path, tables.names)
+      : !this.isMoved()
+    if (isDeleted) tables.detach()
+    return isDeleted
   }
 
   /** See `OpenStorage.save`. */
@@ -83,19 +86,15 @@ export class FileSaver {
     const path = this.#path
     const { tables, segments, logOptions, carryOver } = this.#parts
     const closed = segments.close()
-    prepareDirectory(path)
-    // After a crash, a node that found an empty directory would form a new cluster. An empty segment makes it refuse to start.
-    closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
+    claimDirectory(path)
     await closed
     await this.#lockAgain()
-    tidyUp(path)
-    this.begin()
-    await tables.restoreFiles()
-    const { log, rescue } = await checkpoint(() => ({ ...readState(tables, path), rescue: tables.keepOpen() }))
-    if (log === null) return rescue.close()
+    const { log, rescuing } = await checkpoint(() => ({ ...readState(tables, path), rescuing: tables.rescue() }))
+    const rescue = await rescuing
+    if (log === null) return
     const saved = { directory: path, rescue, log, logOptions }
-    carryOver.keep(saved)
-    await writeEmptyLog(saved)
+    await writeFiles(saved)
+    carryOver.keep({ ...saved, rescue: rescue.reopen(directoryFiles(path)) })
     if (!this.#lock.isHeld()) throw new StoreError('unusable', `the files in ${path} were deleted again.`)
   }
 
@@ -114,8 +113,10 @@ export class FileSaver {
         // Closing a store whose files are deleted would lose its data. The code `unusable` keeps it open.
         throw this.isInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
+      this.#isSaving = false
     }
-    if (this.isInPlace() || isMissing(join(path, DATA_FILE))) return
+    this.#isSaving ||= this.isInPlace() || isMissing(join(path, DATA_FILE))
+    if (this.#isSaving) return
     const message = `the files of another node are in ${path} now; move them away so that this node can save its own data there.`
     throw new StoreError('unusable', message)
   }
@@ -190,26 +191,32 @@ function lacksAny(directory: string, names: readonly string[]): boolean {
   return names.some((name) => !listed.has(name) && isMissing(join(directory, name)))
 }
 
-/** No records are needed, because the tables already contain all data. */
-function writeEmptyLog({ directory, log, logOptions }: Saved): Promise<void> {
-  return new Promise((resolve, reject) => {
-    // The old log may have advanced beyond the position, with writes that were never reported as durable.
-    rmSync(join(directory, SYNC_MARK_FILE), { force: true })
+/** After a crash, a node that found an empty directory would form a new cluster. An empty segment makes it refuse to start. */
+function claimDirectory(directory: string): void {
+  prepareDirectory(directory)
+  closeSync(openSync(join(directory, segmentFile(1)), 'a', OWNER_ONLY_FILE))
+}
+
+/** The log needs no records, because the tables contain all data. Until it is complete, the directory does not open. */
+async function writeFiles({ directory, rescue, log, logOptions }: Saved): Promise<void> {
+  await rescue.restore(directoryFiles(directory))
+  tidyUp(directory)
+  // The old log may have advanced beyond the position, with writes that were never reported as durable.
+  rmSync(join(directory, SYNC_MARK_FILE), { force: true })
+  await new Promise<void>((resolve, reject) => {
     const segments = new DirectorySegmentFiles(directory, reject)
     new SegmentLogPlace(segments, EVENT_LOOP.soon, logOptions).beginAt(log.storeId, log.position, () => resolve())
   })
 }
 
 async function restoreFiles(saved: Saved, isReplaced: boolean): Promise<void> {
-  const { directory, rescue } = saved
-  prepareDirectory(directory)
+  const { directory } = saved
+  claimDirectory(directory)
   const lock = await lockDirectory(directory)
   try {
-    await writeEmptyLog(saved)
     // The files of an empty store can have the same names as the saved ones.
     removeFiles(directory, (name) => name === NEW_STUB_FILE || (isReplaced && isEngineFile(name)))
-    await rescue.restoreAll(directoryFiles(directory))
-    tidyUp(directory)
+    await writeFiles(saved)
   } finally {
     await lock.unlock()
   }

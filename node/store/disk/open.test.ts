@@ -8,31 +8,28 @@ import {
   readFileSync,
   rmSync,
   statSync,
-  truncateSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { open } from 'lmdb'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { State } from '../../../proto/gen/decree/v1/record.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
-import { appendChecksum } from '../checked/checksum.ts'
 import { encodePatch, hashState, openDiskStore, StoreError } from '../index.ts'
+import { stubFile } from '../lmdb/stub.ts'
 import type { Table } from '../tables.ts'
-import { changeFile, removeManifest } from '../testing/damage.ts'
+import { changeFile, changeRows, destroyBlockWith, flipBitIn, sortedFilesIn, withTables } from '../testing/damage.ts'
+import { withLmdb } from '../testing/old-store.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
-import { paddedKey } from './pages/padding.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
-const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
 describe('a data directory', () => {
   let parent: string
   let directory: string
 
   beforeEach(() => {
-    parent = mkdtempSync(join(tmpdir(), 'decree-lmdb-'))
+    parent = mkdtempSync(join(tmpdir(), 'decree-open-'))
     directory = join(parent, 'data')
   })
 
@@ -56,11 +53,7 @@ describe('a data directory', () => {
   }
 
   /** Changes a row while the store is closed. */
-  async function tamper(table: Table, key: Uint8Array, value: Uint8Array, sealed = appendChecksum(table, key, value)) {
-    const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
-    await root.openDB<Uint8Array, Uint8Array>(table, BINARY).put(paddedKey(table, key), sealed)
-    await root.close()
-  }
+  const tamper = (table: Table, key: Uint8Array, value: Uint8Array) => changeRows(directory, [{ table, key, value }])
 
   async function rejection(): Promise<StoreError> {
     const thrown: unknown = await openDiskStore(directory).then(
@@ -78,7 +71,8 @@ describe('a data directory', () => {
   it('is created with its parents, and leaves no lock behind when closed', async () => {
     directory = join(directory, 'deep', 'er')
     await fill()
-    expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'journal-1', 'journal-synced', 'lock.mdb'])
+    const others = readdirSync(directory).filter((name) => !name.startsWith('sorted-'))
+    expect(others.sort()).toEqual(['data.mdb', 'journal-1', 'journal-synced', 'list-1', 'list-2'])
   })
 
   it('makes its files private even if the directory is public, including files from older versions', async () => {
@@ -117,12 +111,8 @@ describe('a data directory', () => {
   })
 
   it('switches to a format that older versions reject once it contains an access token', async () => {
-    const format = async (): Promise<number> => {
-      const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
-      const row = root.openDB<Uint8Array, Uint8Array>('state', BINARY).get(Buffer.from('state'))
-      await root.close()
-      return State.decode(row ?? new Uint8Array()).format
-    }
+    const format = () =>
+      withTables(directory, (tables) => State.decode(tables.get('state', Buffer.from('state'))!).format)
     await (await openDiskStore(directory)).close()
     expect(await format()).toBe(4)
     const store = await openDiskStore(directory)
@@ -158,13 +148,10 @@ describe('a data directory', () => {
     expect((await rejection()).code).toBe('corrupt')
   })
 
-  it('opens without a chosen decree whose record is corrupt', async () => {
+  it('is rejected if the record of a chosen decree is corrupt', async () => {
     await fill()
     await tamper('journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1]), Buffer.from([0xff, 0xff, 0xff]))
-    const store = await openDiskStore(directory)
-    expect(store.restored.recent).toEqual([])
-    expect(store.view.get('a')?.slot).toBe(1)
-    await store.close()
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it('is rejected if the accepted decree is missing from the journal', async () => {
@@ -181,7 +168,6 @@ describe('a data directory', () => {
       store: Buffer.alloc(16),
     }
     await tamper('state', Buffer.from('state'), State.encode(state).finish())
-    await removeManifest(directory)
     expect((await rejection()).message).toContain('slot 9')
   })
 
@@ -191,70 +177,67 @@ describe('a data directory', () => {
     await tamper('sessions', Buffer.from('s1'), Buffer.from([0xff, 0xff, 0xff]))
     const store = await openDiskStore(directory)
     expect(() => store.view.get('a')).toThrow(StoreError)
-    expect(() => store.view.get('a')).toThrow(/entry of "a"/)
-    expect(() => store.view.session('s1')).toThrow(/session s1/)
+    expect(() => store.view.get('a')).toThrow(/record of "a"/)
+    expect(() => store.view.session('s1')).toThrow(/record of "s1"/)
     await expect(hashState(store)).rejects.toMatchObject({ code: 'corrupt' })
     await expect(store.chunk(0, '', 100)).rejects.toMatchObject({ code: 'corrupt' })
     await store.close()
   })
 
-  it('reports an entry that was altered on disk, and ignores rows that it never wrote', async () => {
+  it('corrects a flipped bit, and rewrites the file', async () => {
     await fill()
-    const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
-    const entries = root.openDB<Uint8Array, Uint8Array>('entries', BINARY)
-    const row = Buffer.from(entries.get(paddedKey('entries', Buffer.from('a'))) ?? [])
-    await entries.put(Buffer.from('b'), row)
-    await entries.put(paddedKey('entries', Buffer.from('a')), Buffer.from(row).fill('B', 100, 101))
-    await entries.put(Buffer.from('c'), Buffer.from([1, 2, 3]))
-    await root.close()
-    const store = await openDiskStore(directory)
-    const message = `the record of the entry of "a" in ${directory} is damaged.`
-    expect(() => store.view.get('a')).toThrow(message)
-    expect(() => [...store.view.scan('', '')]).toThrow(message)
-    expect(store.view.get('b')).toBeUndefined()
-    expect([...store.view.scan('', 'b')]).toEqual([])
+    flipBitIn(directory, 'AAAA')
+    const damaged = sortedFilesIn(directory).at(-1)
+    const warn = vi.fn()
+    const store = await openDiskStore(directory, { warn })
+    expect(store.view.get('a')?.value).toBe('A'.repeat(20_000))
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('no data was lost')]])
+    await expect.poll(() => sortedFilesIn(directory)).not.toContain(damaged)
     await store.close()
   })
 
-  it('is rejected if a table is missing', async () => {
+  it('is rejected if a block is lost, or a file is missing', async () => {
     await fill()
-    const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
-    await root.openDB('entries', BINARY).drop()
-    await root.close()
-    expect((await rejection()).message).toMatch(/lacks the table entries/)
-    expect((await rejection()).code).toBe('corrupt')
+    destroyBlockWith(directory, 'AAAA')
+    expect((await rejection()).message).toMatch(/the file sorted-\S+ in \S+ is damaged at byte/)
+    for (const name of sortedFilesIn(directory)) rmSync(join(directory, name))
+    expect(await rejection()).toMatchObject({ code: 'corrupt', message: expect.stringContaining('is missing') })
   })
 
-  it.each([0, 100, 5_000, 12_288, 40_000])('is rejected if its data file is truncated to %i bytes', async (size) => {
+  it.each<[string, (path: string) => unknown]>([
+    ['deleted', (path) => rmSync(path)],
+    ['empty', (path) => writeFileSync(path, '')],
+    ['damaged', (path) => changeFile(path, (bytes) => bytes.fill(7, 0, 4096))],
+    ['replaced by garbage', (path) => writeFileSync(path, Buffer.alloc(50_000, 'garbage'))],
+  ])('writes its stub again if that is %s', async (_, damage) => {
     await fill()
-    const file = join(directory, 'data.mdb')
-    truncateSync(file, size)
-    expect((await rejection()).code).toBe('corrupt')
-  })
-
-  it('can have fewer pages than lmdb reports, as long as no used page is missing', async () => {
-    await fill()
-    changeFile(directory, (bytes) => {
-      for (const lastPageAt of [144, 4096 + 144]) bytes.writeUInt32LE(bytes.length / 4096, lastPageAt)
-    })
-    const store = await openDiskStore(directory, { onRewrite: (fault) => expect.unreachable(fault) })
+    damage(join(directory, 'data.mdb'))
+    const store = await openDiskStore(directory)
     expect(store.view.get('a')?.slot).toBe(1)
     await store.close()
+    expect(readFileSync(join(directory, 'data.mdb')).equals(stubFile())).toBe(true)
   })
 
   it('can contain leftovers from an interrupted first startup', async () => {
     mkdirSync(directory)
-    for (const name of ['data.mdb', 'journal-new', 'journal-spare-3']) writeFileSync(join(directory, name), '')
+    for (const name of ['data.mdb', 'converting.tmp', 'list-1', 'journal-new', 'journal-spare-3'])
+      writeFileSync(join(directory, name), '')
     await fill()
     const store = await openDiskStore(directory)
     expect(store.view.revision).toBe(1)
     await store.close()
   })
 
-  it('is rejected if it has a write-ahead log but no data file', async () => {
+  it.each([
+    ['its lists', /^list-/, /both copies of the list/],
+    ['its lists and files', /^(list|sorted)-/, /a write-ahead log, but its data is missing/],
+    ['everything but its log', /^(list|sorted|data)/, /a write-ahead log, but its data is missing/],
+  ])('is rejected and left untouched without %s', async (_, lost, message) => {
     await fill()
-    rmSync(join(directory, 'data.mdb'))
-    expect((await rejection()).message).toMatch(/a write-ahead log, but data.mdb/)
+    for (const name of readdirSync(directory)) if (lost.test(name)) rmSync(join(directory, name))
+    const names = readdirSync(directory)
+    expect(await rejection()).toMatchObject({ code: 'corrupt', message: expect.stringMatching(message) })
+    expect(readdirSync(directory)).toEqual(names)
   })
 
   it('is rejected if its write-ahead log is missing', async () => {
@@ -289,17 +272,8 @@ describe('a data directory', () => {
     expect((await rejection()).code).toBe('corrupt')
   })
 
-  it('is rejected if its data file has a different lmdb format version', async () => {
-    await fill()
-    const file = join(directory, 'data.mdb')
-    const bytes = readFileSync(file)
-    bytes.writeUInt32LE(1, 28)
-    writeFileSync(file, bytes)
-    expect((await rejection()).message).toContain('version 1')
-  })
-
-  it.each(['data.mdb', 'lock.mdb'])('is rejected if %s is not a file', async (name) => {
-    mkdirSync(join(directory, name), { recursive: true })
+  it('is rejected if data.mdb is not a file', async () => {
+    mkdirSync(join(directory, 'data.mdb'), { recursive: true })
     expect((await rejection()).code).toBe('unusable')
   })
 
@@ -313,9 +287,7 @@ describe('a data directory', () => {
   })
 
   it('is rejected if its data file belongs to another application', async () => {
-    const root = open({ path: directory, noSubdir: false })
-    await root.openDB('recipes', {}).put('cake', 'flour')
-    await root.close()
+    await withLmdb(directory, 4096, (tableOf) => tableOf('recipes').putSync(Buffer.from('cake'), Buffer.from('flour')))
     const error = await rejection()
     expect(error.code).toBe('unusable')
     expect(error.message).toContain('recipes')
@@ -332,10 +304,10 @@ describe('a data directory', () => {
 
   it('can be opened again after the damage is repaired', async () => {
     await fill()
-    const good = readFileSync(join(directory, 'data.mdb'))
+    const good = await withTables(directory, (tables) => Buffer.from(tables.get('state', Buffer.from('state'))!))
     await tamper('state', Buffer.from('state'), Buffer.from([0xff]))
     await rejection()
-    writeFileSync(join(directory, 'data.mdb'), good)
+    await tamper('state', Buffer.from('state'), good)
     const store = await openDiskStore(directory)
     expect(store.view.session('s1')?.slot).toBe(1)
     await store.close()

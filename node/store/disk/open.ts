@@ -70,16 +70,15 @@ async function openDirectory(
   let conversion: Conversion | null = null
   let tables: SortedTables | undefined
   let saver: FileSaver | undefined
-  const explain = (failure: unknown): unknown => (saver?.isMoved() ? filesMovedError(path) : failure)
-  const fail = (failure: unknown): void => failed(explain(failure))
+  const fail = (failure: unknown): void => failed(saver?.isMoved() ? filesMovedError(path) : failure)
   try {
     throwIfMarkedDamaged(path)
     checkDirectoryContents(path, options.isExpectedFile)
     restrictToOwner(path)
     conversion = Conversion.ifNeeded(path)
     await conversion?.prepare()
-    const explainCommit = (failure: unknown) => explain(withHint(path, failure))
-    tables = await openTables(path, options, { failed: fail, explain: explainCommit })
+    const onCommitFailure = (failure: unknown): void => fail(withHint(path, failure))
+    tables = await openTables(path, options, { failed: fail, onCommitFailure })
     await conversion?.fill(tables, options.onConversion)
     const segments = new DirectorySegmentFiles(path, fail, options.onSync, options.slowSyncMs)
     const logOptions = { ...SEGMENT_LOG_DEFAULTS, ...options }
@@ -97,7 +96,7 @@ async function openDirectory(
 export function openTables(
   place: string,
   options: Partial<DiskStoreOptions>,
-  reports: Pick<SortedTablesHost, 'failed' | 'explain'>,
+  reports: Pick<SortedTablesHost, 'failed' | 'onCommitFailure'>,
 ): Promise<SortedTables> {
   const files = directoryFiles(place)
   const settings = {

@@ -33,7 +33,7 @@ export async function beginStaging(home: string) {
   try {
     if (hasData(home)) throw new StoreError('unusable', `a node has stored data in ${home} meanwhile.`)
     if (!wasInterrupted) checkDirectoryContents(home)
-    if (!wasInterrupted && readdirSync(home).some(isLogFile))
+    if (!wasInterrupted && readdirSync(home).some(isStoreFile) && !existsSync(join(home, NEW_STUB_FILE)))
       throw new StoreError('unusable', `${home} contains the remains of a store; choose an empty or a new directory.`)
     prepareDirectory(path)
     clear()

@@ -1,16 +1,13 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import type { DurableStore as Store } from '../../durable-store.ts'
-import { ReplacedError } from '../../errors.ts'
-import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '../../testing/conformance.ts'
-import { flipBitIn } from '../../testing/damage.ts'
-import type { OfferedFile, ReceivedFile } from '../../transfer/file-transfer.ts'
-import { PageFile } from '../pages/pages.ts'
-import { openDiskStore } from '../store.ts'
-import { CarryOver } from './carry-over.ts'
-import { RECEIVED_DIRECTORY } from './replacement.ts'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import type { DurableStore as Store } from '../durable-store.ts'
+import { ReplacedError } from '../errors.ts'
+import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '../testing/conformance.ts'
+import { destroyBlockWith, flipBitIn, sortedFilesIn } from '../testing/damage.ts'
+import type { OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
+import { openDiskStore } from './open.ts'
 
 const NEW_NODE = '0000000000000042'
 const PART_BYTES = 10_000
@@ -18,17 +15,14 @@ const PART_BYTES = 10_000
 let parent: string
 let source: Store
 let receiver: Store
-let carryOver: CarryOver
 
 const entries = (value: string) => Object.fromEntries(Array.from({ length: 500 }, (_, n) => [`k${n}`, `${value} ${n}`]))
-const open = (name: string, carryOver = new CarryOver()) =>
-  openDiskStore(join(parent, name), { offeredBytesMin: 0, carryOver })
+const open = (name: string) => openDiskStore(join(parent, name), { offeredBytesMin: 0 })
 
 beforeEach(async () => {
   parent = mkdtempSync(join(tmpdir(), 'decree-transfer-'))
-  carryOver = new CarryOver()
   source = await open('source')
-  receiver = await open('receiver', carryOver)
+  receiver = await open('receiver')
   const formed = { type: 'formed', config: CONFIG } as const
   await source.write([{ type: 'identity', id: NODE }, formed, merge(1, { entries: entries('first') }), marks(1, 1)])
   await source.write([accepted(2, decree(2), 7)])
@@ -39,6 +33,9 @@ afterEach(async () => {
   await Promise.all([source.close(), receiver.close()])
   rmSync(parent, { recursive: true })
 })
+
+const hasReceivedFiles = (name: string) =>
+  sortedFilesIn(join(parent, name)).some((file) => readFileSync(join(parent, name, file)).includes('first 123'))
 
 async function copy(offered: OfferedFile | null): Promise<ReceivedFile> {
   const file = await receiver.receiveFile(offered!.bytes)
@@ -52,7 +49,7 @@ async function expectEmptyAfterRestart(): Promise<void> {
   await receiver.close()
   receiver = await open('receiver')
   expect(receiver.restored).toMatchObject({ identity: NEW_NODE, marks: { complete: 0 } })
-  expect(readdirSync(join(parent, 'receiver'))).not.toContain(RECEIVED_DIRECTORY)
+  expect(hasReceivedFiles('receiver')).toBe(false)
 }
 
 it('a node gets the rows as of the offer, and keeps its own identity, promise and vote', async () => {
@@ -65,9 +62,8 @@ it('a node gets the rows as of the offer, and keeps its own identity, promise an
   await receiver.installFile(await copy(offered))
   expect(receiver.failure).toBeInstanceOf(ReplacedError)
   await receiver.close()
-  // The second start cannot rely on the checks that the transfer has made.
   for (const slot of [2, 3]) {
-    receiver = await open('receiver', carryOver)
+    receiver = await open('receiver')
     expect(receiver.restored).toMatchObject({ identity: NEW_NODE, promised: ballot(3), accepted: null })
     expect(receiver.restored.marks).toMatchObject({ complete: slot - 1, floor: 1 })
     expect(await hashOf(receiver)).toBe(hash)
@@ -77,33 +73,22 @@ it('a node gets the rows as of the offer, and keeps its own identity, promise an
   }
 })
 
-it.each([
-  ['skips the checks of the installed file', false],
-  ['checks the installed file if it has changed', true],
-])('the next opening %s', async (_, isChanged) => {
+it('a flipped bit in the source is corrected by the receiver', async () => {
+  const hash = await hashOf(source)
+  flipBitIn(join(parent, 'source'), 'first 123')
   await receiver.installFile(await copy(await source.offerFile()))
   await receiver.close()
-  if (isChanged) utimesSync(join(parent, 'receiver', 'data.mdb'), 1, 1)
-  const pageReads = vi.spyOn(PageFile.prototype, 'rows')
-  onTestFinished(() => pageReads.mockRestore())
-  receiver = await open('receiver', carryOver)
-  expect(pageReads.mock.calls.length > 0).toBe(isChanged)
-  expect(carryOver.takeVerified(join(parent, 'receiver'))).toBeNull()
+  receiver = await open('receiver')
+  expect(await hashOf(receiver)).toBe(hash)
 })
 
-it('a file with a damaged row is rejected, and the store keeps working', async () => {
+it('a file with a lost block is rejected, and the store keeps working', async () => {
   await source.measure(true)
-  flipBitIn(join(parent, 'source'), 'first 123')
-  await expect(receiver.installFile(await copy(await source.offerFile()))).rejects.toMatchObject({ code: 'corrupt' })
+  destroyBlockWith(join(parent, 'source'), 'first 123')
+  const installing = copy(await source.offerFile()).then((file) => receiver.installFile(file))
+  await expect(installing).rejects.toMatchObject({ code: 'corrupt' })
   await receiver.write([{ type: 'promised', ballot: ballot(4) }])
   await expectEmptyAfterRestart()
-})
-
-it('a source that knows of damage offers no file', async () => {
-  await source.measure(true)
-  flipBitIn(join(parent, 'source'), 'first 123')
-  expect(() => source.view.get('k123')).toThrow('damaged')
-  expect(await source.offerFile()).toBeNull()
 })
 
 it('a file is rejected if the node has voted since the transfer began', async () => {
@@ -141,14 +126,14 @@ it('a discard does not interrupt the installation', async () => {
 })
 
 it('a start deletes the file that a crash has left behind', async () => {
-  await copy(await source.offerFile())
+  await (await copy(await source.offerFile())).open()
   cpSync(join(parent, 'receiver'), join(parent, 'crashed'), {
     recursive: true,
     filter: (path) => !/held-by-/.test(path),
   })
-  expect(readdirSync(join(parent, 'crashed'))).toContain(RECEIVED_DIRECTORY)
+  expect(hasReceivedFiles('crashed')).toBe(true)
   const store = await open('crashed')
   expect([store.restored.identity, store.mayReceiveFile]).toEqual([NEW_NODE, true])
-  expect(readdirSync(join(parent, 'crashed'))).not.toContain(RECEIVED_DIRECTORY)
+  expect(hasReceivedFiles('crashed')).toBe(false)
   await store.close()
 })

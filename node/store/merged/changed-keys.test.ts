@@ -6,7 +6,7 @@ import { CHUNK_ROWS_SEEN_MAX, decodeChunk } from '../format/chunk.ts'
 import { STATE_KEY } from '../format/node-state.ts'
 import { openMemoryStore, type Store } from '../index.ts'
 import { createMemoryDisk } from '../memory/memory-store.ts'
-import { textOf, UNKNOWN_ROW } from '../tables.ts'
+import { textOf } from '../tables.ts'
 import { chunks, marks, merge } from '../testing/conformance.ts'
 import { ChangedKeys } from './changed-keys.ts'
 
@@ -65,8 +65,7 @@ it.each(['this release', '0.4.0'])(
       const { newestSlot, ...rest } = State.decode(opened.tables.get('state', STATE_KEY)!)
       expect(newestSlot).toBe(9)
       const value = State.encode(rest).finish()
-      const damaged = { table: 'sessions', key: Buffer.from('s1'), value: UNKNOWN_ROW } as const
-      await new Promise((done) => opened.tables.commit([{ table: 'state', key: STATE_KEY, value }, damaged], done))
+      await new Promise((done) => opened.tables.commit([{ table: 'state', key: STATE_KEY, value }], done))
       await opened.close(true)
     }
     const store = await openStore(disk)

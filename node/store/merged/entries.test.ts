@@ -3,10 +3,9 @@ import { expect, test, vi } from 'vitest'
 import { compareKeys } from '../../../lang/value-operations.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { NO_MARKS } from '../../core/types.ts'
-import { LostEntryError } from '../errors.ts'
 import { encodeEntry, isDeadRow, slotOf } from '../format/rows.ts'
 import { MemoryTables } from '../memory/memory-tables.ts'
-import { type RowChange, UNKNOWN_ROW } from '../tables.ts'
+import type { RowChange } from '../tables.ts'
 import { Entries } from './entries.ts'
 
 /**
@@ -186,13 +185,11 @@ test('after a row was read, further reads and merges do not look it up', () => {
   expect(lookups).not.toHaveBeenCalled()
 })
 
-test('checks, syncs and repairs see the damage to a cached row, and then so do reads', () => {
+test('comparisons and syncs see the stored row instead of the cached one', () => {
   const { entries, store } = withCachedRow()
-  store(UNKNOWN_ROW)
+  const garbled = Buffer.alloc(20, 0xff)
+  store(garbled)
   expect(entries.get('a')?.value).toBe('stored')
-  expect([...entries.stored('')]).toEqual([['a', UNKNOWN_ROW]])
-  expect(() => [...entries.rows(new Uint8Array())]).toThrow(LostEntryError)
-  expect(() => entries.encodedRow('a')).toThrow(LostEntryError)
-  expect(() => entries.get('a')).toThrow(LostEntryError)
-  expect(() => [...entries.scanLiving(['', ''])]).toThrow(LostEntryError)
+  expect([...entries.stored('')]).toEqual([['a', garbled]])
+  expect(() => entries.encodedRow('a')).toThrow(expect.objectContaining({ code: 'corrupt' }))
 })

@@ -4,7 +4,7 @@ import { BlockBuilder, BlockReader, compareRows, FIRST, rowBytes, type StoredRow
 /** A change rewrites one block, but smaller blocks would be more objects for the garbage collector. */
 const BLOCK_BYTES_MAX = 4_096
 const RESTART_ROWS = 32
-const SLOT_BYTES = 6
+const SLOT_BYTES = 8
 
 interface Block {
   /** The lowest key that belongs in the block, with one character for each byte. */
@@ -36,7 +36,7 @@ export class KeySlots {
       this.#flush()
     if (this.#waiting.length === 0) this.#position = this.#positionOf(text)
     const value = Buffer.allocUnsafe(SLOT_BYTES)
-    value.writeUIntLE(slot, 0, SLOT_BYTES)
+    value.writeDoubleLE(slot)
     this.#waiting.push(storedRow(key, FIRST, value))
     this.#waitingBytes += key.length + SLOT_BYTES
     this.bytes += key.length + SLOT_BYTES
@@ -50,7 +50,7 @@ export class KeySlots {
     for (let at = this.#positionOf(from.toString('latin1')); at < this.#blocks.length; at += 1) {
       const block = this.#blocks[at] as Block
       for (let hasRow = block !== EMPTY_BLOCK && row.open(block.bytes).seek(from); hasRow; hasRow = row.next())
-        yield [row.key.toString('utf8', 0, row.keyLength), { slot: row.bytes.readUIntLE(row.valueStart, SLOT_BYTES) }]
+        yield [row.key.toString('utf8', 0, row.keyLength), { slot: row.bytes.readDoubleLE(row.valueStart) }]
     }
   }
 

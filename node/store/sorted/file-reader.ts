@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import { asBuffer } from '../../codec/records.ts'
 import { isBadSector, StoreError, unreadable } from '../errors.ts'
 import { type Block, BlockCache, type Blocks } from './block-cache.ts'
 import { type Files, type ReadableFile, readAll } from './files.ts'
@@ -30,6 +31,8 @@ export class FileReader {
   readonly #loaded = new Map<string, Loaded>()
   /** In the order in which they were opened. */
   readonly #open = new Map<string, ReadableFile>()
+  /** The files that exist only in memory. */
+  readonly #held = new Map<string, ReadableFile>()
 
   constructor(files: Files, settings: Settings, listener: DamageListener) {
     this.#files = files
@@ -76,7 +79,7 @@ export class FileReader {
 
   /** Returns the open file, and closes another one if too many are open. */
   open(file: FileInfo): ReadableFile {
-    const known = this.#open.get(file.name)
+    const known = this.#open.get(file.name) ?? this.#held.get(file.name)
     if (known !== undefined) return known
     const [oldest] = this.#open.keys()
     if (oldest !== undefined && this.#open.size >= this.#settings.openFilesMax) this.#close(oldest)
@@ -91,7 +94,12 @@ export class FileReader {
   }
 
   isOpen({ name }: FileInfo): boolean {
-    return this.#open.has(name)
+    return this.#open.has(name) || this.#held.has(name)
+  }
+
+  hold({ name }: FileInfo, content: Uint8Array): void {
+    const read = (target: Uint8Array, position: number) => asBuffer(content.subarray(position)).copy(target)
+    this.#held.set(name, { read, close: () => undefined })
   }
 
   /** Frees the descriptors and the memory of the files that are not in use. */

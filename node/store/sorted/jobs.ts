@@ -5,7 +5,7 @@ import { closedError } from '../errors.ts'
 import { BlockReader, compareRows, rowBytes, type StoredRow } from '../format/block.ts'
 import { FileReader } from './file-reader.ts'
 import { extentIn } from './file-writer.ts'
-import type { Files } from './files.ts'
+import type { Files, WritableFile } from './files.ts'
 import { gapsAfter } from './gaps.ts'
 import { type FileInfo, type List, type Run, saveList } from './list.ts'
 import { type Merged, type MergeStep, merge } from './merge.ts'
@@ -64,20 +64,24 @@ export class LocalJobs {
   /** Writes the staged rows as a run that follows those of `list`. Also returns the gaps after that run. */
   writeStaged(job: number, list: List, hints: readonly string[]): Promise<{ run: Run; gaps: readonly Gap[] }> {
     return this.#run(job, true, async (reader, turns, output) => {
-      // The sort is stable, and takes linear time for the nearly sorted rows of a checkpoint.
-      const sorted = this.#staged.sort(compareRows)
-      const rows = sorted.filter(
-        (row, at) => at + 1 === sorted.length || compareRows(row, sorted[at + 1] as StoredRow) < 0,
-      )
-      for (const row of rows) {
-        if (output.isFileFull(row)) await output.finishFile()
-        output.add(row, row.kind)
-        if (turns.charge(rowBytes(row))) await turns.pause(output)
-      }
-      await output.finishFile()
+      const rows = await this.#writeRows(output, turns)
       const runs = [...list.runs, output.run]
       return { run: output.run, gaps: await gapsAfter({ ...list, runs }, rows, hints, reader, turns, this.#settings) }
     })
+  }
+
+  /** Like `writeStaged`, but returns the files' contents instead of writing them. */
+  async encodeStaged(job: number): Promise<{ run: Run; contents: readonly Uint8Array[] }> {
+    const parts: Buffer[][] = []
+    const create = (): WritableFile => {
+      const own: Buffer[] = []
+      parts.push(own)
+      const write = (bytes: Uint8Array): number => (own[own.push(Buffer.from(bytes)) - 1] as Buffer).length
+      return { write, sync: async () => undefined, close: () => undefined }
+    }
+    const output = new RunWriter({ create }, this.#settings, job)
+    await this.#writeRows(output, new Turns(this.#loop, this.#settings, true, this.#stopping.signal))
+    return { run: output.run, contents: parts.map((own) => Buffer.concat(own)) }
   }
 
   merge(job: number, step: MergeStep, isUrgent: boolean): Promise<Merged> {
@@ -116,6 +120,22 @@ export class LocalJobs {
   /** Frees the thread, if there is one. No job may be in progress. */
   async close(): Promise<void> {
     this.clearStaged()
+  }
+
+  /** Writes the latest staged version of each key, and returns those rows. */
+  async #writeRows(output: RunWriter, turns: Turns): Promise<readonly StoredRow[]> {
+    // The sort is stable, and takes linear time for the nearly sorted rows of a checkpoint.
+    const sorted = this.#staged.sort(compareRows)
+    const rows = sorted.filter(
+      (row, at) => at + 1 === sorted.length || compareRows(row, sorted[at + 1] as StoredRow) < 0,
+    )
+    for (const row of rows) {
+      if (output.isFileFull(row)) await output.finishFile()
+      output.add(row, row.kind)
+      if (turns.charge(rowBytes(row))) await turns.pause(output)
+    }
+    await output.finishFile()
+    return rows
   }
 
   async #run<T>(

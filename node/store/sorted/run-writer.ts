@@ -8,13 +8,13 @@ import type { Settings } from './settings.ts'
 export class RunWriter {
   /** The finished files. Their content is durable, but their names are not. */
   readonly run: FileInfo[] = []
-  readonly #files: Files
+  readonly #files: Pick<Files, 'create'>
   readonly #settings: Settings
   readonly #job: number
   #finishedBytes = 0
   #current: { readonly name: string; readonly file: WritableFile; readonly writer: FileWriter } | undefined
 
-  constructor(files: Files, settings: Settings, job: number) {
+  constructor(files: Pick<Files, 'create'>, settings: Settings, job: number) {
     this.#files = files
     this.#settings = settings
     this.#job = job

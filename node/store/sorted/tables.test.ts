@@ -5,9 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { EVENT_LOOP, type EventLoop } from '../../shared/event-loop.ts'
-import { openDiskStore, setAside } from '../index.ts'
 import type { RowChange } from '../tables.ts'
-import { marks, merge } from '../testing/conformance.ts'
 import { directoryFiles, type Files } from './files.ts'
 import { type Jobs, LocalJobs } from './jobs.ts'
 import { EMPTY_LIST } from './list.ts'
@@ -241,12 +239,14 @@ it('the second copy of the list is used if the first cannot be opened', async ()
 it('tables whose directory was moved do not touch its successor', async () => {
   const place = newDirectory()
   const moved = await open(place)
+  writeFileSync(join(place, 'data.mdb'), '')
+  moved.tables.attach()
   renameSync(place, `${place}-old`)
   mkdirSync(place)
   const successor = await open(place)
   await successor.commit(rows(0, 3, 1))
   await successor.tables.close()
-  await expect(moved.commit(rows(5, 6, 1))).rejects.toThrow('was moved or replaced')
+  await expect(moved.commit(rows(5, 6, 1))).rejects.toThrow('were moved or deleted')
   await moved.tables.close()
   const { tables } = await open(place)
   expect(Array.from(tables.scan('entries', NO_KEY, NO_KEY), ({ key }) => key)).toEqual([0, 1, 2].map(keyAt))
@@ -257,18 +257,4 @@ it('a call to a closed thread is rejected', async () => {
   const jobs = startThread(script, { place: newDirectory(), settings: SETTINGS }, () => undefined)
   await jobs.close()
   await expect(jobs.saveList(EMPTY_LIST)).rejects.toThrow('is closed')
-})
-
-it('a directory opens only with its own engine, and can be set aside', async () => {
-  for (const isSorted of [true, false]) {
-    const place = newDirectory()
-    const store = await openDiskStore(place, { isSorted })
-    await store.write([merge(1, { entries: { a: 'A' } }), marks(1)])
-    await store.close()
-    await expect(openDiskStore(place, { isSorted: !isSorted })).rejects.toMatchObject({ code: 'unusable' })
-    await setAside(place)
-    const empty = await openDiskStore(place, { isSorted })
-    expect(empty.view.revision).toBe(0)
-    await empty.close()
-  }
 })

@@ -31,8 +31,8 @@ export interface SortedTablesHost {
   failed(failure: unknown): void
   /** Reports corrected damage, and background work that has failed and will be repeated. */
   warn(message: string): void
-  /** Returns the error to report for a failed commit. */
-  explain?(failure: unknown): unknown
+  /** Called before a commit fails. If it calls `detach`, the commit succeeds instead. */
+  onCommitFailure?(failure: unknown): void
 }
 
 /** The number of places with many tombstones that scans can report between two commits. */
@@ -55,6 +55,7 @@ export class SortedTables implements Tables, FileTransfer {
   /** See `gapsAfter`. */
   readonly #hints = new Set<string>()
   #download: Download | undefined
+  #detaching: Promise<unknown> | undefined
   #isClosed = false
 
   /**
@@ -106,16 +107,19 @@ export class SortedTables implements Tables, FileTransfer {
     return [...LIST_FILES, ...filesOf([this.#current]).keys()]
   }
 
-  /** Writes the files again that were deleted behind the tables' back. See `Rescue.restore`. */
-  async restoreFiles(): Promise<void> {
-    // The list comes first, because a salvage needs it even if a file is gone for good.
-    await this.#versions.save()
-    await this.#versions.runJob((job, list) => new Rescue(list, this.#reader, this.#host).restore(job))
+  /**
+   * Stops changing the directory, because files were deleted from it. Commits continue in memory, so that the data can still
+   * be backed up. Idempotent.
+   */
+  detach(): void {
+    this.#detaching ??= Promise.all([this.#merger.stop(), this.#versions.detach()])
   }
 
-  /** Opens the current files again, so that they can be restored even after the tables are closed. */
-  keepOpen(): Rescue {
-    return Rescue.open(this.#current.list, this.#host)
+  /** Returns what can write the current files again. Call `detach` first. It is valid until the tables are closed. */
+  async rescue(): Promise<Rescue> {
+    const { list } = this.#current
+    await this.#detaching
+    return new Rescue(list, this.#reader, this.#host.settings)
   }
 
   /** Begins to add rows in bulk. No commit may be partial when the loader finishes. */
@@ -177,10 +181,7 @@ export class SortedTables implements Tables, FileTransfer {
   /** Partial changes stay in memory. After a failure, the same commit may be repeated. */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void, isPartial = false): void {
     const finish = (failure: unknown): void => this.#host.loop.soon(() => done(failure))
-    this.write(changes, isPartial).then(
-      () => finish(null),
-      (thrown: unknown) => finish(this.#host.explain?.(thrown) ?? thrown),
-    )
+    this.write(changes, isPartial).then(() => finish(null), finish)
   }
 
   /** Like `commit`, with a promise. */
@@ -188,7 +189,7 @@ export class SortedTables implements Tables, FileTransfer {
     return this.#commits.run(async () => {
       this.#staging ??= this.#newStaging(this.#current.list)
       await this.#staging.add(changes, (key) => this.#current.find(key))
-      if (!isPartial) return this.#writeStaged(this.#staging)
+      if (!isPartial) return this.#finishCommit(this.#staging)
       const { delayMs } = this.#merger
       if (delayMs > 0) await after(delayMs, this.#host.loop)
     })
@@ -263,6 +264,27 @@ export class SortedTables implements Tables, FileTransfer {
 
   #newStaging(list: List): Staging {
     return new Staging(list, this.#jobs, new Turns(this.#host.loop, this.#host.settings, true))
+  }
+
+  async #finishCommit(staging: Staging): Promise<void> {
+    try {
+      if (this.#detaching === undefined) return await this.#writeStaged(staging)
+    } catch (thrown) {
+      this.#host.onCommitFailure?.(thrown)
+      if (this.#detaching === undefined) throw thrown
+    }
+    await this.#versions.runJob(async (job) => {
+      const { run, contents } = await this.#jobs.encodeStaged(job)
+      for (const [index, file] of run.entries()) this.#reader.hold(file, contents[index] as Uint8Array)
+      // The gaps could hide the new rows, and finding them again would need the deleted files.
+      await this.#versions.save(({ runs }) => ({
+        runs: run.length > 0 ? [...runs, run] : runs,
+        gaps: [],
+        ...staging.totals,
+      }))
+    })
+    this.#staging = undefined
+    this.#jobs.clearStaged()
   }
 
   /** Adds the staged rows to the current list, or to `base`, which then replaces it. */

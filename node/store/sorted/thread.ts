@@ -56,6 +56,7 @@ export function startThread(script: URL, workerData: WorkerData, onCorrected: (n
     attach: () => send({ method: 'attach', args: [] }),
     abort: () => send({ method: 'abort', args: [] }),
     writeStaged: (...args) => call('writeStaged', ...args),
+    encodeStaged: (...args) => call('encodeStaged', ...args),
     merge: (...args) => call('merge', ...args),
     check: (...args) => call('check', ...args),
     read: (...args) => call('read', ...args),

@@ -45,6 +45,7 @@ export class Versions {
   #lastJob: number
   #sequence: number
   #hasBegun = false
+  #isDetached = false
 
   /** Throws a StoreError `corrupt` if a file of the list is missing. */
   constructor(list: List, files: Files, reader: FileReader, settings: Settings, host: VersionsHost) {
@@ -82,6 +83,13 @@ export class Versions {
       await this.removeUnused()
     }
     await this.save()
+  }
+
+  /** From now on, lists are not saved, and no file is closed or deleted. Resolves once the changes in progress have ended. */
+  detach(): Promise<unknown> {
+    this.#isDetached = true
+    this.#hasBegun = false
+    return Promise.all([this.#saves.run(() => undefined), this.removeUnused()])
   }
 
   /** The versions that are kept only for snapshots or jobs. */
@@ -134,14 +142,15 @@ export class Versions {
       const previous = this.#current
       const version = this.#open({ ...previous.list, ...change(previous.list), sequence: ++this.#sequence })
       this.#doubtful.push(version)
-      await this.#host.saveList(version.list).catch((thrown: unknown) => {
+      const saving = this.#isDetached ? undefined : this.#host.saveList(version.list)
+      await saving?.catch((thrown: unknown) => {
         this.#host.listFailed(thrown)
         throw thrown
       })
       const replaced = [previous, ...this.#doubtful.filter((other) => other !== version)]
       this.#current = version
       this.#doubtful = []
-      this.#hasBegun = true
+      this.#hasBegun = !this.#isDetached
       for (const other of replaced) this.release(other)
     })
   }

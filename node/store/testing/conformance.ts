@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe } from 'vitest'
 import type { Value } from '../../../lang/index.ts'
 import { IS_SHORT } from '../../../test/support/rounds.ts'
 import type { Ballot, Config, Decree, Write } from '../../core/index.ts'
+import type { DiskStoreOptions } from '../disk/open.ts'
 import {
   createMemoryDisk,
   encodePatch,
@@ -16,8 +17,6 @@ import {
   type SessionUpdate,
   type Store,
 } from '../index.ts'
-import type { DiskStoreOptions } from '../lmdb/store.ts'
-import { createDataFile } from './damage.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
@@ -90,8 +89,6 @@ export async function hashOf(store: Store): Promise<string> {
 export interface StoreFixture {
   /** Whether the store keeps its data in local files. Default false. */
   readonly hasFiles?: boolean
-  /** Whether the files keep their size after a deletion. Default false. */
-  readonly keepsSpace?: boolean
   open(): Promise<Store>
   remove(): void | Promise<void>
 }
@@ -121,39 +118,23 @@ const KINDS: readonly Kind[] = [
       return { open: () => openMemoryStore(disk, { checkpointsOnClose: false }), remove: () => undefined }
     },
   ],
-  ['lmdb', () => directoryFixture({})],
-  ['lmdb, with 16 KiB pages', () => directoryFixture({}, 16_384)],
-  ['lmdb, with 64 KiB pages', () => directoryFixture({}, 65_536)],
-  ['lmdb, recovered from its log', () => directoryFixture({ checkpointsOnClose: false })],
-  ['lmdb, with a checkpoint at every turn', () => directoryFixture(CONSTANT_CHECKPOINTS)],
-  ['sorted files', () => directoryFixture({ isSorted: true })],
-  ['sorted files, recovered from their log', () => directoryFixture({ isSorted: true, checkpointsOnClose: false })],
-  [
-    'sorted files, with a checkpoint at every turn',
-    () => directoryFixture({ isSorted: true, ...CONSTANT_CHECKPOINTS }),
-  ],
+  ['files', () => directoryFixture({})],
+  ['files, recovered from their log', () => directoryFixture({ checkpointsOnClose: false })],
+  ['files, with a checkpoint at every turn', () => directoryFixture(CONSTANT_CHECKPOINTS)],
 ]
 
 /**
- * The store variants that short test runs skip. The remaining variants still test the in-memory store, both engines,
+ * The store variants that short test runs skip. The remaining variants still test the in-memory store, the files,
  * recovery from the log, and recovery from a checkpoint.
  */
-const LONG_ONLY = [
-  'memory, recovered from its log',
-  'lmdb',
-  'lmdb, with 16 KiB pages',
-  'sorted files, recovered from their log',
-  'sorted files, with a checkpoint at every turn',
-]
+const LONG_ONLY = ['memory, recovered from its log', 'files']
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
-async function directoryFixture(options: Partial<DiskStoreOptions>, pageBytes?: number): Promise<StoreFixture> {
+function directoryFixture(options: Partial<DiskStoreOptions>): StoreFixture {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))
-  if (pageBytes !== undefined) await createDataFile(directory, pageBytes)
   return {
     hasFiles: true,
-    keepsSpace: options.isSorted !== true,
     open: () => openDiskStore(directory, options),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   }
@@ -163,7 +144,6 @@ async function directoryFixture(options: Partial<DiskStoreOptions>, pageBytes?: 
 export interface Subject {
   readonly store: Store
   readonly hasFiles: boolean
-  readonly keepsSpace: boolean
   /** Tries to open a second store in the same storage location. */
   openAgain(): Promise<Store>
   /** Closes the store and opens it again. */
@@ -203,9 +183,6 @@ export function describeStores(name: string, tests: (subject: Subject) => void):
       },
       get hasFiles() {
         return place.hasFiles ?? false
-      },
-      get keepsSpace() {
-        return place.keepsSpace ?? false
       },
       openAgain: () => place.open(),
       reopen: async () => {

@@ -1,79 +1,77 @@
-import fs, { fstatSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import fs, { fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { open } from 'lmdb'
-import type { FileTable } from '../checked/checksum.ts'
-import { paddedKey } from '../lmdb/pages/padding.ts'
-import type { StoredRows } from '../lmdb/tables.ts'
+import { openTables } from '../disk/open.ts'
+import { readState, stateChange } from '../format/node-state.ts'
+import { LOST_ROW } from '../format/rows.ts'
+import { directoryFiles } from '../sorted/files.ts'
+import { type FileInfo, jobOf, newestList } from '../sorted/list.ts'
+import type { SortedTables } from '../sorted/tables.ts'
+import type { RowChange } from '../tables.ts'
 
-const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
-
-/** The page sizes of x86 machines, Apple silicon and some ARM servers. */
-export const PAGE_SIZES = [4096, 16_384, 65_536] as const
-
-/** Creates an empty data file, as releases up to 0.3.0 did on a machine with this page size. */
-export function createDataFile(directory: string, pageSize: number): Promise<void> {
-  return open({ path: directory, noSubdir: false, pageSize, ...BINARY }).close()
-}
-
-/** Returns the page size in the header of a data file. */
-export function pageSizeIn(directory: string): number {
-  return readFileSync(join(directory, 'data.mdb')).readUInt32LE(48)
-}
-
-/** Changes a table of a closed store, without updating the manifest. */
-export async function changeTable(
-  directory: string,
-  table: FileTable,
-  change: (rows: StoredRows) => void,
-): Promise<void> {
-  const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })
+/** Uses the tables of a closed store. */
+export async function withTables<T>(directory: string, use: (tables: SortedTables) => T | Promise<T>): Promise<T> {
+  const tables = await openTables(directory, {}, { failed: () => undefined })
   try {
-    change(root.openDB<Uint8Array, Uint8Array>(table, BINARY))
+    return await use(tables)
   } finally {
-    await root.close()
+    await tables.close()
   }
 }
 
-/** Garbles or removes a key's row in the data file of a closed store. */
-export function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
-  return changeTable(directory, 'entries', (entries) => {
-    const name = paddedKey('entries', Buffer.from(key))
-    if (entries.get(name) === undefined) throw new Error(`the data file in ${directory} has no ${JSON.stringify(key)}`)
-    if (how === 'garble') entries.putSync(name, Buffer.alloc(20, 0xff))
-    else entries.removeSync(name)
+export function changeRows(directory: string, changes: readonly RowChange[]): Promise<void> {
+  return withTables(directory, (tables) => tables.write(changes))
+}
+
+/** Changes an entry of a closed store as a bug would, or marks it as the conversion does if 0.9.0 has lost it. */
+export function damageEntry(directory: string, name: string, how: 'garble' | 'remove' | 'lose'): Promise<void> {
+  return withTables(directory, (tables) => {
+    const key = Buffer.from(name)
+    if (tables.get('entries', key) === undefined) throw new Error(`${directory} has no ${JSON.stringify(name)}`)
+    const value = { garble: Buffer.alloc(20, 0xff), remove: null, lose: LOST_ROW }[how]
+    const { state, accepted = null, log } = readState(tables, directory)
+    const damaged = how === 'lose' ? [...state.damaged, `e${name}`] : state.damaged
+    return tables.write([{ table: 'entries', key, value }, stateChange({ ...state, damaged }, accepted, log!)])
   })
 }
 
-/** Makes a closed store look as if 0.2.0 had written it, so that the next start trusts whatever rows it finds. */
-export async function removeManifest(directory: string): Promise<void> {
-  await changeTable(directory, 'manifest', (rows) => rows.clearSync())
-  await changeTable(directory, 'state', (rows) => rows.removeSync(Buffer.from('manifest')))
+export function sortedFilesIn(directory: string): string[] {
+  return readdirSync(directory).filter((name) => jobOf(name) !== undefined)
 }
 
-/** Changes the bytes of a data file in place. The store may be open, but must not be writing a checkpoint. */
-export function changeFile<T>(directory: string, change: (bytes: Buffer) => T): T {
-  const path = join(directory, 'data.mdb')
+/** Changes the bytes of a file in place. */
+export function changeFile<T>(path: string, change: (bytes: Buffer) => T): T {
   const bytes = readFileSync(path)
   const result = change(bytes)
   writeFileSync(path, bytes, { flag: 'r+' })
   return result
 }
 
-/** Flips a bit in every occurrence of `text` in a data file. */
-export function flipBitIn(directory: string, text: string): void {
-  changeFile(directory, (bytes) => {
-    if (!bytes.includes(text)) throw new Error(`the data file in ${directory} does not contain ${text}`)
-    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1))
+/** Flips a bit in the first occurrence of `text` in each sorted file. The parity can correct that. */
+export function flipBitIn(directory: string, text: string, also?: (bytes: Buffer, file: FileInfo) => void): void {
+  const files = newestList(directoryFiles(directory), () => undefined)?.runs.flat() ?? []
+  const changed = files.filter((file) =>
+    changeFile(join(directory, file.name), (bytes) => {
+      const at = bytes.subarray(0, file.index.offset).indexOf(text)
+      if (at < 0) return false
       bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)
-  })
+      also?.(bytes, file)
+      return true
+    }),
+  )
+  if (changed.length === 0) throw new Error(`the files in ${directory} do not contain ${text}`)
+}
+
+/** Like `flipBitIn`, but also destroys the parity, so that the block is lost. */
+export function destroyBlockWith(directory: string, text: string): void {
+  flipBitIn(directory, text, (bytes, { parity }) => bytes.fill(0x55, parity.offset, parity.offset + parity.length - 24))
 }
 
 type Read = [descriptor: number, buffer: Buffer, offset: number, length: number, position: number | null]
 
 /**
  * Makes reads of a range of bytes fail as they do on a bad sector, until the result is disposed. A sequential read of
- * the file fails immediately. lmdb's own reads are not affected.
+ * the file fails immediately.
  */
 export function failReads(path: string, from: number, to: number): Disposable {
   const { read, readSync } = fs
