@@ -53,3 +53,13 @@ export function describeMemoryGrowth(
 export function mebibytes(bytes: number | null): string {
   return bytes === null ? '-' : (bytes / 1024 ** 2).toFixed(0)
 }
+
+/** The paths of the files with a node's tables. Builds up to 0.9.0 have only `data.mdb`. */
+export function tableFiles(directory: string): string[] {
+  return readdirSync(directory).flatMap((name) => (/^(sorted-|data\.mdb)/.test(name) ? [join(directory, name)] : []))
+}
+
+/** The result is approximate, because a merge may be replacing files. */
+export function tableBytes(directory: string): number {
+  return tableFiles(directory).reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0)
+}

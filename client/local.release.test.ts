@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text as readAll } from 'node:stream/consumers'
 import { afterEach, describe, expect, test } from 'vitest'
 import { MapBackend } from '../node/conformance/testing/map-backend.ts'
+import { destroyBlockWith } from '../node/store/testing/damage.ts'
 import { rounds } from '../test/support/rounds.ts'
 import { waitFor } from '../test/support/wait.ts'
 import type { Database } from './database.ts'
@@ -388,13 +389,12 @@ describe('cluster membership', () => {
     const first = await start({ directory })
     await first.db.put('k', 'kept')
     await first.cluster.close()
-    const data = join(directory, 'node-1', 'data.mdb')
-    writeFileSync(data, readFileSync(data).fill(0, 4_096, 8_192))
+    destroyBlockWith(join(directory, 'node-1'), 'state')
     for (let attempt = 0; attempt < 2; attempt += 1) {
       const error = await failure(startCluster({ directory }))
       expect(error.code).toBe('internal')
       expect(error.message).toMatch(
-        /node-1 is damaged: .*; delete this directory, then remove this node and add another/,
+        /node-1 is damaged at .*; delete this directory, then remove this node and add another/,
       )
     }
     rmSync(join(directory, 'node-1'), { recursive: true })

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { transformSync } from 'esbuild'
@@ -13,6 +13,7 @@ import { leaderOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { Pausable } from '../builds/pausable.ts'
 import type { Options } from '../options.ts'
+import { tableBytes } from '../resource-usage.ts'
 import type { Stage } from '../stage.ts'
 import type { Target } from './client-process.ts'
 import type { Row } from './data.ts'
@@ -77,7 +78,7 @@ export async function startDecree(
       await using db = await connect({ servers, ...PATIENT })
       await db.load(entries(), PATIENT)
     },
-    storedBytes: () => Math.max(...servers.map((each) => statSync(join(cluster.dataDirectory(each), 'data.mdb')).size)),
+    storedBytes: () => Math.max(...servers.map((each) => tableBytes(cluster.dataDirectory(each)))),
   }
 }
 

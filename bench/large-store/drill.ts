@@ -1,6 +1,6 @@
 // Backs up, repairs and restores a copy of a large ledger while it takes transfers.
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -10,7 +10,7 @@ import { connect, type Database } from '../../client/index.ts'
 import { number, wholeNumber } from '../../test/harness/option-values.ts'
 import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
-import { mebibytes } from '../resource-usage.ts'
+import { mebibytes, tableBytes } from '../resource-usage.ts'
 import { ClientCommands } from './client-commands.ts'
 import { LEDGER_MODULE, transferOf } from './ledger-data.ts'
 import { type Description, LedgerNodes, openLedger, PATIENT, totalOf } from './ledger-nodes.ts'
@@ -21,10 +21,8 @@ import { CALLERS, callDuring } from './trial.ts'
 const TRANSFER_INDEX = 'index byAmount of entry(cents);'
 /** Every transfer moves two entries of this index, including while the index is being built. */
 const ACCOUNT_INDEX = 'index byBalance of account(balance);'
-/** How much a backup may make a data file grow, beyond the new data. */
+/** How much a backup may make a node's files grow, beyond the new data. */
 const GROWTH_MAX = 0.2
-/** The pages that a checkpoint copies for a transfer: two accounts, the record and two index entries. */
-const CHECKPOINT_BYTES_PER_TRANSFER = 5 * 4_096
 /** The share of the requested rate that a step must reach. In a shorter step, a single pause would decide. */
 const RATE_SHARE_MIN = 0.95
 const STEADY_SECONDS_MIN = 60
@@ -160,12 +158,9 @@ class Drill implements AsyncDisposable {
     const backupIsCurrent = () => Promise.race([backup.output, this.#backupIsCurrent()])
     await this.#stage('backup', async () => {
       const before = this.#bytesPerTransfer()
-      // A backup begins with a checkpoint. In a small ledger, that alone can exceed `GROWTH_MAX`.
-      const checkpointBytes = progress.revisions.length * CHECKPOINT_BYTES_PER_TRANSFER
-      const growthMax = Math.max(GROWTH_MAX, checkpointBytes / (Math.min(...before) * progress.history))
       await loaded('full backup', backupIsCurrent)
       const growth = Math.max(...this.#bytesPerTransfer().map((bytes, index) => bytes / (before[index] ?? 0) - 1))
-      console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= growthMax)} | |`)
+      console.log(`| growth beyond the new data | ${graded(`${(100 * growth).toFixed(1)}%`, growth <= GROWTH_MAX)} | |`)
     })
 
     const leader = await leaderOf(nodes.addresses)
@@ -278,9 +273,10 @@ class Drill implements AsyncDisposable {
   }
 
   #bytesPerTransfer(): number[] {
-    const sizeAt = (address: string) => statSync(join(this.#nodes.dataDirectory(address), 'data.mdb')).size
     const { history, revisions } = this.#progress
-    return this.#nodes.addresses.map((address) => sizeAt(address) / (history + revisions.length))
+    return this.#nodes.addresses.map(
+      (address) => tableBytes(this.#nodes.dataDirectory(address)) / (history + revisions.length),
+    )
   }
 
   /** Waits until a full backup exists, and the recorded changes are at most ten seconds old. */

@@ -8,9 +8,7 @@ import { encodeColumn } from '../../lang/indexes/entries.ts'
 import { joinKey } from '../../lang/key-parts.ts'
 import { encodeEntry } from '../../node/store/format/rows.ts'
 import { diskStorage } from '../../node/store/index.ts'
-import { usesSortedFiles } from '../../node/store/sorted/storage.ts'
 import type { RowChange } from '../../node/store/tables.ts'
-import { Random } from '../../test/support/random.ts'
 
 export const LEDGER_MODULE = `module ledger;
 key account("account", id: int): {balance: int};
@@ -30,10 +28,9 @@ export const ACCOUNTS = 100_000
 /** A transfer adds its record and two index entries. */
 export const KEYS_PER_TRANSFER = 3
 const FIRST_TRANSFER_MS = Date.UTC(2024, 0)
-/** A range has about this many neighbouring keys, and a commit to LMDB fills this many ranges. */
+/** A range has about this many neighbouring keys. */
 const RANGE_KEYS = 300
-const RANGES_PER_COMMIT = 16
-/** A commit to sorted files has about as many rows as a node's checkpoint. */
+/** A commit has about as many rows as a node's checkpoint. */
 const RANGES_PER_CHECKPOINT = 300
 const TRANSFERS_PER_CHECKPOINT = 20_000
 /** The share of the remaining history that forms the next run of sorted files. With less than half, runs would be merged. */
@@ -42,7 +39,7 @@ const RUN_SHARE = 0.6
 export interface History {
   readonly transfers: number
   readonly hasOrderedIds: boolean
-  /** Whether sorted files are written and merged one checkpoint at a time, which takes longer. */
+  /** Whether the files are written and merged one checkpoint at a time, which takes longer. */
   readonly isGrown: boolean
 }
 
@@ -83,7 +80,7 @@ type Range = () => readonly RowChange[]
 
 /**
  * Divides the rows of the transfers from `first` up to `end` into ranges of keys. `shareOf` returns the approximate rank
- * of a row, between 0 and 1. A range has its rows in the order of the transfers, so LMDB's pages split as in a real ledger.
+ * of a row, between 0 and 1.
  */
 function rangesOf(first: number, end: number, shareOf: (n: number) => number, row: (n: number) => RowChange): Range[] {
   const heads = new Int32Array(Math.ceil((end - first) / RANGE_KEYS)).fill(-1)
@@ -131,17 +128,12 @@ function* inGroups(ranges: readonly Range[], size: number): Generator<readonly R
     yield ranges.slice(first, first + size).flatMap((rowsOf) => rowsOf())
 }
 
-/** Lays the rows out as in a ledger that has grown by transfers, but writes each page or file only about once. */
+/** Lays the rows out as in a ledger that has grown by transfers, but writes each file only about once. */
 function* commitsOf({ transfers, hasOrderedIds, isGrown }: History): Generator<readonly RowChange[]> {
-  if (usesSortedFiles()) {
-    for (let first = 0, end = 0; first < transfers; first = end) {
-      const share = isGrown ? 0 : Math.floor(RUN_SHARE * (transfers - first))
-      end = Math.min(transfers, first + Math.max(TRANSFERS_PER_CHECKPOINT, share))
-      yield* inGroups(periodOf(first, end, hasOrderedIds), RANGES_PER_CHECKPOINT)
-    }
-  } else {
-    // The random order scatters the pages over the file.
-    yield* inGroups(new Random(1).shuffled(periodOf(0, transfers, hasOrderedIds)), RANGES_PER_COMMIT)
+  for (let first = 0, end = 0; first < transfers; first = end) {
+    const share = isGrown ? 0 : Math.floor(RUN_SHARE * (transfers - first))
+    end = Math.min(transfers, first + Math.max(TRANSFERS_PER_CHECKPOINT, share))
+    yield* inGroups(periodOf(first, end, hasOrderedIds), RANGES_PER_CHECKPOINT)
   }
   const balances = new Map<number, number>()
   const add = (account: number, cents: number) => balances.set(account, (balances.get(account) ?? 0) + cents)

@@ -6,7 +6,6 @@ import type { Command } from 'commander'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { diskSpaceAt } from '../../node/store/directory/space.ts'
-import { usesSortedFiles } from '../../node/store/sorted/storage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
 import { projectRoot } from '../../test/support/commands.ts'
@@ -17,7 +16,7 @@ import { KEYS_PER_TRANSFER, LEDGER_MODULE, writeHistory } from './ledger-data.ts
 import { WAIT_MS_MAX } from './store.ts'
 import { secondsOf } from './trial.ts'
 
-const DISK_BYTES_PER_KEY = usesSortedFiles() ? 120 : 340
+const DISK_BYTES_PER_KEY = 120
 export const PATIENT = { timeoutMs: 120_000 }
 /** Runs inside each node. On SIGUSR2, it prints the longest pause of the event loop since the previous signal. */
 const PAUSE_PROBE = `data:text/javascript,${encodeURIComponent(`

@@ -1,14 +1,13 @@
 // Measures transfers in a ledger that already has a long history. The data stays on disk for the next run.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Command } from 'commander'
 import { connect } from '../../client/index.ts'
 import { memoryOf } from '../../node/runtime/process-memory.ts'
 import { cpuTimeUs } from '../../test/harness/cpu-time.ts'
 import { listOf, number, wholeNumber } from '../../test/harness/option-values.ts'
-import { mebibytes } from '../resource-usage.ts'
+import { mebibytes, tableBytes, tableFiles } from '../resource-usage.ts'
 import { KEYS_PER_TRANSFER, transferOf } from './ledger-data.ts'
 import { type Description, LedgerNodes, openLedger, PATIENT, type Shape, totalOf } from './ledger-nodes.ts'
 import { outputOf } from './store.ts'
@@ -31,7 +30,7 @@ export const ledgerCommand = new Command('ledger')
   .option('--keys <number>', 'keys in a new ledger, three for each transfer', wholeNumber(0, 1e9), 10_000_000)
   .option('--nodes <number>', 'nodes of a new ledger', wholeNumber(1, 7), 1)
   .option('--ordered', 'give a new ledger ascending ids instead of random ones')
-  .option('--grown', 'write the sorted files of a new ledger one checkpoint at a time, with all their merges')
+  .option('--grown', 'write the files of a new ledger one checkpoint at a time, with all their merges')
   .option('--rate <number>', 'transfers per second before the peak phase', wholeNumber(1, 1e6), 1_000)
   .option('--warm-up-seconds <number>', 'length of the warm-up', seconds, 15)
   .option('--peak-seconds <number>', 'length of the peak phase', seconds, 60)
@@ -127,13 +126,9 @@ function usageOf(nodes: LedgerNodes) {
   }
 }
 
-/** The sizes are approximate, because a merge may be replacing files. */
 async function describeFiles(nodes: LedgerNodes): Promise<string> {
-  const directory = directoryOf(nodes)
-  const paths = readdirSync(directory).flatMap((name) =>
-    /^(sorted-|data\.mdb)/.test(name) ? [join(directory, name)] : [],
-  )
-  const size = paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0)
+  const paths = tableFiles(directoryOf(nodes))
+  const size = tableBytes(directoryOf(nodes))
   const cached = await outputOf('fincore', '--bytes', '--noheadings', '--output', 'RES', ...paths).then(
     (lines) => `${Math.round((100 * lines.split('\n').reduce((sum, line) => sum + Number(line), 0)) / size)}% cached`,
     () => 'install fincore to see how much is cached',

@@ -7,7 +7,7 @@ test('a store that cannot be read does not throw outside the engine, and is read
   const epoch = { first: 1, id: 'a' }
   let isReadable = false
   const sessionTimes = () => {
-    if (!isReadable) throw new StoreError('unusable', 'lmdb was loaded twice')
+    if (!isReadable) throw new StoreError('unusable', 'too many open files')
     return [[epochSession(epoch), 1]]
   }
   const lineage = new Lineage({ lineageChanges: 1, sessionTimes, session: () => undefined } as unknown as ReadView)

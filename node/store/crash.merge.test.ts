@@ -1,5 +1,5 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { DiskStoreOptions } from './disk/open.ts'
 import { encodePatch, openDiskStore, type Patch, type Store } from './index.ts'
+import { sortedFilesIn } from './testing/damage.ts'
 
 const DEADLINE_MS = 60_000
 const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
@@ -22,15 +23,12 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
  * Starts a child process that opens the store in `directory`, prints a line, and runs `script`. The script can use
  * `store`, `merge(slot)` and `say(text)`.
  *
- * - `within` is a command prefix for launching the child, such as a shell that sets resource limits.
- * - `onCompaction` is code to run when compaction starts, and again if compaction fails. It can read the error from the
- *   variable `failure`.
+ * `within` is a command prefix for launching the child, such as a shell that sets resource limits.
  */
 function spawnChild(
   directory: string,
   script: string,
   { within = [], ...options }: { readonly within?: readonly string[] } & Partial<DiskStoreOptions> = {},
-  onCompaction = '',
 ): ChildProcessByStdio<null, Readable, null> {
   const source = `
     import { writeSync } from 'node:fs'
@@ -50,8 +48,7 @@ function spawnChild(
         { type: 'marks', complete: slot, from: 1, applied: slot, floor: 0 },
       ]
     }
-    const options = { ...${JSON.stringify(options)}, onCompaction: (_, failure) => { ${onCompaction} } }
-    const store = await openDiskStore(${JSON.stringify(directory)}, options)
+    const store = await openDiskStore(${JSON.stringify(directory)}, ${JSON.stringify(options)})
     say('open')
     ${script}`
   const flags = ['--input-type=module', '--eval', source]
@@ -76,12 +73,12 @@ function waitForExit(process: ChildProcessByStdio<null, Readable, null>): Promis
 }
 
 /**
- * Creates a store whose data file is two-thirds free space, by writing large values and then emptying most of them.
+ * Creates a store whose files are two-thirds garbage, by writing large values and then emptying most of them.
  * Returns a function that checks whether every key still has its expected value.
  */
-async function fillWithFreeSpace(directory: string): Promise<(store: Store) => boolean> {
+async function fillWithGarbage(directory: string): Promise<(store: Store) => boolean> {
   const store = await openDiskStore(directory)
-  const names = Array.from({ length: 2_000 }, (_, n) => `key${n}`)
+  const names = Array.from({ length: 2_000 }, (_, n) => `stored${n}`)
   const long = { revision: 1, version: 0, value: 'x'.repeat(30_000) }
   const short = { revision: 2, version: 1, value: '' }
   await store.write(merge(1, new Map(names.map((name) => [name, long]))))
@@ -145,12 +142,15 @@ describe('a killed process', () => {
   )
 
   it(
-    'loses no data if it was compacting its data file',
+    'loses no data if it was merging its files',
     async () => {
-      const isRight = await fillWithFreeSpace(directory)
-      const copying = spawnChild(directory, '', {}, 'say("copying")')
+      const isRight = await fillWithGarbage(directory)
+      const before = sortedFilesIn(directory)
+      const copying = spawnChild(directory, 'await store.compact(new AbortController().signal)')
       const over = waitForExit(copying)
-      await waitForLine(copying, (text) => text === 'copying')
+      await expect
+        .poll(() => sortedFilesIn(directory), { interval: 1 })
+        .toSatisfy((now: string[]) => now.some((name) => !before.includes(name)))
       copying.kill('SIGKILL')
       await over
       const store = await openDiskStore(directory)
@@ -229,26 +229,24 @@ describe('a full disk', () => {
   )
 
   it(
-    'makes compaction fail without changing the data file',
+    'makes compaction fail, but the store keeps working',
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-full-'))
       try {
-        const isRight = await fillWithFreeSpace(directory)
-        const size = statSync(join(directory, 'data.mdb')).size
-        // Make compaction fail by setting the file size limit below the roughly 20 MB that the compacted copy needs.
+        const isRight = await fillWithGarbage(directory)
+        // Make compaction fail by setting the file size limit below the size of a merged file.
         const within = ['sh', '-c', `trap '' XFSZ; ulimit -f 6000; exec "$0" "$@"`]
         const reader = spawnChild(
           directory,
-          'process.exit()',
+          `await store.compact(new AbortController().signal).catch(() => say('failed'))
+           await store.write(merge(3)).then(() => say('written'))
+           await store.close()`,
           { within },
-          'say(failure === null ? "copying" : "failed")',
         )
         const lines: string[] = []
         createInterface(reader.stdout).on('line', (text) => lines.push(text))
         await waitForExit(reader)
-        expect(lines).toEqual(['copying', 'failed', 'open'])
-        expect(statSync(join(directory, 'data.mdb')).size).toBe(size)
-        expect(readdirSync(directory)).not.toContain('compacted.tmp')
+        expect(lines).toEqual(['open', 'failed', 'written'])
         const store = await openDiskStore(directory)
         expect(isRight(store)).toBe(true)
         await store.close()

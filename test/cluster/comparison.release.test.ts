@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Database } from '../../client/index.ts'
-import { damageEntry, removeManifest } from '../../node/store/testing/damage.ts'
+import { damageEntry } from '../../node/store/testing/damage.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { commonState, statusOf } from '../support/status.ts'
@@ -16,13 +16,11 @@ const TEST_MS_MAX = 240_000
 /** Writes entries, stops the last node, and damages key `k7` on its disk. Returns that node's address. */
 async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 'remove'): Promise<string> {
   await db.run('for key in $keys { put key "value"; }', { keys: Array.from({ length: 50 }, (_, n) => `k${n}`) })
-  // `commonState` requests each node's state hash. That forces a checkpoint, which writes `k7` to the data file.
+  // `commonState` requests each node's state hash. That forces a checkpoint, which writes `k7` to the tables.
   await waitFor('equal states', () => commonState(cluster.addresses))
   const [address = ''] = cluster.addresses.slice(-1)
   await cluster.kill(address)
   await damageEntry(cluster.dataDirectory(address), 'k7', how)
-  // A manifest would reveal the missing row without any comparison.
-  if (how === 'remove') await removeManifest(cluster.dataDirectory(address))
   cluster.start(address)
   return address
 }
@@ -31,15 +29,13 @@ const status = (cluster: ProcessCluster, ...options: readonly string[]) =>
   run(CLIENT, ['--server-ip', cluster.addresses.join(), 'status', ...options])
 
 it.concurrent(
-  'a node durably replaces a damaged entry with a copy from a peer',
+  'a node stops if the comparison finds a malformed entry',
   () =>
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'garble')
-      const line = 'all damaged records have been replaced'
-      await waitFor('the entry to be replaced', () => cluster.output(address).includes(line), COMPARISON_TIMEOUT_MS)
-      await waitFor('equal states', () => commonState(cluster.addresses))
-      expect((await status(cluster)).status).toBe(0)
-      expect(cluster.strays).toEqual([])
+      await expect(cluster.died).rejects.toThrow(
+        new RegExp(`^${address} exited.*record of "k7" is damaged.*--join`, 's'),
+      )
     }),
   TEST_MS_MAX,
 )

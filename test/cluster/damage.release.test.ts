@@ -1,15 +1,12 @@
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
-import { administer } from '../../client/admin.ts'
+import { expect, it } from 'vitest'
 import type { Database } from '../../client/index.ts'
-import { ACCESS_KEY } from '../../node/access/index.ts'
-import { changeFile, changeTable, damageEntry, flipBitIn } from '../../node/store/testing/damage.ts'
+import { destroyBlockWith, flipBitIn } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
-import { type ProcessCluster, withCluster } from '../support/cluster.ts'
+import { type ProcessCluster, STABLE_LEADER_OPTIONS, withCluster } from '../support/cluster.ts'
 import { fatalErrorOf } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
-import { connect } from '../support/patience.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { commonState, leaderOf, statusOf } from '../support/status.ts'
@@ -22,19 +19,16 @@ const FLIPS_MS = 900_000
 const AFTER_START = { timeoutMs: 30_000 }
 
 it(
-  `after each of ${FLIPS} bit flips, a stopped node either still has every entry or reports the damage`,
+  `after each of ${FLIPS} bit flips, a stopped node still has every entry, unless it reports damage to its log`,
   async () => {
-    const outcomes = await flipBits(FLIPS, new Random(SEED))
-    process.stdout.write(`bit flips with seed ${SEED}: ${JSON.stringify(outcomes)}\n`)
-    expect(outcomes.sound).toBeGreaterThan(FLIPS / 10)
-    expect(outcomes.refused).toBeGreaterThan(FLIPS / 10)
+    expect(await flipBits(FLIPS, new Random(SEED))).toBeGreaterThan(0.9 * FLIPS)
   },
   FLIPS_MS,
 )
 
-/** Destroys the second meta page of a stopped node's data file, so that the file cannot be opened. */
+/** Destroys the state of a stopped node, so that its data cannot be opened. */
 function damage(cluster: ProcessCluster, address: string): void {
-  changeFile(cluster.dataDirectory(address), (bytes) => bytes.fill(0, 4096, 8192))
+  destroyBlockWith(cluster.dataDirectory(address), 'state')
 }
 
 const logged = (cluster: ProcessCluster, address: string, text: string) =>
@@ -43,7 +37,7 @@ const logged = (cluster: ProcessCluster, address: string, text: string) =>
     return true
   })
 
-/** Waits until all writes are in the data file of every node. */
+/** Waits until all writes are in the tables of every node. */
 async function settle(cluster: ProcessCluster, db: Database): Promise<void> {
   await db.put('last', 1)
   await waitFor('equal states', () => commonState(cluster.addresses))
@@ -58,8 +52,8 @@ it('a node with damaged data explains how to recover, and rejoins its cluster wi
     damage(cluster, address)
     const data = cluster.dataDirectory(address)
     const args = ['--my-ip', address, '--node-ips', ...cluster.addresses, '--data-dir', data]
-    expect(await fatalErrorOf(args)).toBe(
-      `the data file in ${data} is damaged: its first pages are inconsistent; start the node with --join to fetch its data from the other members.`,
+    expect(await fatalErrorOf(args)).toMatch(
+      /^the file sorted-\S+ in \S+ is damaged at byte 0; start the node with --join to fetch its data from the other members\.$/,
     )
     cluster.start(address, { options: ['--join'] })
     await waitFor('the node to be a member again', async () => {
@@ -88,66 +82,30 @@ it('a node keeps data that it cannot open until both other members are running',
     await waitFor('equal states', () => commonState(cluster.addresses))
   }))
 
-it('with damage on every node, each row with a good copy is repaired, and only the lost row fails', () =>
+it('every node corrects a flipped bit by itself', () =>
   withCluster([], async (cluster, db) => {
-    await db.run('for n in range(0, 4) { put ("k" + str(n)) "value-" + str(n); }')
+    await db.put('k', 'a noticeable value')
     await settle(cluster, db)
-    // Node n keeps the only copy of key n.
-    for (const [index, address] of cluster.addresses.entries()) {
-      await cluster.kill(address)
-      for (const n of [0, 1, 2, 3]) if (n !== index) flipBitIn(cluster.dataDirectory(address), `value-${n}`)
-    }
+    await cluster.killAll()
+    for (const address of cluster.addresses) flipBitIn(cluster.dataDirectory(address), 'noticeable')
     for (const address of cluster.addresses) cluster.start(address)
     await leaderOf(cluster.addresses)
-    for (const n of [0, 1, 2]) expect(await db.get(`k${n}`)).toBe(`value-${n}`)
-    await expect(db.get('k3')).rejects.toThrow(/"k3" .* is damaged, and no other node has a copy/)
-    await db.put('k3', 'new')
+    expect(await db.get('k')).toBe('a noticeable value')
     await settle(cluster, db)
+    for (const address of cluster.addresses) await logged(cluster, address, 'no data was lost')
     expect(cluster.strays).toEqual([])
   }))
 
-it('a single node drops a session that it cannot read, and the client opens a new one', () =>
-  withCluster(
-    [],
-    async (cluster, db) => {
-      const [address = ''] = cluster.addresses
-      await settle(cluster, db)
-      await cluster.kill(address)
-      await changeTable(cluster.dataDirectory(address), 'sessions', (rows) => rows.clearSync())
-      cluster.start(address)
-      await logged(cluster, address, 'all damaged records have been replaced')
-      await settle(cluster, db)
-      expect(cluster.strays).toEqual([])
-    },
-    1,
-  ))
-
-it('damaged access tokens are repaired, and admit no client without a token', () =>
-  withCluster([], async (cluster) => {
-    const { addresses } = cluster
-    const { secret: token } = await administer(addresses).tokens.add({ name: 'root', admin: true })
-    const db = await connect({ servers: addresses, token })
-    onTestFinished(() => db.close())
-    await db.put('a', 1)
-    const hashes = async () =>
-      (await administer({ servers: addresses, token }).status({ hash: true })).nodes.map(
-        (node) => node.reached && node.state?.hash,
-      )
-    const agree = () =>
-      waitFor('equal states', async () => (await hashes()).every((hash, _, [first]) => hash && hash === first))
-    await agree()
-    await cluster.killAll()
-    const [sound = '', ...damaged] = addresses
-    for (const address of damaged) {
-      await damageEntry(cluster.dataDirectory(address), ACCESS_KEY, 'remove')
-      cluster.start(address)
-    }
-    for (const address of damaged) await logged(cluster, address, 'found damaged records')
-    await expect(statusOf(damaged[0] ?? '')).rejects.toThrow('access token')
-    cluster.start(sound)
-    expect(await db.get('a', AFTER_START)).toBe(1)
-    await agree()
-    expect(cluster.strays).toEqual([])
+it('a running member stops at a lost block, and another one answers', () =>
+  withCluster(STABLE_LEADER_OPTIONS, async (cluster, db) => {
+    await db.put('k', 'a noticeable value'.padEnd(2 ** 20, '.'))
+    // Later writes displace the value from the caches.
+    for (let n = 0; n < 40; n += 1) await db.put(`other/${n}`, '.'.repeat(2 ** 20))
+    await settle(cluster, db)
+    const leader = await leaderOf(cluster.addresses)
+    destroyBlockWith(cluster.dataDirectory(leader), 'noticeable')
+    expect(await db.get('k')).toMatch(/^a noticeable value/)
+    await expect(cluster.died).rejects.toThrow(/is damaged at byte \d+; start the node with --join/)
   }))
 
 /** Copies a node's data directory, and returns a function that stops the node and puts the copy back. */

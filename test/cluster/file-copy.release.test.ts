@@ -1,5 +1,3 @@
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
@@ -90,12 +88,11 @@ it(
   TEST_MS,
 )
 
-const KILLS: readonly (readonly [victim: 'source' | 'receiver', line: string, others: Version])[] = [
-  ['source', BEGUN, 'this build'],
-  ['receiver', BEGUN, 'the previous release'],
-  ['source', BEGUN, 'the previous release'],
-  ['receiver', COPIED, 'this build'],
-]
+const KILLS = [
+  ['source', BEGUN],
+  ['receiver', BEGUN],
+  ['receiver', COPIED],
+] as const
 
 it(
   'a new node asks for rows without waiting for a timeout if the store is too small for a copy',
@@ -116,13 +113,13 @@ it(
 )
 
 it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(
-  'a node joins although the %s is killed at "%s", beside members on %s',
-  async (victim, line, others) => {
+  'a node joins although the %s is killed at "%s"',
+  async (victim, line) => {
     let reached = (): void => undefined
     const isReached = new Promise<void>((resolve) => {
       reached = resolve
     })
-    const { cluster, servers } = await startFilled(['this build', others, others], (_, text) => {
+    const { cluster, servers } = await startFilled(['this build', 'this build', 'this build'], (_, text) => {
       if (text.includes(line)) reached()
     })
     await using _ = cluster
@@ -152,7 +149,6 @@ it.each(KILLS.slice(0, IS_SHORT ? 2 : undefined))(
       await relay.close()
     }
     expect(cluster.output(added)).toContain(COPIED)
-    expect(existsSync(join(cluster.dataDirectory(added), 'received.tmp'))).toBe(false)
     expect(cluster.strays).toEqual([])
   },
   TEST_MS,
@@ -162,7 +158,7 @@ it.each([
   ['this build', 'the previous release'],
   ['the previous release', 'this build'],
 ] as const)(
-  'a node on %s copies the file from a member on %s',
+  'a node on %s copies the rows of a member on %s, without downloading files that it cannot use',
   async (own, other) => {
     const { cluster, servers, scripts } = await startFilled([other])
     await using _ = cluster
@@ -170,7 +166,7 @@ it.each([
     const added = await freeAddress()
     cluster.start(added, { server: scripts[own], options: ['--join'] })
     await waitFor('equal data', () => commonState([...servers, added]), TEST_MS)
-    expect(cluster.output(added)).toContain(COPIED)
+    expect(cluster.output(added)).not.toContain(own === 'this build' ? COPIED : BEGUN)
     expect(await db.count('large/')).toBe(KEYS)
   },
   TEST_MS,

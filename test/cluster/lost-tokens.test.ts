@@ -23,13 +23,13 @@ it('an operator can replace access tokens and modules that a single node has los
         administer({ servers: address, token: readFileSync(join(data, 'admin-token'), 'utf8').trim() })
       await local().backup(`${data}.gz`)
       await cluster.kill(address, 'SIGTERM')
-      for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'remove')
+      for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'lose')
       cluster.start(address)
       await logged('no other node could supply a copy')
       await expect(statusOf(address)).rejects.toThrow('access token')
       await local().tokens.add({ name: 'new', admin: true })
       await local().modules.remove(module.name)
-      await logged('all damaged records have been replaced')
+      await waitFor('the faults to clear', async () => (await local().status()).healthy)
     },
     1,
   ))

@@ -1,19 +1,21 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { appendChecksum } from '../../node/store/checked/checksum.ts'
+import { STATE_KEY } from '../../node/store/format/node-state.ts'
 import { openDiskStore } from '../../node/store/index.ts'
+import { destroyBlockWith, withTables } from '../../node/store/testing/damage.ts'
+import { toOldFormat } from '../../node/store/testing/old-store.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { LATEST } from '../../proto/wire/features.ts'
 import { fatalErrorOf } from '../support/commands.ts'
 
-const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 const OURS = '127.0.0.1:50051'
 const OTHER = '127.0.0.2:50051'
 const STRANGER = '127.0.0.3:50051'
+
+const UNCONVERTED = ' (it was not converted, so release 0.9.0 can try to repair it)'
 
 describe('a data directory', () => {
   let directory: string
@@ -52,11 +54,12 @@ describe('a data directory', () => {
     `restore a backup, or if there are other members, list them in --node-ips and start the node with --join. To save what is readable, run \`decree-client backup --skip-damaged --directory ${data} FILE\`.`
 
   /**
-   * Modifies a stopped node's data file, and returns the server's startup error. Also checks that the server leaves the
+   * Modifies the data file of a stopped node of 0.9.0, and returns the server's startup error. Also checks that the server leaves the
    * file untouched.
    */
   async function refusalOf(change: (bytes: Buffer) => Buffer): Promise<string> {
     await fill()
+    await toOldFormat(data, { release: '0.9.0' })
     const changed = change(readFileSync(file()))
     writeFileSync(file(), changed)
     const said = await start(data, OURS)
@@ -87,7 +90,7 @@ describe('a data directory', () => {
   it('is rejected if the disk is full', async () => {
     const limited = ['sh', '-c', `ulimit -f 16; exec "$0" "$@"`]
     expect(await start(data, address, [], limited)).toBe(
-      `the data directory ${data} has no space for 256 KiB: EFBIG: file too large, write.`,
+      `the data directory ${data} cannot be used: EFBIG: file too large, write.`,
     )
     expect(readdirSync(data).filter((name) => !name.startsWith('held-by-'))).toEqual([])
   })
@@ -120,12 +123,10 @@ describe('a data directory', () => {
 
   it('is rejected if a newer release wrote it', async () => {
     await fill()
-    const root = open({ path: data, noSubdir: false, overlappingSync: false, ...BINARY })
-    const state = root.openDB<Uint8Array, Uint8Array>('state', BINARY)
-    const key = Buffer.from('state')
-    const record = State.decode(state.get(key) ?? Buffer.alloc(0))
-    await state.put(key, appendChecksum('state', key, State.encode({ ...record, format: LATEST.disk + 1 }).finish()))
-    await root.close()
+    await withTables(data, (tables) => {
+      const state = { ...State.decode(tables.get('state', STATE_KEY)!), format: LATEST.disk + 1 }
+      return tables.write([{ table: 'state', key: STATE_KEY, value: State.encode(state).finish() }])
+    })
     expect(await start(data, OURS)).toBe(
       `${data} was written by a newer release, in format ${LATEST.disk + 1}; this node reads formats up to ${LATEST.disk}.`,
     )
@@ -141,22 +142,32 @@ describe('a data directory', () => {
     expect(existsSync(file())).toBe(false)
   })
 
-  it("is rejected if the data file's header is corrupt", async () => {
-    expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
-      `the data file in ${data} is not a Decree file, or its header is corrupt; ${remedy()}`,
+  it('is rejected if the block with its state is lost', async () => {
+    await fill()
+    destroyBlockWith(data, 'state')
+    expect((await start(data, OURS)).replace(/sorted-\S+/, 'FILE')).toBe(
+      `the file FILE in ${data} is damaged at byte 0; ${remedy()}`,
     )
   })
 
-  it("is rejected if the data file's second page is corrupt", async () => {
-    const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
-    expect(said).toBe(`the data file in ${data} is damaged: its first pages are inconsistent; ${remedy()}`)
+  it("is rejected if an old data file's header is corrupt", async () => {
+    expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
+      `the data file in ${data} is not a Decree file, or its header is corrupt${UNCONVERTED}; ${remedy()}`,
+    )
   })
 
-  it('is rejected if the data file is truncated', async () => {
+  it("is rejected if an old data file's second page is corrupt", async () => {
+    const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
+    expect(said).toBe(
+      `the data file in ${data} is damaged: its first pages are inconsistent${UNCONVERTED}; ${remedy()}`,
+    )
+  })
+
+  it('is rejected if an old data file is truncated', async () => {
     expect(await refusalOf((bytes) => bytes.subarray(0, 5_000))).toBe(
-      `the data file in ${data} is truncated: it has only 5000 bytes; ${remedy()}`,
+      `the data file in ${data} is truncated: it has only 5000 bytes${UNCONVERTED}; ${remedy()}`,
     )
     rmSync(data, { recursive: true })
-    expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is truncated: it has only 8192 bytes/)
+    expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is truncated: page \d+ is missing/)
   })
 })

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
@@ -12,7 +12,9 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
+import { CATALOG_KEY } from '../../lang/indexes/catalog.ts'
 import { lifecycleOf } from '../../lang/keys.ts'
+import { damageEntry } from '../../node/store/testing/damage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { unpackData } from '../released/released.ts'
 import { startWriter } from '../support/backup-writer.ts'
@@ -36,13 +38,14 @@ async function start() {
   const dataDir = newDirectory()
   const server = await startServer({ myIp: address, nodeIps: [address], dataDir, logLevel: 'silent' })
   const db = await connect({ servers: address })
-  onTestFinished(() => db.close().then(() => server.stop()))
+  const stop = () => db.close().then(() => server.stop())
+  onTestFinished(stop)
   const check = async (states: object = READY) => {
     const rows = await rowsOf([address])
     expect(checkEntries(rows)).toEqual(states)
     await checkQueries(db, rows)
   }
-  return { address, dataDir, db, admin: administer(address), check }
+  return { address, dataDir, db, admin: administer(address), check, stop }
 }
 
 async function startFilled() {
@@ -159,22 +162,21 @@ it('a copy succeeds although records and owners expire in both stores', async ()
   await verifyHolds(target.admin.modules)
 })
 
-/** Returns the output of `backup --skip-damaged` after damaging every copy of `text` in the data file. */
-async function backUpDamaged(text: string, more = {}): Promise<string> {
+/** Returns the output of `backup --skip-damaged` after losing the entry of `key`. */
+async function backUpDamaged(key: string): Promise<string> {
   const source = await startFilled()
-  await source.db.put('user/o/damaged', { ...user('noticeable'), ...more })
-  const backUp = () => runClient(['--server-ip', source.address, 'backup', '--skip-damaged', file])
-  expect(await backUp()).toMatchObject({ status: 0 })
-  const path = join(source.dataDir, 'data.mdb')
-  const damaged = readFileSync(path, 'latin1').replaceAll(text, `${text.slice(0, -1)}z`)
-  writeFileSync(path, damaged, { encoding: 'latin1', flag: 'r+' })
-  const { status, stdout } = await backUp()
+  await source.db.put('user/o/damaged', user('noticeable'))
+  // The backup forces the record into the tables.
+  await source.admin.backup(file)
+  await source.stop()
+  await damageEntry(source.dataDir, key, 'lose')
+  const { status, stdout } = await runClient(['backup', '--skip-damaged', '--directory', source.dataDir, file])
   expect(status).toBe(5)
   return stdout
 }
 
 it('--skip-damaged keeps the indexes if only a record is damaged, and a rebuild deletes its entries', async () => {
-  expect(await backUpDamaged('conspicuous', { note: 'a conspicuous text' })).not.toContain('The indexes were skipped')
+  expect(await backUpDamaged('user/o/damaged')).not.toContain('The indexes were skipped')
   const target = await start()
   await target.admin.restore(file)
   await expect(target.db.put('user/o/twin', user('m1'))).rejects.toMatchObject({ code: 'duplicate' })
@@ -185,7 +187,7 @@ it('--skip-damaged keeps the indexes if only a record is damaged, and a rebuild 
 })
 
 it('--skip-damaged omits the indexes if their list is damaged, and a deployment builds them again', async () => {
-  expect(await backUpDamaged('isUnique')).toContain('The indexes were skipped')
+  expect(await backUpDamaged(CATALOG_KEY)).toContain('The indexes were skipped')
   const target = await start()
   await target.admin.restore(file)
   expect(indexKeys(await rowsOf([target.address]))).toEqual([])

@@ -9,21 +9,19 @@ import { flipBits } from '../support/bit-flips.ts'
 import { Random } from '../support/random.ts'
 import { waitFor } from '../support/wait.ts'
 
-it('after a bit flip on disk, a restarted node either has every entry or reports the damage', async () => {
-  const { sound, refused } = await flipBits(15, new Random(1))
-  expect(sound).toBeGreaterThan(0)
-  expect(refused).toBeGreaterThan(0)
+it('after a bit flip on disk, a restarted node has every entry', async () => {
+  expect(await flipBits(15, new Random(1))).toBe(15)
 })
 
-/** Runs `program` in a new database, and reopens the database after damaging the entries of `keys`. */
+/** Runs `program` in a new database, and reopens the database after marking the entries of `keys` as lost. */
 async function openDamaged(program: string, keys: readonly string[]): Promise<Database> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-damaged-'))
   const first = await openLocal({ directory })
   await first.run(program)
-  // A second write forces the entries out of the log and into the data file.
+  // A second write forces the entries out of the log and into the tables.
   await first.put('other', 'intact')
   await first.close()
-  for (const key of keys) await damageEntry(directory, key, 'remove')
+  for (const key of keys) await damageEntry(directory, key, 'lose')
   const db = await openLocal({ directory, timeoutMs: 30_000 })
   onTestFinished(() => db.close().then(() => rmSync(directory, { recursive: true })))
   return db

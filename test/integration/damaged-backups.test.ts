@@ -1,4 +1,13 @@
-import { cpSync, createWriteStream, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  createWriteStream,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -10,6 +19,8 @@ import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
+import { changeFile, damageEntry, destroyBlockWith, flipBitIn } from '../../node/store/testing/damage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { connect } from '../support/patience.ts'
@@ -21,15 +32,15 @@ const newDirectory = () => mkdtempSync(join(root, 'data-'))
 const STORED = { a: 'first value', big: 'x'.repeat(20_000), lease: 'owner value', owned: 'o' }
 const LATEST = { ...STORED, logged: 'logged value', last: 'last value' }
 
-async function start(dataDir = newDirectory()) {
-  const [myIp = ''] = await freeAddresses(1)
+async function start(dataDir = newDirectory(), address?: string) {
+  const [myIp = ''] = address === undefined ? await freeAddresses(1) : [address]
   const server = await startServer({ myIp, nodeIps: [myIp], dataDir, logLevel: 'silent' })
   const db = await connect(server.address)
   const stop = () => db.close().then(() => server.stop())
   return { address: server.address, db, admin: administer(server.address), dataDir, stop }
 }
 
-/** Starts a node whose data file contains `STORED`. */
+/** Starts a node whose tables contain `STORED`. */
 async function startFilled() {
   const node = await start()
   await node.db.load([...Object.entries(STORED), ['gone', 1]])
@@ -39,16 +50,13 @@ async function startFilled() {
   return node
 }
 
-/** Flips a bit in every occurrence of `text`. */
-function garble(bytes: Buffer, text: string): Buffer {
-  expect(bytes.includes(text)).toBe(true)
-  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text)) bytes[at] = bytes[at]! ^ 1
-  return bytes
-}
-
-function garbleData(directory: string, ...texts: string[]): void {
-  const path = join(directory, 'data.mdb')
-  writeFileSync(path, texts.reduce(garble, readFileSync(path)), { flag: 'r+' })
+/** Restarts a node after marking some of its entries as lost. */
+async function restartWithout(node: Awaited<ReturnType<typeof start>>, ...keys: string[]) {
+  await node.stop()
+  for (const key of keys) await damageEntry(node.dataDir, key, 'lose')
+  const restarted = await start(node.dataDir, node.address)
+  onTestFinished(restarted.stop)
+  return restarted
 }
 
 async function restore(): Promise<Database> {
@@ -79,13 +87,11 @@ afterAll(() => rmSync(root, { recursive: true }))
 
 it('--skip-damaged lists a damaged owner and module, and saves the rest', async () => {
   const node = await startFilled()
-  onTestFinished(node.stop)
   await node.admin.modules.deploy('module shop; export program one() { return "module text"; }')
   const backup = (...args: string[]) => runClient(['--server-ip', node.address, 'backup', file, ...args])
   expect(await backup('--skip-damaged')).toMatchObject({ status: 0 })
-  garbleData(node.dataDir, 'owner value')
-  expect(await backup()).toMatchObject({ status: 1, stderr: expect.stringMatching(/"lease".*--skip-damaged/) })
-  garbleData(node.dataDir, 'module text')
+  await restartWithout(node, 'lease', `${FULL_MODULE_PREFIX}shop`)
+  expect(await backup()).toMatchObject({ status: 1, stderr: expect.stringMatching(/the entry of .*--skip-damaged/) })
   const { status, stdout } = await backup('--skip-damaged')
   expect(stdout).toMatch(/skipped: "lease".*module "shop".*owned by "lease".*lacks 3 entries/s)
   expect(status).toBe(5)
@@ -97,9 +103,8 @@ it('--skip-damaged lists a damaged owner and module, and saves the rest', async 
 })
 
 it.each([false, true])('a stream gets a complete backup from the sound node (skipDamaged: %s)', async (skipDamaged) => {
-  const nodes = [await startFilled(), await startFilled()] as const
-  for (const { stop } of nodes) onTestFinished(stop)
-  garbleData(nodes[0].dataDir, 'first value')
+  const nodes = [await restartWithout(await startFilled(), 'a'), await startFilled()] as const
+  onTestFinished(nodes[1].stop)
   const addresses = nodes.map(({ address }) => address)
   const pieces = receiveBackup(
     { servers: addresses, credentials: PLAIN_CREDENTIALS },
@@ -111,33 +116,38 @@ it.each([false, true])('a stream gets a complete backup from the sound node (ski
 it('a directory is read only once its node has stopped, and skipped tokens cause a warning', async () => {
   const node = await startFilled()
   const { secret } = await node.admin.tokens.add({ name: 'operator', admin: true })
-  // A backup moves the token into the data file.
+  // A backup moves the token into the tables.
   await administer({ servers: [node.address], token: secret }).backup(file)
   expect(await salvage(node.dataDir)).toMatchObject({ status: 1, stderr: expect.stringContaining('in use') })
   await node.stop()
-  garbleData(node.dataDir, 'operator')
+  destroyBlockWith(node.dataDir, 'operator')
   expect(await salvage(node.dataDir)).toMatchObject({ status: 5, stdout: expect.stringContaining('every client') })
 })
 
-/** Without a list of keys, the deleted key reappears if its tombstone has already been dropped. */
-const AT_LEAST_LATEST = expect.objectContaining(LATEST)
 const WITHOUT_LAST = { ...LATEST, last: undefined }
+const inLog = (change: (bytes: Buffer) => unknown) => (directory: string) =>
+  changeFile(join(directory, 'journal-1'), change)
+const cutLog = (directory: string) => {
+  const path = join(directory, 'journal-1')
+  truncateSync(path, readFileSync(path).indexOf('last value'))
+}
+const without = (pattern: RegExp) => (directory: string) => {
+  for (const name of readdirSync(directory)) if (pattern.test(name)) rmSync(join(directory, name))
+}
 
-it.each<[string, string, (bytes: Buffer) => Buffer, number, object]>([
-  ['no damage', 'data.mdb', (bytes) => bytes, 0, LATEST],
-  ['a damaged entry', 'data.mdb', (bytes) => garble(bytes, 'first value'), 5, { ...LATEST, a: undefined }],
-  ['no state', 'data.mdb', (bytes) => garble(bytes, 'state'), 5, LATEST],
-  ['no manifest', 'data.mdb', (bytes) => garble(bytes, 'manifest'), 5, AT_LEAST_LATEST],
-  ['one meta page', 'data.mdb', (bytes) => bytes.fill(0, 0, 4096), 5, LATEST],
-  ['no meta page', 'data.mdb', (bytes) => bytes.fill(0, 0, 8192), 5, AT_LEAST_LATEST],
-  ['an empty data file', 'data.mdb', (bytes) => bytes.subarray(0, 0), 5, LATEST],
-  ['no log header', 'journal-1', (bytes) => bytes.fill(0, 0, 4096), 5, LATEST],
-  ['a lost log tail', 'journal-1', (bytes) => bytes.fill(0, bytes.indexOf('last value')), 5, WITHOUT_LAST],
-  ['a truncated log', 'journal-1', (bytes) => bytes.subarray(0, bytes.indexOf('last value')), 5, WITHOUT_LAST],
-])('a directory with %s is saved without being modified', async (_, name, damage, status, expected) => {
+it.each<[string, (directory: string) => unknown, number, object]>([
+  ['no damage', () => undefined, 0, LATEST],
+  ['a flipped bit', (directory) => flipBitIn(directory, 'xxxx'), 0, LATEST],
+  ['a lost block', (directory) => destroyBlockWith(directory, 'xxxx'), 5, { ...LATEST, big: undefined }],
+  ['no lists', without(/^list-/), 5, LATEST],
+  ['no sorted files', without(/^sorted-/), 5, LATEST],
+  ['no log header', inLog((bytes) => bytes.fill(0, 0, 4096)), 5, LATEST],
+  ['a lost log tail', inLog((bytes) => bytes.fill(0, bytes.indexOf('last value'))), 5, WITHOUT_LAST],
+  ['a truncated log', cutLog, 5, WITHOUT_LAST],
+])('a directory with %s is saved without being modified', async (_, damage, status, expected) => {
   const directory = newDirectory()
   cpSync(crashed, directory, { recursive: true })
-  writeFileSync(join(directory, name), damage(readFileSync(join(directory, name))))
+  damage(directory)
   writeFileSync(join(directory, 'damage-found'), 'The data is damaged.')
   const files = () => readdirSync(directory).map((each) => [each, readFileSync(join(directory, each), 'latin1')])
   const before = files()

@@ -12,7 +12,7 @@ import { run } from '../support/commands.ts'
 const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
 
 /**
- * A test application. It exercises the parts that bundling could break: the grammar, lmdb and the parser thread. It
+ * A test application. It exercises the parts that bundling could break: the grammar, a data directory and the parser thread. It
  * runs a large program, because small programs never reach the parser thread.
  */
 const APPLICATION = `
@@ -27,7 +27,11 @@ async function main() {
   await db.run(${JSON.stringify(differentStatements(80))} + text, {}, { noteWarnings: false })
   console.log(await db.get('n'))
   await db.close()
-  await openLocal({ directory: process.argv[2] }).catch(({ code, message }) => console.log(code, message))
+  for (const _ of [1, 2]) {
+    const stored = await openLocal({ directory: process.argv[2] })
+    console.log((await stored.run('put "n" (get "n" ?? 0) + 1; return get "n";')).value)
+    await stored.close()
+  }
   const server = await startServer({ myIp: process.argv[3], nodeIps: [process.argv[3]], memory: true })
   await server.stop()
 }
@@ -67,15 +71,11 @@ test.each([
   await bundle(source, file, format)
   const { status, stdout, stderr } = await run(file, [join(directory, 'data'), await freeAddress()])
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
-  const [tools, count, refusal] = stdout.split('\n')
-  expect([tools, count]).toEqual(['true true', '1'])
-  expect(refusal).toMatch(
-    /^invalid_argument .*data cannot be used: the package lmdb, which has native code, cannot be loaded/,
-  )
+  expect(stdout.split('\n').slice(0, 4)).toEqual(['true true', '1', '1', '2'])
 })
 
 test('the package contains nothing that webpack or Turbopack would try to resolve, and fail', () => {
-  const unresolvable = /new URL\("[^"]*", import\.meta\.url|import\("lmdb"\)|import \{ createRequire\b/
+  const unresolvable = /new URL\("[^"]*", import\.meta\.url|import \{ createRequire\b/
   const files = readdirSync(LIBRARY, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.js'))
   expect(files.filter((name) => unresolvable.test(readFileSync(LIBRARY + name, 'utf8')))).toEqual([])
 })

@@ -16,8 +16,7 @@ it.each(['node/main', 'client/start'])('%s refuses to run on Windows', async (co
 it('the library runs on Windows, but rejects a data directory', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-windows-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  // LMDB must load its native module for the real platform.
-  const input = `await import('lmdb'); ${PRETEND}
+  const input = `${PRETEND}
 const { openLocal } = await import('decree/local')
 const db = await openLocal()
 console.log((await db.run('return "works";')).value)

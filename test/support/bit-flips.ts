@@ -12,44 +12,40 @@ const ENTRIES = 2_000
 const ENTRIES_PER_PROGRAM = 1_000
 
 /**
- * Runs `count` corruption trials. Each trial flips a random bit in a stopped node's files, and then starts the node.
- * The node must either still have every entry, or report the damage with an actionable error message. Returns how often
- * each outcome occurred.
+ * Runs `count` trials. Each flips a random bit in a cleanly stopped node's files, and then starts the node, which must still
+ * have every entry. It may refuse to start only if the bit was in the log. Returns how often the node has started.
  */
-export async function flipBits(
-  count: number,
-  random: Random,
-): Promise<{ readonly sound: number; readonly refused: number }> {
+export async function flipBits(count: number, random: Random): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-flips-'))
   try {
     const written = await fill(directory)
     const files = filesIn(directory)
-    const outcomes = { sound: 0, refused: 0 }
+    let survived = 0
     for (let flip = 0; flip < count; flip += 1) {
       rmSync(directory, { recursive: true })
       for (const [name, content] of files) write(join(directory, name), content)
-      // Most of a file is free space, and its layout differs between runs. Every third trial therefore targets a value.
+      // The files' layout differs between runs. Every third trial therefore targets a value.
       const flipped = flip % 3 === 0 ? flipValue(directory, random) : flipAnywhere(directory, files, random)
-      outcomes[await startOn(directory, written, flipped)] += 1
+      if (await startOn(directory, written, flipped)) survived += 1
     }
-    return outcomes
+    return survived
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
 }
 
-/** Flips a bit in every copy of a random value. Returns a description of the damage. */
+/** Flips a bit in a random value. Returns a description of the damage. */
 function flipValue(directory: string, random: Random): string {
   const n = random.below(ENTRIES)
   flipBitIn(directory, valueOfEntry(n))
   return `the value of key${n}`
 }
 
-/** Flips a random bit, in the data file at least half of the time. Returns a description of the damage. */
+/** Flips a random bit, outside the log at least half of the time. Returns a description of the damage. */
 function flipAnywhere(directory: string, files: ReadonlyMap<string, Buffer>, random: Random): string {
-  const onlyDataFile = random.below(2) === 0
+  const sparesLog = random.below(2) === 0
   const [name, bytes] = random.pick(
-    [...files].filter(([each, { length }]) => (onlyDataFile ? each === 'data.mdb' : length > 0)),
+    [...files].filter(([each, { length }]) => length > 0 && !(sparesLog && each.startsWith('journal-'))),
   )
   const bit = random.below(bytes.length * 8)
   const damaged = Buffer.from(bytes)
@@ -70,33 +66,27 @@ async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
   return new Map(rows)
 }
 
-/** Starts a node on `directory`. Checks that it either returns all the `written` entries or reports the damage. */
-async function startOn(
-  directory: string,
-  written: ReadonlyMap<string, unknown>,
-  flipped: string,
-): Promise<'sound' | 'refused'> {
+/** Starts a node on `directory`. Checks that it returns all the `written` entries, and returns false if it does not start. */
+async function startOn(directory: string, written: ReadonlyMap<string, unknown>, flipped: string): Promise<boolean> {
   let db: Database
   try {
     db = await openLocal({ directory })
   } catch (error) {
+    expect(flipped).toContain('of journal-')
     expect(error, flipped).toMatchObject({ code: 'internal', message: expect.stringContaining(directory) })
     expect((error as Error).message, flipped).toMatch(
       /^[^\n]+; restore a backup into a new directory\. To save what is readable[^\n]+$/,
     )
-    return 'refused'
+    return false
   }
   const found = new Map<string, unknown>()
   try {
     for await (const { key, value } of db.scan('')) found.set(key, value)
-  } catch (error) {
-    expect(error, flipped).toMatchObject({ code: 'internal', message: expect.stringMatching(/"key\d+" .* is damaged/) })
-    return 'refused'
   } finally {
     await db.close()
   }
   expect(found, flipped).toEqual(written)
-  return 'sound'
+  return true
 }
 
 /** Reads all files under `directory`, and returns their contents by relative path. */

@@ -1,11 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { openDiskStore, type Store } from '../index.ts'
 import { LocalJobs } from '../sorted/jobs.ts'
 import { marks, merge } from '../testing/conformance.ts'
-import { destroyBlockWith, sortedFilesIn } from '../testing/damage.ts'
+import { destroyBlockWith, storedBytesIn } from '../testing/damage.ts'
 
 const KEYS = 2_000
 const KEPT = 'kept '.repeat(70)
@@ -17,7 +17,7 @@ let store: Store
 let slot: number
 
 const keyOf = (n: number) => `key ${10_000 + n}`
-const storedBytes = () => Buffer.concat(sortedFilesIn(directory).map((name) => readFileSync(join(directory, name))))
+const storedBytes = () => storedBytesIn(directory)
 
 function write(entries: Record<string, string | null>): Promise<void> {
   slot += 1

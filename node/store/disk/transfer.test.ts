@@ -1,11 +1,11 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { DurableStore as Store } from '../durable-store.ts'
 import { ReplacedError } from '../errors.ts'
 import { accepted, ballot, CONFIG, decree, hashOf, marks, merge, NODE } from '../testing/conformance.ts'
-import { destroyBlockWith, flipBitIn, sortedFilesIn } from '../testing/damage.ts'
+import { destroyBlockWith, flipBitIn, storedBytesIn } from '../testing/damage.ts'
 import type { OfferedFile, ReceivedFile } from '../transfer/file-transfer.ts'
 import { openDiskStore } from './open.ts'
 
@@ -34,8 +34,7 @@ afterEach(async () => {
   rmSync(parent, { recursive: true })
 })
 
-const hasReceivedFiles = (name: string) =>
-  sortedFilesIn(join(parent, name)).some((file) => readFileSync(join(parent, name, file)).includes('first 123'))
+const hasReceivedFiles = (name: string) => storedBytesIn(join(parent, name)).includes('first 123')
 
 async function copy(offered: OfferedFile | null): Promise<ReceivedFile> {
   const file = await receiver.receiveFile(offered!.bytes)

@@ -30,13 +30,18 @@ export function damageEntry(directory: string, name: string, how: 'garble' | 're
     if (tables.get('entries', key) === undefined) throw new Error(`${directory} has no ${JSON.stringify(name)}`)
     const value = { garble: Buffer.alloc(20, 0xff), remove: null, lose: LOST_ROW }[how]
     const { state, accepted = null, log } = readState(tables, directory)
+    if (log === null) throw new Error(`${directory} has no state`)
     const damaged = how === 'lose' ? [...state.damaged, `e${name}`] : state.damaged
-    return tables.write([{ table: 'entries', key, value }, stateChange({ ...state, damaged }, accepted, log!)])
+    return tables.write([{ table: 'entries', key, value }, stateChange({ ...state, damaged }, accepted, log)])
   })
 }
 
 export function sortedFilesIn(directory: string): string[] {
   return readdirSync(directory).filter((name) => jobOf(name) !== undefined)
+}
+
+export function storedBytesIn(directory: string): Buffer {
+  return Buffer.concat(sortedFilesIn(directory).map((name) => readFileSync(join(directory, name))))
 }
 
 /** Changes the bytes of a file in place. */

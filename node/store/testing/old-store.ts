@@ -2,6 +2,7 @@ import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { State } from '../../../proto/gen/decree/v1/record.ts'
+import { STATE_KEY } from '../format/node-state.ts'
 import { checksumOf, type FileTable, sealed } from '../lmdb/checksum.ts'
 import { isEngineFile } from '../sorted/list.ts'
 import { TABLES, type TableRow } from '../tables.ts'
@@ -27,9 +28,9 @@ export async function toOldFormat(directory: string, format: OldFormat): Promise
   )
   for (const name of readdirSync(directory))
     if (isEngineFile(name) || name === 'data.mdb') rmSync(join(directory, name))
-  const old = State.decode(rows[0]!.value)
+  const old = State.decode(rows[0]?.value ?? NOTHING)
   const state = { ...old, damaged: [...damaged], format: release === '0.1.0' ? 2 : old.format }
-  rows[0] = { ...rows[0]!, value: State.encode(state).finish() }
+  rows[0] = { table: 'state', key: STATE_KEY, value: State.encode(state).finish() }
   await withLmdb(directory, pageBytes, (tableOf) => {
     const put = (table: FileTable, key: Uint8Array, value: Uint8Array): void => {
       const stored = sealed(table, key, value)
@@ -70,12 +71,13 @@ export async function withLmdb(
 ): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, pageSize, ...BINARY })
   const tables = new Map<string, LmdbTable>()
+  const tableOf = (name: string): LmdbTable => {
+    const table = tables.get(name) ?? root.openDB<Uint8Array, Uint8Array>(name, BINARY)
+    tables.set(name, table)
+    return table
+  }
   try {
-    root.transactionSync(() =>
-      change(
-        (name) => tables.get(name) ?? tables.set(name, root.openDB<Uint8Array, Uint8Array>(name, BINARY)).get(name)!,
-      ),
-    )
+    root.transactionSync(() => change(tableOf))
   } finally {
     await root.close()
   }

@@ -1,6 +1,6 @@
 /**
- * Imitates a typical cloud disk by delaying the `fdatasync` calls made through `node:fs`. LMDB's own syncs are not
- * delayed, but they are rare. Preload this module with `node --import`.
+ * Imitates a typical cloud disk by delaying the `fdatasync` calls made through `node:fs`. Preload
+ * this module with `node --import`.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'

@@ -28,9 +28,9 @@ const ACCOUNTS = 50
 const MEMO = 'x'.repeat(30_000)
 const PATIENT = { timeoutMs: 120_000 }
 
-it('three servers with sorted files neither lose nor repeat a transfer when they are killed, and a new member copies the files', async () => {
+it('three servers neither lose nor repeat a transfer when they are killed, and a new member copies the files', async () => {
   const random = new Random(SEED)
-  await using cluster = await ProcessCluster.start(3, ['--suspect', '500ms'], ['env', 'DECREE_ENGINE=files'])
+  await using cluster = await ProcessCluster.start(3, ['--suspect', '500ms'])
   const { addresses } = cluster
   await administer(addresses).modules.deploy(LEDGER)
   await using db = await connect({ servers: addresses, ...PATIENT })
