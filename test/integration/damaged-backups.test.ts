@@ -19,6 +19,7 @@ import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { ACCESS_KEY } from '../../node/access/index.ts'
 import { FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import { changeFile, damageEntry, destroyBlockWith, flipBitIn } from '../../node/store/testing/damage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -120,7 +121,7 @@ it('a directory is read only once its node has stopped, and skipped tokens cause
   await administer({ servers: [node.address], token: secret }).backup(file)
   expect(await salvage(node.dataDir)).toMatchObject({ status: 1, stderr: expect.stringContaining('in use') })
   await node.stop()
-  destroyBlockWith(node.dataDir, 'operator')
+  await damageEntry(node.dataDir, ACCESS_KEY, 'lose')
   expect(await salvage(node.dataDir)).toMatchObject({ status: 5, stdout: expect.stringContaining('every client') })
 })
 
@@ -138,7 +139,7 @@ const without = (pattern: RegExp) => (directory: string) => {
 it.each<[string, (directory: string) => unknown, number, object]>([
   ['no damage', () => undefined, 0, LATEST],
   ['a flipped bit', (directory) => flipBitIn(directory, 'xxxx'), 0, LATEST],
-  ['a lost block', (directory) => destroyBlockWith(directory, 'xxxx'), 5, { ...LATEST, big: undefined }],
+  ['a lost state', (directory) => destroyBlockWith(directory, 'state'), 5, LATEST],
   ['no lists', without(/^list-/), 5, LATEST],
   ['no sorted files', without(/^sorted-/), 5, LATEST],
   ['no log header', inLog((bytes) => bytes.fill(0, 0, 4096)), 5, LATEST],

@@ -72,6 +72,13 @@ it('reports the tokens if they were in a lost range', async () => {
   expect(warnings).toEqual([expect.stringContaining('Keys from the first key to "key 10')])
 })
 
+it('reports that there may have been tokens if their range and the state are lost', async () => {
+  destroyBlockWith(directory, 'state')
+  destroyBlockWith(directory, 'the tokens')
+  rmSync(join(directory, 'journal-1'))
+  expect((await salvaged()).skipped).toContain(ACCESS_KEY)
+})
+
 it('saves the newer files if an older one is missing', async () => {
   rmSync(
     join(directory, sortedFilesIn(directory).find((name) => readFileSync(join(directory, name)).includes('old 5 '))!),

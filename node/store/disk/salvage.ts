@@ -91,7 +91,7 @@ export class Salvage {
       bytes = 0
     }
     // The tokens' entry is never deleted, so it was in an unreadable range.
-    if (this.#hadTokens && !this.head.tokens) onDamaged(ACCESS_KEY)
+    if ((this.#hadTokens || this.#tables.mayHaveHadTokens()) && !this.head.tokens) onDamaged(ACCESS_KEY)
     yield rows
   }
 

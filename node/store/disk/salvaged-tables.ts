@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
-import type { Keyed } from '../../shared/merge-scans.ts'
-import { mergeScans } from '../../shared/merge-scans.ts'
+import { ACCESS_KEY } from '../../access/index.ts'
+import { type Keyed, mergeScans } from '../../shared/merge-scans.ts'
 import { SortedKeys } from '../../shared/sorted-keys.ts'
 import { isLostRow, isReadable, slotOf } from '../format/rows.ts'
 import { DataFile } from '../lmdb/data-file.ts'
@@ -14,6 +14,8 @@ import { SETTINGS } from '../sorted/settings.ts'
 import { textOf } from '../tables.ts'
 import { NEW_STUB_FILE } from './contents.ts'
 
+const TOKENS = Buffer.from(ACCESS_KEY)
+
 export const OUTDATED = 'The backup may lack recent writes.'
 export const INCONSISTENT = 'Entries and access tokens may be missing or outdated, and deleted keys may reappear.'
 
@@ -23,6 +25,8 @@ export interface SalvagedTables {
   readonly state: Uint8Array | undefined
   /** The accepted decree. Undefined unless both it and `state` are current. */
   readonly accepted: Uint8Array | undefined
+  /** Whether the store may have had access tokens although `state` does not say so. It is known after a pass. */
+  mayHaveHadTokens(): boolean
   /** Yields the encoded entries in key order, with null for a key whose current value is unknown. */
   entries(): Iterable<Keyed<Uint8Array | null>>
   close(): void
@@ -40,9 +44,11 @@ function sortedFiles(directory: string, warnings: Set<string>): SalvagedTables {
   const [state] = remains.rows('state')
   const [accepted] = remains.rows('journal')
   const isCurrent = remains.hasList && state?.isSuspect === false
+  let mayLackTokens = false
   const reportHole = (from: Buffer | null, to: Buffer | null): void => {
     const start = from === null ? 'the first key' : JSON.stringify(textOf(from))
     const end = to === null ? 'the last key' : JSON.stringify(textOf(to))
+    mayLackTokens ||= (from?.compare(TOKENS) ?? 0) <= 0 && (to?.compare(TOKENS) ?? 0) >= 0
     warnings.add(`Keys from ${start} to ${end} may be missing.`)
   }
   if (state?.isSuspect) warnings.add(`The record of the node’s own state is damaged. ${OUTDATED}`)
@@ -50,6 +56,7 @@ function sortedFiles(directory: string, warnings: Set<string>): SalvagedTables {
     state: state && newest(state.values, (row) => WireState.decode(row).log?.sequence ?? 0),
     accepted:
       isCurrent && accepted?.isSuspect === false && ACCEPTED_KEY.equals(accepted.key) ? accepted.values[0] : undefined,
+    mayHaveHadTokens: () => !isCurrent && mayLackTokens,
     *entries() {
       for (const { key, values, isSuspect } of remains.rows('entries', reportHole)) {
         const isUsable = !isSuspect && values.every((row) => isReadable('entries', row))
@@ -80,6 +87,7 @@ function dataFile(directory: string, warnings: Set<string>): SalvagedTables {
   return {
     state: file.state && WireState.encode(file.state).finish(),
     accepted: next.value === null && accepted && ACCEPTED_KEY.equals(accepted.key) ? accepted.value : undefined,
+    mayHaveHadTokens: () => file.state === undefined,
     entries: () => mergeScans([lost, readable()]),
     close: () => file.close(),
   }
