@@ -143,6 +143,18 @@ test.each([
   expect(engine.leader?.id).toBe('b')
 })
 
+test('a follower redirects to the new address of a leader that has moved', async () => {
+  const { engine } = await open()
+  engine.receive(HEARTBEAT)
+  const members = CONFIG.members.with(1, { id: 'b', address: 'b:2' })
+  const body = { type: 'config', config: { ...CONFIG, version: 2, members } } as const
+  engine.receive({ ...HEARTBEAT, message: { ...HEARTBEAT.message, body } })
+  const responses: unknown[] = []
+  const request = { session: '', number: 1, acked: 0, deadlineMs: 9_000, kind: { type: 'open' } } as const
+  engine.submit(request, (response) => responses.push(response))
+  expect(responses).toMatchObject([{ type: 'redirect', leader: { id: 'b', address: 'b:2' } }])
+})
+
 test("a merge shares the next vote's sync, unless a message needs it or no vote follows", async () => {
   const { engine, sent, disk } = await open()
   const ballot = { counter: 9, node: 'b' }

@@ -221,6 +221,8 @@ export class Replica {
     const before = this.#config
     this.#config = config
     this.#parts.addresses.update(config)
+    // The leader may have moved to another address.
+    if (this.core.role === 'follower') this.#parts.executor.deposed(this.#leader(this.core.state.leader))
     const members = config.members.map(({ address }) => address)
     if (members.join() !== before.members.map(({ address }) => address).join()) {
       this.#options.log.info({ members }, 'the members have changed')
