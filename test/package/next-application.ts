@@ -47,6 +47,14 @@ export async function report() {
   }
 }`
 
+const VISITS = `
+import { openLocal } from 'decree/local'
+export const dynamic = 'force-dynamic'
+export async function GET() {
+  const local = await openLocal({ directory: process.env.DATA, callTimeoutMs: 60000 })
+  return Response.json(await local.change('visits', (n) => (n ?? 0) + 1))
+}`
+
 const HEADER = `import { report } from '../../report.js'\nexport const dynamic = 'force-dynamic'\n`
 
 export const BANK = fileIn('docs/first-module.md', 'bank.decree')
@@ -67,6 +75,7 @@ export function writeApplication(directory: string): void {
     'public/follow.js': exampleFile('live-page/follow.js'),
     'public/total.html': fileIn('docs/frameworks.md', 'total.html'),
     'report.js': REPORT,
+    'app/visits/route.js': VISITS,
     'app/layout.js': 'export default function Layout({ children }) { return <html><body>{children}</body></html> }',
     'app/page/page.js': `${HEADER}export default async function Page() { return <pre>{JSON.stringify(await report())}</pre> }`,
     'app/route/route.js': `${HEADER}export async function GET() { return Response.json(await report()) }`,

@@ -172,9 +172,21 @@ test('behind nginx, the live page recovers from restarts of next start and of th
   await checkLivePage('start')
 })
 
-test('the live page works in the standalone output without further configuration', WITH_BUILD, async () => {
-  await checkLivePage(await buildStandalone("export default { output: 'standalone' }"))
-})
+test(
+  'the live page and openLocal work in the standalone output without further configuration',
+  WITH_BUILD,
+  async () => {
+    const server = await buildStandalone("export default { output: 'standalone' }")
+    await checkLivePage(server)
+    const [address = ''] = await freeAddresses(1)
+    const DATA = mkdtempSync(join(directory, 'data-'))
+    for (const visits of [1, 2]) {
+      const { child, log } = await startNext(server, address, { DATA })
+      expect(await (await fetch(`http://${address}/visits`)).text(), log()).toBe(`${visits}`)
+      await killAndWait(child, 'SIGKILL')
+    }
+  },
+)
 
 test("all features work in the standalone output with the manual's configuration", WITH_BUILD, async () => {
   await checkServer(await buildStandalone(fileIn('docs/frameworks.md', 'next.config.mjs')))
