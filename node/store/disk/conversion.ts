@@ -42,7 +42,7 @@ export class Conversion {
 
   /** Returns null if the directory already has its sorted files. The caller must hold the lock. */
   static ifNeeded(directory: string): Conversion | null {
-    if (existsSync(join(directory, NEW_STUB_FILE))) removeUnfinished(directory)
+    removeUnfinished(directory)
     if (!readdirSync(directory).some(isEngineFile)) return new Conversion(directory)
     if (!hasOldData(directory)) return null
     const remedy = `move either ${DATA_FILE} or the files list-… and sorted-… away, whichever the log does not belong to`
@@ -68,11 +68,8 @@ export class Conversion {
       // An interrupted copy may have filled the disk.
       for (const copy of OLD_COPIES) rmSync(join(directory, copy, DATA_FILE), { force: true })
       await this.#checkSpace(source)
-    } else if (readdirSync(directory).some(isSegmentFile))
-      throw new StoreError(
-        'corrupt',
-        `the data directory ${directory} contains a write-ahead log, but its data is missing.`,
-      )
+    } else if (readdirSync(directory).some((name) => name === DATA_FILE || isSegmentFile(name)))
+      throw new StoreError('corrupt', `the data directory ${directory} has been used, but its data is missing.`)
     writeFileSync(join(directory, NEW_STUB_FILE), stubFile(), { mode: OWNER_ONLY_FILE, flush: true })
     syncDirectory(directory)
   }
@@ -122,7 +119,7 @@ export class Conversion {
   /** Deletes the new files unless `commit` was called. The tables must be closed. */
   close(): void {
     this.#source?.close()
-    if (existsSync(join(this.#directory, NEW_STUB_FILE))) removeUnfinished(this.#directory)
+    removeUnfinished(this.#directory)
   }
 
   *#verifiedRows(source: DataFile, digest: Digest): Generator<TableRow> {
@@ -157,7 +154,7 @@ export function tidyUp(directory: string): void {
     writeFileSync(join(directory, DATA_FILE), stubFile(), { mode: OWNER_ONLY_FILE, flush: true })
     syncDirectory(directory)
   }
-  removeFiles(directory, (name) => OLD_FILES.includes(name) || name === STAGING_DIRECTORY)
+  removeFiles(directory, (name) => [...OLD_FILES, STAGING_DIRECTORY, NEW_STUB_FILE].includes(name))
 }
 
 /** Whether the directory's `data.mdb` has the state of an earlier release, rather than being a stub, intact or not. */
@@ -180,8 +177,20 @@ function isStubInPlace(directory: string): boolean {
   }
 }
 
+/** Whether the directory's data is in sorted files, or was before they were lost. */
+export function isConverted(directory: string): boolean {
+  if (isUnfinished(directory)) return false
+  return readdirSync(directory).some(isEngineFile) || isStubInPlace(directory)
+}
+
+/** The stub can have both names after a crash during its rename, or in a copy of the directory that was updated. */
+function isUnfinished(directory: string): boolean {
+  return existsSync(join(directory, NEW_STUB_FILE)) && !isStubInPlace(directory)
+}
+
 /** The mark must be the last file to go. */
 function removeUnfinished(directory: string): void {
+  if (!isUnfinished(directory)) return
   removeFiles(directory, isEngineFile)
   removeFiles(directory, (name) => name === NEW_STUB_FILE)
 }

@@ -218,6 +218,15 @@ describe('a data directory', () => {
     expect(readFileSync(join(directory, 'data.mdb')).equals(stubFile())).toBe(true)
   })
 
+  it('keeps its data if the stub also has its temporary name', async () => {
+    await fill()
+    copyFileSync(join(directory, 'data.mdb'), join(directory, 'converting.tmp'))
+    const store = await openDiskStore(directory)
+    expect(store.view.get('a')?.slot).toBe(1)
+    await store.close()
+    expect(readdirSync(directory)).not.toContain('converting.tmp')
+  })
+
   it('can contain leftovers from an interrupted first startup', async () => {
     mkdirSync(directory)
     for (const name of ['data.mdb', 'converting.tmp', 'list-1', 'journal-new', 'journal-spare-3'])
@@ -230,8 +239,9 @@ describe('a data directory', () => {
 
   it.each([
     ['its lists', /^list-/, /both copies of the list/],
-    ['its lists and files', /^(list|sorted)-/, /a write-ahead log, but its data is missing/],
-    ['everything but its log', /^(list|sorted|data)/, /a write-ahead log, but its data is missing/],
+    ['its lists and files', /^(list|sorted)-/, /its data is missing/],
+    ['everything but its log', /^(list|sorted|data)/, /its data is missing/],
+    ['everything but its stub', /^(list|sorted|journal)-/, /its data is missing/],
   ])('is rejected and left untouched without %s', async (_, lost, message) => {
     await fill()
     for (const name of readdirSync(directory)) if (lost.test(name)) rmSync(join(directory, name))

@@ -97,6 +97,13 @@ it('reads the files without their list, and says that it cannot be sure', async 
   expect(warnings).toEqual([expect.stringContaining('deleted keys may reappear')])
 })
 
+it('saves the writes in the log if the lists and all sorted files are missing', async () => {
+  for (const name of ['list-1', 'list-2', ...sortedFilesIn(directory)]) rmSync(join(directory, name))
+  const { saved, warnings } = await salvaged()
+  expect(saved).toEqual(model)
+  expect(warnings).toContainEqual(expect.stringContaining('Entries and access tokens may be missing'))
+})
+
 it.each(['garble', 'lose'] as const)('skips an entry that the node cannot read (%s)', async (how) => {
   await damageEntry(directory, keyAt(5), how)
   const { saved, skipped } = await salvaged()

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
@@ -8,11 +8,10 @@ import { isLostRow, isReadable, slotOf } from '../format/rows.ts'
 import { DataFile } from '../lmdb/data-file.ts'
 import { ACCEPTED_KEY } from '../recent-decrees.ts'
 import { directoryFiles } from '../sorted/files.ts'
-import { isEngineFile } from '../sorted/list.ts'
 import { Remains } from '../sorted/remains.ts'
 import { SETTINGS } from '../sorted/settings.ts'
 import { textOf } from '../tables.ts'
-import { NEW_STUB_FILE } from './contents.ts'
+import { isConverted } from './conversion.ts'
 
 const TOKENS = Buffer.from(ACCESS_KEY)
 
@@ -34,8 +33,7 @@ export interface SalvagedTables {
 
 /** Reads sorted files, or the data file of an earlier release. Some warnings are added only by a pass over the entries. */
 export function salvageTables(directory: string, warnings: Set<string>): SalvagedTables {
-  const isConverted = readdirSync(directory).some(isEngineFile) && !existsSync(join(directory, NEW_STUB_FILE))
-  return isConverted ? sortedFiles(directory, warnings) : dataFile(directory, warnings)
+  return isConverted(directory) ? sortedFiles(directory, warnings) : dataFile(directory, warnings)
 }
 
 function sortedFiles(directory: string, warnings: Set<string>): SalvagedTables {
