@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { reasonOf } from '../../proto/util/reason.ts'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
-import { Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
+import { CHECKPOINTER_DEFAULTS, Checkpointer, type CheckpointerOptions, recoverInSteps } from './checkpointer.ts'
 import { type DeletionOptions, DeletionRecovery, type RecoveringStore, type RetryWrite } from './deletion-recovery.ts'
 import { closedError, ReplacedError, SnapshotLimitError, StoreError, unreadable, WriteError } from './errors.ts'
 import { type ChunkRead, readChunk } from './format/chunk.ts'
@@ -62,7 +62,8 @@ export async function openStore(
     }
     const recovered = await runInTurns(recoverInSteps(opened.tables, opened.log), loop)
     await opened.begin?.().catch((thrown: unknown) => Promise.reject(writeError(opened.tables.place, thrown)))
-    const checkpointer = new Checkpointer(opened.tables, opened.log, host, options, recovered)
+    const { checkpointBytes = CHECKPOINTER_DEFAULTS.checkpointBytes } = opened
+    const checkpointer = new Checkpointer(opened.tables, opened.log, host, { checkpointBytes, ...options }, recovered)
     await new Promise<void>((resolve, reject) => {
       setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))
       checkpointer.begin(resolve)
@@ -322,8 +323,9 @@ export class DurableStore {
     this.#deletion.check()
     const measure = (): Usage => {
       const { used, reusable, garbage = 0 } = this.#storage.tables.bytes()
-      const usedBytes = used + this.checkpointer.bytesBehind
-      return { usedBytes, garbageBytes: garbage, reusableBytes: reusable, ...this.#storage.measure() }
+      const { bytesBehind } = this.checkpointer
+      const usedBytes = used + bytesBehind
+      return { usedBytes, garbageBytes: garbage, reusableBytes: reusable, ...this.#storage.measure(bytesBehind) }
     }
     return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }

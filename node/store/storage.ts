@@ -29,8 +29,13 @@ export interface OpenStorage {
    * may be inconsistent, and the storage must not discard any of it.
    */
   begin?(): Promise<void>
-  /** Returns the used and available space. Called about once a second, so it must be cheap. */
-  measure(): StorageUsage
+  /**
+   * Returns the used and available space. Called about once a second, so it must be cheap. `pendingBytes` is the size of the log
+   * records that are not in the tables yet.
+   */
+  measure(pendingBytes?: number): StorageUsage
+  /** Lowers `CheckpointerOptions.checkpointBytes` if the storage has no space for checkpoints of the default size. */
+  readonly checkpointBytes?: number
   /**
    * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
    * cheap. Defaults to true.

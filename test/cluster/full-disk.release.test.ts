@@ -1,7 +1,7 @@
 // A node on a small file system, in a mount namespace that the test creates.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, cpSync, mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdirSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import type { Database, DecreeError } from '../../client/index.ts'
@@ -52,21 +52,37 @@ async function fillUntilRejected(db: Database): Promise<number> {
 }
 
 it.each([
-  ['its own data', false],
-  ['another process', true],
-])('scattered deletions end the rejections on a disk that %s has filled', async (_, hasFiller) => {
+  [400, 'its own data', false],
+  [400, 'another process', true],
+  [64, 'its own data', false],
+])('scattered deletions end the rejections on a disk of %d MiB that %s has filled', async (mebibytes, _, hasFiller) => {
   const address = await freeAddress()
   await using cluster = new ProcessCluster([address], () => ({ prefix: [], options: [] }))
-  const disk = await smallDisk(cluster.directory, 400)
+  const disk = await smallDisk(cluster.directory, mebibytes)
   cluster.start(address, { options: ['--data-dir', join(disk, 'data')] })
   await using db = await connect({ servers: address })
   const batches = await fillUntilRejected(db)
-  expect(batches * BATCH * VALUE.length).toBeGreaterThan(150 * MiB)
+  expect(batches * BATCH * VALUE.length).toBeGreaterThan(0.375 * mebibytes * MiB)
   if (hasFiller) fillUp(disk)
   for (let batch = 0; batch < batches; batch += 1)
     if (batch % 4 > 0) await db.run('for n in range($size) { delete key("k", n, $batch); }', { batch, size: BATCH })
   await waitFor('free space', () => Promise.race([cluster.died, putBatch(db, batches)]))
   expect((await statusOf(address, false)).held?.entries).toBe(BATCH * (Math.ceil(batches / 4) + 1))
+  expect(cluster.strays).toEqual([])
+})
+
+it('a node whose data is only in its log keeps serving after another process has filled the disk', async () => {
+  const address = await freeAddress()
+  await using cluster = new ProcessCluster([address], () => ({ prefix: [], options: [] }))
+  const disk = await smallDisk(cluster.directory, 400)
+  cluster.start(address, { options: ['--data-dir', join(disk, 'data')] })
+  await using db = await connect({ servers: address })
+  for (let batch = 0; batch < 10; batch += 1) await putBatch(db, batch)
+  await waitFor('the ballast', () => statSync(join(disk, 'data/ballast')).size >= 8 * MiB)
+  fillUp(disk)
+  await waitFor('a checkpoint', () => Promise.race([cluster.died, statfsSync(disk).bavail > 0]))
+  await db.run('delete key("k", 0, 0);')
+  expect(await db.count('k/')).toBe(10 * BATCH - 1)
   expect(cluster.strays).toEqual([])
 })
 

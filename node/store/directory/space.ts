@@ -38,11 +38,11 @@ export function diskSpaceAt(directory: string): DiskSpace {
   return { freeBytes: freeBytes + ballastBytes, diskBytes }
 }
 
-/** Adds 1 MiB to the ballast, unless the disk is short of space, or the ballast suffices to rewrite `tableBytes`. */
-export async function growBallast(directory: string, tableBytes: number): Promise<void> {
+/** Adds 1 MiB to the ballast, unless the disk is short of space, or the ballast suffices to write and merge `dataBytes`. */
+export async function growBallast(directory: string, dataBytes: number): Promise<void> {
   const space = measure(directory)
   const reserve = reserveOf(space)
-  if (space.freeBytes < reserve || space.ballastBytes + MiB > Math.min(reserve / 4, 2 * tableBytes)) return
+  if (space.freeBytes < reserve || space.ballastBytes + MiB > Math.min(reserve / 4, MiB + 2 * dataBytes)) return
   // A file system may compress zeros.
   await appendFile(join(directory, BALLAST_FILE), randomBytes(MiB), { mode: OWNER_ONLY_FILE })
 }

@@ -2,9 +2,10 @@ import { resolve } from 'node:path'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { workerScript } from '../../shared/worker-script.ts'
+import { CHECKPOINTER_DEFAULTS } from '../checkpointer.ts'
 import { prepareDirectory, restrictToOwner } from '../directory/directory.ts'
 import { type Lock, lockDirectory } from '../directory/lock.ts'
-import { diskFullHint, diskSpaceAt, growBallast, reserveOf } from '../directory/space.ts'
+import { diskFullHint, diskSpaceAt, growBallast, RESERVE_BYTES_MAX, reserveOf } from '../directory/space.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
 import { directoryFiles } from '../sorted/files.ts'
@@ -81,7 +82,11 @@ async function openDirectory(
     tables = await openTables(path, options, { failed: fail, onCommitFailure })
     await conversion?.fill(tables, options.onConversion)
     const segments = new DirectorySegmentFiles(path, fail, options.onSync, options.slowSyncMs)
-    const logOptions = { ...SEGMENT_LOG_DEFAULTS, ...options }
+    const logOptions = {
+      ...SEGMENT_LOG_DEFAULTS,
+      segmentBytes: scaled(path, SEGMENT_LOG_DEFAULTS.segmentBytes),
+      ...options,
+    }
     saver = new FileSaver({ tables, segments, logOptions, carryOver: options.carryOver ?? new CarryOver() }, lock)
     return storageOf(tables, segments, logOptions, saver, conversion, options.warn)
   } catch (thrown) {
@@ -101,7 +106,7 @@ export function openTables(
   const files = directoryFiles(place)
   const settings = {
     ...SETTINGS,
-    fileBytes: Math.min(SETTINGS.fileBytes, reserveOf(diskSpaceAt(place)) / 16),
+    fileBytes: scaled(place, SETTINGS.fileBytes),
     openFilesMax: options.descriptors === undefined ? SETTINGS.openFilesMax : options.descriptors / 2,
     ...options.settings,
   }
@@ -119,6 +124,12 @@ export function openTables(
   })
 }
 
+/** The log, a checkpoint and a merge must fit into the reserve, so their sizes shrink with it on a small file system. */
+function scaled(place: string, bytes: number): number {
+  const { pageBytes } = SETTINGS
+  return Math.ceil((bytes * reserveOf(diskSpaceAt(place))) / RESERVE_BYTES_MAX / pageBytes) * pageBytes
+}
+
 function storageOf(
   tables: SortedTables,
   segments: DirectorySegmentFiles,
@@ -129,8 +140,8 @@ function storageOf(
 ): OpenStorage {
   const { place } = tables
   let growing: Promise<void> | undefined
-  const grow = (tableBytes: number): Promise<void> =>
-    growBallast(place, tableBytes).then(
+  const grow = (dataBytes: number): Promise<void> =>
+    growBallast(place, dataBytes).then(
       () => {
         growing = undefined
       },
@@ -151,10 +162,12 @@ function storageOf(
     transfer: tables,
     isSlow: () => segments.isSlow,
     syncMs: () => segments.syncMs,
-    measure: () => {
+    checkpointBytes: scaled(place, CHECKPOINTER_DEFAULTS.checkpointBytes),
+    measure: (pendingBytes = 0) => {
       if (saver.isMoved()) throw filesMovedError(place)
       const { fileBytes } = tables
-      if (saver.isInPlace()) growing ??= grow(fileBytes)
+      // A checkpoint stores the latest writes twice, as rows and as decrees.
+      if (saver.isInPlace()) growing ??= grow(fileBytes + 2 * pendingBytes)
       return segments.measure(() => fileBytes)
     },
     close: () =>

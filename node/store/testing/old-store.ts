@@ -27,7 +27,7 @@ export async function toOldFormat(directory: string, format: OldFormat): Promise
     TABLES.flatMap((table) => Array.from(tables.scan(table, NOTHING, NOTHING), (row): TableRow => ({ table, ...row }))),
   )
   for (const name of readdirSync(directory))
-    if (isEngineFile(name) || name === 'data.mdb') rmSync(join(directory, name))
+    if (isEngineFile(name) || name === 'data.mdb' || name === 'ballast') rmSync(join(directory, name))
   const old = State.decode(rows[0]?.value ?? NOTHING)
   const state = { ...old, damaged: [...damaged], format: release === '0.1.0' ? 2 : old.format }
   rows[0] = { table: 'state', key: STATE_KEY, value: State.encode(state).finish() }
