@@ -4,6 +4,7 @@ import {
   closeSync,
   constants,
   fsyncSync,
+  lchownSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -65,7 +66,17 @@ export function restrictToOwner(directory: string): void {
 }
 
 /**
- * Errors from `chmod` that are ignored. Either the file is writable but belongs to another user, or the file system
+ * If root has created a file in another user's store, as during a backup, gives the file to that user, who could otherwise not
+ * open the store again.
+ */
+export function inheritOwner(path: string): void {
+  if (process.getuid?.() !== 0) return
+  const store = statSync(join(dirname(path), DATA_FILE), { throwIfNoEntry: false })
+  if (store !== undefined && store.uid !== 0) ignoring(UNCHANGEABLE, () => lchownSync(path, store.uid, store.gid))
+}
+
+/**
+ * Errors from `chmod` and `chown` that are ignored. Either the file is writable but belongs to another user, or the file system
  * does not support permissions.
  */
 const UNCHANGEABLE = ['EPERM', 'ENOTSUP']

@@ -3,7 +3,7 @@ import { rmSync, statfsSync, statSync } from 'node:fs'
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MiB } from '../../../proto/util/size.ts'
-import { OWNER_ONLY_FILE } from './directory.ts'
+import { inheritOwner, OWNER_ONLY_FILE } from './directory.ts'
 
 export interface DiskSpace {
   readonly freeBytes: number
@@ -45,6 +45,7 @@ export async function growBallast(directory: string, dataBytes: number): Promise
   if (space.freeBytes < reserve || space.ballastBytes + MiB > Math.min(reserve / 4, MiB + 2 * dataBytes)) return
   // A file system may compress zeros.
   await appendFile(join(directory, BALLAST_FILE), randomBytes(MiB), { mode: OWNER_ONLY_FILE })
+  inheritOwner(join(directory, BALLAST_FILE))
 }
 
 /** Deletes the ballast if the disk is almost full. Call this before creating a file. */

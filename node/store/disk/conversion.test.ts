@@ -1,10 +1,12 @@
 import {
+  chownSync,
   cpSync,
   existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
@@ -171,6 +173,18 @@ it('changes nothing if a write fails, or if the copy differs from the source', a
   })
   await expectRejected(/the new files differ from the old one/, 'unusable')
   expect(await withStore(hashOf)).toBe(hash)
+})
+
+it('keeps the owner of the files, even if root runs it', async () => {
+  await fill(LATEST)
+  const owner = process.getuid?.() || 1234
+  for (const name of readdirSync(directory)) chownSync(join(directory, name), owner, -1)
+  await withStore(async (store) => {
+    await store.write([merge(3, { entries: { large: 'x'.repeat(600_000) } }), marks(3)])
+    await store.measure(true)
+  })
+  expect(readdirSync(directory)).toEqual(expect.arrayContaining(['ballast', 'journal-2']))
+  expect(readdirSync(directory).filter((name) => statSync(join(directory, name)).uid !== owner)).toEqual([])
 })
 
 it('rejects an old data file that was copied into a converted directory', async () => {

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib'
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { MiB, sizeText } from '../../../proto/util/size.ts'
-import { DATA_FILE, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
+import { DATA_FILE, inheritOwner, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 import { diskSpaceAt } from '../directory/space.ts'
 import { isBadSector, StoreError } from '../errors.ts'
 import { cursorOf, positionOf } from '../format/cursor.ts'
@@ -71,6 +71,7 @@ export class Conversion {
     } else if (readdirSync(directory).some((name) => name === DATA_FILE || isSegmentFile(name)))
       throw new StoreError('corrupt', `the data directory ${directory} has been used, but its data is missing.`)
     writeFileSync(join(directory, NEW_STUB_FILE), stubFile(), { mode: OWNER_ONLY_FILE, flush: true })
+    inheritOwner(join(directory, NEW_STUB_FILE))
     syncDirectory(directory)
   }
 

@@ -2,7 +2,7 @@ import { closeSync, fdatasync, openSync, readdirSync, readSync, renameSync, writ
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { DATA_FILE, inodeOf, OWNER_ONLY_FILE } from '../directory/directory.ts'
+import { DATA_FILE, inheritOwner, inodeOf, OWNER_ONLY_FILE } from '../directory/directory.ts'
 import { diskSpaceAt, dropBallastIfShort, reserveOf } from '../directory/space.ts'
 import { StoreError } from '../errors.ts'
 
@@ -83,6 +83,7 @@ export function directoryFiles(place: string): Files {
     create(name) {
       dropBallastIfShort(place)
       const descriptor = openSync(pathOf(name), 'w', OWNER_ONLY_FILE)
+      inheritOwner(join(place, name))
       return {
         write: (bytes) => writeSync(descriptor, bytes),
         sync: () => promisify(fdatasync)(descriptor),

@@ -15,7 +15,7 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
+import { inheritOwner, isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory/directory.ts'
 import { diskFullHint, diskSpaceAt, dropBallastIfShort } from '../directory/space.ts'
 import type { StorageUsage } from '../storage.ts'
 import { DiskSync, RecentSyncs, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
@@ -209,6 +209,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     else renameSync(spare, path)
     const file = await open(path, constants.O_RDWR | constants.O_CREAT, OWNER_ONLY_FILE)
     try {
+      inheritOwner(path)
       const zeros = Buffer.alloc(Math.min(ZERO_FILL_BYTES, bytes))
       for (let size = spare === null ? 0 : bytes; size < bytes; ) {
         size += (await file.write(zeros, 0, Math.min(zeros.length, bytes - size), size)).bytesWritten
