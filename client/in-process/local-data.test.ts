@@ -1,7 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { toOldFormat } from '../../node/store/testing/old-store.ts'
 import { openLocal } from '../local.ts'
 import { runClient } from '../testing/run-client.ts'
 
@@ -35,6 +36,22 @@ test('an openLocal directory can be backed up and restored into another director
   await runClient(['backup', file, '--directory', second])
   const rejected = await runClient(['restore', file, '--directory', second])
   expect(rejected).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: the cluster has entries\./) })
+})
+
+test('commands do not convert the directory of an earlier release', async () => {
+  const directory = join(place, 'old')
+  const file = join(place, 'b.gz')
+  const db = await openLocal({ directory })
+  await db.put('k', 1)
+  await db.close()
+  await toOldFormat(directory, { release: '0.9.0' })
+  const names = readdirSync(directory)
+  expect(await runClient(['backup', file, '--directory', directory, '--skip-damaged'])).toMatchObject({ status: 0 })
+  for (const command of ['restore', 'backup']) {
+    const rejected = await runClient([command, file, '--directory', directory])
+    expect(rejected).toMatchObject({ status: 1, stderr: expect.stringContaining('release 0.9.0 or earlier') })
+  }
+  expect(readdirSync(directory)).toEqual(names)
 })
 
 test('backup rejects a directory that has no data or contains unrelated files', async () => {

@@ -1,4 +1,4 @@
-import { DirectoryRestore, hasData, salvageBackup } from '../../node/runtime/local.ts'
+import { DirectoryRestore, hasData, hasOldData, salvageBackup } from '../../node/runtime/local.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../proto/util/reason.ts'
 import { connectSession } from '../connect.ts'
@@ -10,11 +10,11 @@ export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
 /**
  * Opens the data directory of an `openLocal` store for backup or restore, creating the directory if it is missing. No
- * other process can use it while it is open. Throws a DecreeError if the directory is in use or contains unrelated
- * data.
+ * other process can use it while it is open. Throws a DecreeError if the directory is in use, contains unrelated
+ * data, or has not been converted yet.
  */
 export async function openLocalData(directory: string) {
-  const cluster = await startSingleNode(directory).catch((error: DecreeError) => {
+  const cluster = await startWithoutConversion(directory).catch((error: DecreeError) => {
     const { code, message } = error
     if (code === 'timeout') throw new DecreeError(code, `the data in ${directory} cannot be used: ${message}`)
     throw new DecreeError('invalid_argument', message, { cause: error })
@@ -36,6 +36,14 @@ export async function openLocalData(directory: string) {
     connect: () => connectSession({ servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial),
     close: () => cluster.close(),
   }
+}
+
+/** After a conversion, the application or the node that owns the directory could not open it until it is upgraded too. */
+async function startWithoutConversion(directory: string) {
+  if (!hasOldData(directory)) return startSingleNode(directory)
+  const remedy = 'use the decree-client of that release, or first let the upgraded application convert the data'
+  const salvage = '`backup --skip-damaged` can read it without a change'
+  throw new Error(`${directory} was written by release 0.9.0 or earlier; ${remedy}. ${salvage}.`)
 }
 
 /** Opens a directory as the target of a full restore. A directory without data is written directly. */

@@ -22,7 +22,7 @@ export { decodeTokenRequest, decodeTokenUpdate, type InProcessServer, type NodeR
 export { salvageBackup } from '../backup.ts'
 export type { TokenRequest } from '../exec/index.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
-export { hasData, type Storage, StoreError } from '../store/index.ts'
+export { hasData, hasOldData, type Storage, StoreError } from '../store/index.ts'
 export { DirectoryRestore } from './directory-restore.ts'
 export type { Log } from './node.ts'
 

@@ -1,7 +1,7 @@
 export { RESERVE_BYTES_MAX, reserveOf } from './directory/space.ts'
 export { BulkLoad } from './disk/bulk-load.ts'
 export { hasData } from './disk/contents.ts'
-export type { OnConversion } from './disk/conversion.ts'
+export { hasOldData, type OnConversion } from './disk/conversion.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './disk/damage.ts'
 export { CarryOver } from './disk/deleted.ts'
 export { type DiskStoreOptions, diskStorage, openDiskStore, storeDescriptors } from './disk/open.ts'

@@ -159,7 +159,7 @@ export function tidyUp(directory: string): void {
 }
 
 /** Whether the directory's `data.mdb` has the state of an earlier release, rather than being a stub, intact or not. */
-function hasOldData(directory: string): boolean {
+export function hasOldData(directory: string): boolean {
   if (!existsSync(join(directory, DATA_FILE)) || isStubInPlace(directory)) return false
   if (statSync(join(directory, DATA_FILE)).size <= stubFile().length) return false
   const file = new DataFile(directory)
