@@ -82,8 +82,8 @@ export const FAULTS: readonly Fault[] = [
 ]
 
 function fillDisk(system: System, node: string): Repair {
-  const ballast = join(system.processes.dataDirectory(node), 'ballast')
-  const file = openSync(ballast, 'w')
+  const filler = join(system.processes.dataDirectory(node), 'filler')
+  const file = openSync(filler, 'w')
   const bytes = Buffer.alloc(64 * 1024)
   try {
     while (writeSync(file, bytes) > 0);
@@ -92,7 +92,7 @@ function fillDisk(system: System, node: string): Repair {
   }
   closeSync(file)
   return async () => {
-    rmSync(ballast)
+    rmSync(filler)
     if (system.processes.pid(node) === undefined) await system.start(node)
   }
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -42,15 +42,17 @@ test('commands do not convert the directory of an earlier release', async () => 
   const directory = join(place, 'old')
   const file = join(place, 'b.gz')
   const db = await openLocal({ directory })
-  await db.put('k', 1)
+  await db.put('k', 'intact')
   await db.close()
   await toOldFormat(directory, { release: '0.9.0' })
   const names = readdirSync(directory)
-  expect(await runClient(['backup', file, '--directory', directory, '--skip-damaged'])).toMatchObject({ status: 0 })
-  for (const command of ['restore', 'backup']) {
-    const rejected = await runClient([command, file, '--directory', directory])
-    expect(rejected).toMatchObject({ status: 1, stderr: expect.stringContaining('release 0.9.0 or earlier') })
-  }
+  const saved = await runClient(['backup', file, '--directory', directory])
+  expect(saved).toMatchObject({ status: 0, stdout: expect.stringContaining('has 1 entry') })
+  const rejected = await runClient(['restore', file, '--directory', directory])
+  expect(rejected).toMatchObject({ status: 1, stderr: expect.stringContaining('0.9.0 or earlier') })
+  const path = join(directory, 'data.mdb')
+  writeFileSync(path, readFileSync(path, 'latin1').replaceAll('intact', 'broken'), 'latin1')
+  expect(await runClient(['backup', `${file}2`, '--directory', directory])).toMatchObject({ status: 1 })
   expect(readdirSync(directory)).toEqual(names)
 })
 

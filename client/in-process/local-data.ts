@@ -10,11 +10,12 @@ export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
 /**
  * Opens the data directory of an `openLocal` store for backup or restore, creating the directory if it is missing. No
- * other process can use it while it is open. Throws a DecreeError if the directory is in use, contains unrelated
- * data, or has not been converted yet.
+ * other process can use it while it is open. Throws a DecreeError if the directory is in use or contains unrelated
+ * data.
  */
 export async function openLocalData(directory: string) {
-  const cluster = await startWithoutConversion(directory).catch((error: DecreeError) => {
+  if (hasOldData(directory)) return oldDataIn(directory)
+  const cluster = await startSingleNode(directory).catch((error: DecreeError) => {
     const { code, message } = error
     if (code === 'timeout') throw new DecreeError(code, `the data in ${directory} cannot be used: ${message}`)
     throw new DecreeError('invalid_argument', message, { cause: error })
@@ -38,12 +39,22 @@ export async function openLocalData(directory: string) {
   }
 }
 
-/** After a conversion, the application or the node that owns the directory could not open it until it is upgraded too. */
-async function startWithoutConversion(directory: string) {
-  if (!hasOldData(directory)) return startSingleNode(directory)
-  const remedy = 'use the decree-client of that release, or first let the upgraded application convert the data'
-  const salvage = '`backup --skip-damaged` can read it without a change'
-  throw new Error(`${directory} was written by release 0.9.0 or earlier; ${remedy}. ${salvage}.`)
+/** Only reads the data of an earlier release, because its application could not open it after a conversion. */
+function oldDataIn(directory: string) {
+  const fail = (why: string): never => {
+    const remedy = 'use the decree-client of that release, or first let the upgraded application convert the data'
+    throw new DecreeError('invalid_argument', `${directory} was written by 0.9.0 or earlier, and ${why}; ${remedy}`)
+  }
+  const write = async () => fail('would have to be changed')
+  return {
+    async *backup(): AsyncGenerator<BackupPiece> {
+      for await (const piece of salvageLocalData(directory))
+        yield piece.damage === undefined ? piece : fail('is damaged or belongs to a cluster')
+    },
+    restore: write,
+    connect: write,
+    close: async () => undefined,
+  }
 }
 
 /** Opens a directory as the target of a full restore. A directory without data is written directly. */

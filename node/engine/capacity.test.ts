@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it, vi } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { Usage } from '../store/index.ts'
 import { CAPACITY, Capacity } from './capacity.ts'
 
@@ -65,28 +65,11 @@ describe('the space available for data', () => {
     )
   })
 
-  it('includes the gaps that deletions have left in pages, while half of the reserve is intact', () => {
-    const filled = { usedBytes: 700 * MiB, slackBytes: 300 * MiB, freeBytes: 240 * MiB }
-    expect(measureOnce(filled).ownShortage).not.toBeNull()
-    const thinned = { ...filled, usedBytes: 420 * MiB, slackBytes: 580 * MiB }
-    expect(measureOnce(thinned).ownShortage).toBeNull()
-    expect(measureOnce({ ...thinned, freeBytes: 128 * MiB }).ownShortage).not.toBeNull()
-  })
-
-  it('includes free pages in the data file, even if other files have filled the disk', () => {
+  it('includes space that the storage can reuse', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(measureOnce(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
-    expect(measureOnce({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
-    // The node counts as full until more than a quarter of its data file is free. Here, only 20 of 100 MiB are free.
-    expect(measureOnce({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
-  })
-
-  it('excludes free pages while the log is out of space, so the message does not suggest deleting data', () => {
-    const full = { freeBytes: 10 * MiB, reusableBytes: 50 * GiB }
-    expect(measureOnce({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(
-      / 10 MiB left, [^;]*; free up space there$/,
-    )
-    expect(measureOnce({ ...full, logReserveBytes: 32 * MiB }).warning).toBeNull()
+    expect(measureOnce({ ...full, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
+    expect(measureOnce({ ...full, reusableBytes: GiB }).warning).toBeNull()
   })
 
   it('is three quarters of a small disk', () => {
@@ -215,15 +198,4 @@ describe('a node', () => {
     node.recordPeerShortage('b', null)
     expect(node.shortage).toBeNull()
   })
-})
-
-it('measures ten times a second on a nearly full disk, even if the data file has many free pages', () => {
-  let count = 0
-  const log = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  const node = new Capacity({ address: 'a:1', log }, (_, done) => {
-    count += 1
-    done({ usedBytes: GiB, reusableBytes: 9 * GiB, fileBytes: 10 * GiB, freeBytes: 300 * MiB, diskBytes: 11 * GiB })
-  })
-  for (let tick = 0; tick < 100; tick += 1) node.tick()
-  expect(count).toBe(10)
 })

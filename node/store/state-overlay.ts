@@ -454,9 +454,9 @@ export class StateOverlay {
  * Returns the keys that a conversion has marked as lost. Throws for any other damage that an earlier release has recorded.
  * Another member may have a copy of such a row, and a session without its results could run a request twice.
  */
-function lostKeysOf({ damaged, config }: NodeState, tables: Tables): readonly string[] {
+function lostKeysOf({ damaged }: NodeState, tables: Tables): readonly string[] {
   return damaged.map(positionOf).map(({ table, key }) => {
-    const row = table === 'entries' && config?.members.length === 1 ? tables.get(table, Buffer.from(key)) : undefined
+    const row = table === 'entries' ? tables.get(table, Buffer.from(key)) : undefined
     if (row !== undefined && isLostRow(row)) return key
     const advice = 'run the previous release until its status reports no damage'
     throw new StoreError('corrupt', `${tables.place} has damaged records, such as ${JSON.stringify(key)}; ${advice}.`)

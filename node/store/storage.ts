@@ -94,8 +94,6 @@ export interface StorageUsage {
   readonly freeBytes: number
   /** Size of the disk; infinite if there is no disk or its size is unknown. */
   readonly diskBytes: number
-  /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
-  readonly logReserveBytes?: number
   /**
    * How warnings refer to the storage when the node is low on space. Defaults to "its disk", as in "its disk has 5 MiB
    * left".

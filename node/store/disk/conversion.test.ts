@@ -5,8 +5,10 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
@@ -173,6 +175,13 @@ it('changes nothing if a write fails, or if the copy differs from the source', a
   })
   await expectRejected(/the new files differ from the old one/, 'unusable')
   expect(await withStore(hashOf)).toBe(hash)
+})
+
+it('rejects a data file that is a symbolic link', async () => {
+  await fill(LATEST)
+  renameSync(join(directory, 'data.mdb'), `${directory}.mdb`)
+  symlinkSync(`${directory}.mdb`, join(directory, 'data.mdb'))
+  await expect(withStore(hashOf)).rejects.toThrow('is a symbolic link')
 })
 
 it('keeps the owner of the files, even if root runs it', async () => {

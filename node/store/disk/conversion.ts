@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
@@ -57,6 +57,9 @@ export class Conversion {
   async prepare(): Promise<void> {
     const directory = this.#directory
     if (existsSync(join(directory, DATA_FILE)) && !isStubInPlace(directory)) {
+      // The conversion would replace the link, and leave all data in its target, even after an erasure.
+      if (lstatSync(join(directory, DATA_FILE)).isSymbolicLink())
+        throw new StoreError('unusable', `${DATA_FILE} in ${directory} is a symbolic link; move its target there.`)
       const source = new DataFile(directory)
       this.#source = source
       const { state } = source
@@ -96,8 +99,10 @@ export class Conversion {
     const lost = [...source.lostKeys]
     const sessions = source.state.damaged.filter((cursor) => positionOf(cursor).table === 'sessions')
     const damaged = [...lost.map((key) => cursorOf({ table: 'entries', key })), ...sessions]
+    // Other members may have copies, so a member's entries stay unmarked, and its store then fails to open.
+    const isAlone = source.state.config?.members.length === 1
     await tables.write([
-      ...lost.map((key) => ({ table: 'entries' as const, key: Buffer.from(key), value: LOST_ROW })),
+      ...(isAlone ? lost : []).map((key) => ({ table: 'entries' as const, key: Buffer.from(key), value: LOST_ROW })),
       { table: 'state', key: STATE_KEY, value: WireState.encode({ ...source.state, damaged }).finish() },
     ])
   }

@@ -122,10 +122,12 @@ export class DataFile {
   /** A block of the manifest lists some keys of one table, whose number begins the block's key. */
   #findSuspects(): void {
     const damaged = new Set(this.state?.damaged)
-    for (const row of damaged.size === 0 ? [] : this.#pages.rows('manifest')) {
+    if (damaged.size === 0) return
+    for (const row of this.#pages.rows('manifest')) {
       const key = unpadded(row.key)
       const block = TABLES[key[0] as number] === 'entries' ? unsealed('manifest', key, row.value) : null
-      for (const item of block === null ? [] : itemsOf(block.value)) {
+      if (block === null) continue
+      for (const item of itemsOf(block.value)) {
         const name = textOf(item.key)
         if (!damaged.has(cursorOf({ table: 'entries', key: name }))) continue
         this.#suspects.set(name, item.checksum)

@@ -178,16 +178,11 @@ export class DirectorySegmentFiles implements SegmentFiles {
     try {
       const names = readdirSync(this.place)
       const fileBytes = tableBytes() + sizeOf(names.filter((name) => isSegmentFile(name) || isSpareFile(name)))
-      return { fileBytes, logReserveBytes: sizeOf(names.filter((name) => this.#isReserve(name))), ...space }
+      return { fileBytes, ...space }
     } catch {
       // A file may have been removed during the measurement. Ignore the error, because usage is measured again soon.
-      return { fileBytes: 0, logReserveBytes: 0, ...space }
+      return { fileBytes: 0, ...space }
     }
-  }
-
-  /** Whether the file is preallocated but not in use: either a spare file or a future log segment. */
-  #isReserve(name: string): boolean {
-    return name.startsWith(SPARE_PREFIX) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
 
   /** Stops all writing. No `done` callback is called afterwards. */
