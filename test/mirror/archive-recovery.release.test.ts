@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
+import type { Value } from '../../client/index.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect, PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
@@ -35,7 +37,11 @@ test('rows that the operator inserts again repair a restored archive, and an acc
   postgres.query('TRUNCATE again._archive_entry')
   expect(await mirrors.once('again')).toMatchObject(failure('lacks 8 records'))
   expect(await mirrors.once('again', '--accept-loss')).toMatchObject({ status: 5 })
-  postgres.query('UPDATE again._archives SET loss = NULL')
+  const kept = `SELECT count(*), min(parts ->> 'cur'), min(value ->> 'at') FROM again._set_aside`
+  expect(postgres.query(kept), "the view's rows").toBe('8|EUR|1700000000000')
+  postgres.query('UPDATE again._archives SET doubt = NULL')
+  expect(await mirrors.once('again')).toMatchObject({ status: 5, stdout: expect.stringContaining('_set_aside') })
+  postgres.query('DELETE FROM again._set_aside WHERE batch IS NULL')
   expect(await mirrors.once('again')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*) FROM again.entry')).toBe('0')
 })
@@ -92,27 +98,85 @@ test('a running archive reports a rule whose key was renamed, and stops if the n
   expect(await mirrors.once('moved', ...RULE)).toMatchObject(failure('entry now names another key'))
 })
 
-test("--keep-archive recreates Decree's key, and includes a batch that has just left Decree", async () => {
+test("--accept-loss recreates Decree's key, and includes a batch that has just left Decree", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('kept', entryOf('kept'))
   await book('kept', 0, 5)
-  mirrors.start('mirror', 'kept', ...RULE)
-  await mirrors.shows('SELECT records FROM kept._archives', '5')
-  await using blocker = await connectSql(postgres)
-  await blocker.query('BEGIN; LOCK kept._archive_entry IN SHARE MODE')
+  await mirrors.once('kept', ...RULE)
   await book('kept', 5, 8)
-  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
-  await mirrors.kill('mirror')
-  await blocker.query('COMMIT')
-  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  await mirrors.interruptBatch('kept', 'entry', RULE)
   await db.delete('archive-progress/kept/entry')
-  expect(await mirrors.once('kept')).toMatchObject(failure('run the mirror with --once --keep-archive'))
-  expect(await mirrors.once('kept', '--keep-archive')).toMatchObject(failure('3 records of an unfinished batch'))
-  expect(await mirrors.once('kept', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
+  for (const options of [[], ['--reload', '--yes']])
+    expect(await mirrors.once('kept', ...options)).toMatchObject(failure('run the mirror with --once --accept-loss'))
+  expect(await mirrors.once('kept', ...RULE, '--accept-loss')).toMatchObject({ status: 5 })
+  postgres.query('UPDATE kept._archives SET doubt = NULL')
   await book('kept', 8, 9)
   await mirrors.once('kept', ...RULE)
   expect(await mirrors.once('kept', '--verify')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*), max(records) FROM kept.entry, kept._archives')).toBe('9|9')
+})
+
+test.each([0, 2])("a dump with %i archived rows keeps its last copies if Decree's key is gone too", async (count) => {
+  const { postgres, db, mirrors, deploy } = site
+  const name = `both${count}`
+  await deploy(name, entryOf(name))
+  await book(name, 0, count)
+  await mirrors.once(name, ...RULE)
+  await book(name, 5, 8)
+  await db.run('put key($name, "USD", 0) {at: now()};', { name })
+  await mirrors.once(name, ...RULE.with(5, '99999d'))
+  const dump = postgres.dump('--schema', name)
+  await mirrors.once(name, ...RULE)
+  await db.delete(`archive-progress/${name}/entry`)
+  await db.run('put key($name, "EUR", 5) {at: now()};', { name })
+  // The second time, Decree has the key that was recreated from this very dump.
+  for (const _ of [1, 2]) {
+    postgres.query(`DROP SCHEMA ${name} CASCADE; ${dump}`)
+    expect(await mirrors.once(name)).toMatchObject(failure('--once --accept-loss'))
+    expect(await mirrors.once(name, '--accept-loss')).toMatchObject({ status: 5 })
+    const state = `SELECT string_agg(value ->> 'at', ',' ORDER BY key), bool_or(complete) FROM ${name}._set_aside, ${name}._status`
+    expect(postgres.query(state)).toBe('1700000000005,1700000000006,1700000000007|f')
+  }
+})
+
+test('an accepted loss leaves the pending repeats of the lost rows in Decree', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('repeats', entryOf('repeats'))
+  await book('repeats', 0, 3)
+  await mirrors.once('repeats', ...RULE)
+  await book('repeats', 0, 3)
+  const progress = await db.get('archive-progress/repeats/entry')
+  // A deferred trigger holds up the batch's commit, which PostgreSQL completes after the mirror has been killed.
+  await using blocker = await connectSql(postgres)
+  await blocker.query(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN LOCK public.gate; RETURN NULL; END $$;
+    CREATE TABLE gate (); CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON repeats._moving INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hold();
+    CREATE FUNCTION defer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL DEFERRED; RETURN NEW; END $$;
+    CREATE TRIGGER defer BEFORE INSERT ON repeats._moving FOR EACH ROW EXECUTE FUNCTION defer()`)
+  await mirrors.killAtLock('gate', 'repeats', RULE)
+  expect([postgres.query('SELECT count(*) FROM repeats._moving'), await db.count('repeats/')]).toEqual(['1', 3])
+  postgres.query('TRUNCATE repeats._archive_entry')
+  expect(await mirrors.once('repeats', '--accept-loss')).toMatchObject({ status: 5 })
+  expect([await db.count('repeats/'), await db.get('archive-progress/repeats/entry')]).toEqual([3, progress])
+  await mirrors.once('repeats', ...RULE)
+  expect([postgres.query('SELECT count(*) FROM repeats.entry'), await db.count('repeats/')]).toEqual(['3', 0])
+  expect((await mirrors.once('repeats', '--verify')).stdout).toContain('matches the store')
+})
+
+test('a migration in SQL fails while a batch is pending, or else the view reports that batch', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('late', entryOf('late'))
+  await book('late', 0, 2)
+  await mirrors.once('late', ...RULE)
+  await book('late', 2, 5)
+  await mirrors.interruptBatch('late', 'entry', RULE)
+  const migration = `UPDATE late._archive_entry SET value = value || '{"key": "new"}'`
+  expect(() => postgres.query(migration)).toThrow('run it once without --archive')
+  postgres.query(`SET session_replication_role = replica; ${migration}`)
+  const missed = { status: 5, stdout: expect.stringContaining('have missed the batch 2') }
+  expect(await mirrors.once('late', '--accept-changes')).toMatchObject(missed)
+  postgres.query(`${migration} WHERE batch = 2; UPDATE late._archives SET doubt = NULL`)
+  expect(await mirrors.once('late', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(key) FROM late.entry')).toBe('5')
 })
 
 test("an archive can begin again after it was emptied and Decree's key was deleted", async () => {
@@ -173,7 +237,7 @@ test('a batch whose commit has not reached the synchronous standby or the disk s
   expect(await db.count('synced/')).toBe(5)
 })
 
-test('a reload shows the records of each restored backup, and --keep-archive neither hides any nor writes unasked', async () => {
+test('a reload shows the records of each restored backup, and keeps those of a store without their key only on request', async () => {
   await using cluster = await ProcessCluster.start(1)
   await using mirrors = new Mirrors(cluster.addresses, site.postgres)
   const [node = ''] = cluster.addresses
@@ -195,19 +259,22 @@ test('a reload shows the records of each restored backup, and --keep-archive nei
     await administer(node).restore(file, PATIENT)
   }
   await restore(backup)
-  expect(await mirrors.once('back', '--reload', '--keep-archive')).toMatchObject(failure('take over the archive'))
+  expect(await mirrors.once('back', '--reload', '--accept-loss')).toMatchObject(failure('would remove 0 rows'))
+  {
+    await using db = await connect(node)
+    expect(await db.count('archive-progress/'), 'the keys that an unconfirmed reload has written').toBe(0)
+  }
   const { stdout, stderr } = await mirrors.once('back', ...RULE, '--reload', '--yes')
-  expect(stderr + stdout).toMatch(/would remove 3 rows.*5 records archived/s)
+  expect(stderr + stdout).toMatch(/would remove 3 rows.*add --accept-loss.*5 records archived/s)
   expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|8')
 
   await restore(`${backup} later`)
-  expect(await mirrors.once('back', '--reload', '--keep-archive', '--yes')).toMatchObject(failure('would hide records'))
   expect(await mirrors.once('back', '--reload', '--yes')).toMatchObject({ status: 0 })
   expect(site.postgres.query('SELECT count(*) FROM back.entry')).toBe('8')
 
   await restore(backup)
-  expect((await mirrors.once('back', '--reload', '--yes')).stderr).toMatch(/remove 3 rows.*use --keep-archive/)
-  expect(await mirrors.once('back', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('back', '--reload', '--accept-loss', '--yes')).toMatchObject({ status: 5 })
+  expect((await mirrors.once('back', '--verify')).stdout).toContain('matches the store')
   expect(site.postgres.query('SELECT count(*) FROM back.entry')).toBe('8')
 })
 
@@ -236,6 +303,28 @@ test('a running archive stops at reordered parts, even if its file of the module
   expect(await mirrors.once(path, '--accept-layout')).toMatchObject(failure("update the module's file"))
 })
 
+test('parts that were reordered under 0.9.0 need consent, and stay in doubt until the user has checked them', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('swap', 'key entry("swap", payer: string, payee: string): {at: int};')
+  await db.run('put "swap/ann/shop" {at: 1700000000000};')
+  await mirrors.once('swap', ...RULE)
+  // Version 0.9.0 has kept the first names, has shown the parts by position, and has stored no layout in Decree.
+  const { parts, ...progress } = (await db.get('archive-progress/swap/entry')) as Record<string, Value>
+  await db.put('archive-progress/swap/entry', progress)
+  await deploy('swap', 'key entry("swap", payee: string, payer: string): {at: int};')
+  await db.delete('archive-progress/swap/entry/new-layout')
+  postgres.query(`UPDATE swap._decree_mirror SET relations = jsonb_set(jsonb_set(relations::jsonb,
+    '{0,columns,0,json}', relations::jsonb #> '{0,columns,1,json}'), '{0,columns,1,json}', relations::jsonb #> '{0,columns,0,json}')`)
+  await db.run('put "swap/shop/bob" {at: 1700000000000};')
+  expect(await mirrors.once('swap', ...RULE)).toMatchObject(failure('were reordered under version 0.9.0'))
+  expect(await mirrors.once('swap', ...RULE, '--accept-layout')).toMatchObject({ status: 5 })
+  expect(await mirrors.once('swap')).toMatchObject({ status: 5, stdout: expect.stringContaining('exchanged parts') })
+  postgres.query(`UPDATE swap._archive_entry SET parts = jsonb_build_object('payer', parts -> 'payee', 'payee', parts -> 'payer')
+    WHERE batch = 1; UPDATE swap._archives SET doubt = NULL`)
+  expect(await mirrors.once('swap', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT payer, payee FROM swap.entry ORDER BY 1')).toBe('ann|shop\nbob|shop')
+})
+
 test('an archive does not begin with a file whose layout differs from the deployed one', async () => {
   const { mirrors, deploy } = site
   const path = join(mirrors.directory, 'first.decree')
@@ -253,9 +342,24 @@ test('a refusal names the faults of all archives, and accepting a layout accepts
   for (const name of ['entry', 'fee']) postgres.query(`UPDATE two._archive_${name} SET value = '{"at": 1}'`)
   await deploy('two', entryOf('lines') + entryOf('fees', 'fee'))
   const { stderr } = await mirrors.once('two', '--accept-layout')
-  expect(stderr).toMatch(/entry has 2 rows .*fee has 3 rows .*--once --accept-layout --accept-changes/)
+  expect(stderr).toMatch(/has the layout.*entry has 2 rows .*fee has 3 rows .*--once --accept-layout --accept-changes/)
   const accepted = await mirrors.once('two', '--accept-layout', '--accept-changes')
-  expect(accepted).toMatchObject({ status: 0, stderr: expect.stringContaining('accepting that the archive of fee') })
+  expect(accepted).toMatchObject({ status: 0, stderr: expect.stringMatching(/accepting that .*the archive of fee/) })
+})
+
+test('a refusal also names a loss that is behind a new layout, and that no trigger has seen', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('unnamed', entryOf('unnamed') + entryOf('charges', 'fee'))
+  await Promise.all([book('unnamed', 0, 2), book('charges', 0, 3)])
+  await mirrors.once('unnamed', ...RULE, '--archive', 'fee')
+  postgres.query(
+    `TRUNCATE unnamed._archive_entry; SET session_replication_role = replica; TRUNCATE unnamed._archive_fee`,
+  )
+  expect((await mirrors.once('unnamed')).stderr).toMatch(/entry lacks 2 records.*fee lacks 3 records/)
+  await deploy('unnamed', entryOf('unnamed') + entryOf('tolls', 'fee'))
+  expect((await mirrors.once('unnamed')).stderr).toMatch(
+    /fee has the layout.*entry lacks 2 records.*fee lacks 3 records/,
+  )
 })
 
 test('a schema from before the first batch finds its archive by the layout, and keeps what it cannot place', async () => {
@@ -264,16 +368,52 @@ test('a schema from before the first batch finds its archive by the layout, and 
   await book('early', 0, 3)
   await mirrors.once('early')
   const dump = postgres.dump('--schema', 'early')
+  const restore = () => postgres.query(`DROP SCHEMA early CASCADE; ${dump}`)
   await mirrors.once('early', ...RULE)
-  postgres.query(`DROP SCHEMA early CASCADE; ${dump}`)
+  restore()
   await deploy('early', entryOf('diary'))
-  expect(await mirrors.once('early')).toMatchObject(failure('--accept-layout'))
+  expect(await mirrors.once('early')).toMatchObject(failure('--accept-layout --accept-loss'))
   await deploy('early', entryOf('diary') + entryOf('early', 'older').replace('at: int', 'at: int, paidAt: int?'))
-  const accept = ['--accept-loss', '--accept-layout']
-  expect(await mirrors.once('early', ...RULE, ...accept)).toMatchObject(failure('--archive older'))
-  const wrongRule = ruleFor('older').with(3, 'paidAt')
-  expect((await mirrors.once('early', ...wrongRule, ...accept)).stdout).toContain('except for 3 records')
-  expect(postgres.query('SELECT count(*) FROM early._set_aside')).toBe('3')
+  // Neither a missing rule, a wrong one, nor a key that is no longer selected loses the rows.
+  for (const options of [[], ruleFor('older').with(3, 'paidAt'), ['--keys', 'entry']]) {
+    restore()
+    expect(await mirrors.once('early', ...options, '--accept-loss', '--accept-layout')).toMatchObject({ status: 5 })
+    expect(postgres.query('SELECT count(*) FROM early._set_aside')).toBe('3')
+  }
+  restore()
+  expect(await mirrors.once('early', ...ruleFor('older'), '--accept-loss')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*) FROM early.entry')).toBe('3')
+})
+
+test('a dump continues its archive although the key has another name and another layout since', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('far', entryOf('far'))
+  await book('far', 0, 3)
+  await mirrors.once('far', ...RULE)
+  const dump = postgres.dump('--schema', 'far')
+  for (const name of ['entry', 'line']) {
+    await deploy('far', entryOf('near', name))
+    await mirrors.once('far', '--accept-layout')
+  }
+  postgres.query(`DROP SCHEMA far CASCADE; ${dump}`)
+  await book('near', 3, 4)
+  expect(await mirrors.once('far', ...ruleFor('line'), '--accept-layout')).toMatchObject({ status: 0 })
+  expect([postgres.query('SELECT count(*) FROM far.entry'), await db.count('near/')]).toEqual(['4', 0])
+})
+
+test('a schema that was dropped does not begin again without its archive', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('dropped', entryOf('dropped'))
+  await book('dropped', 0, 3)
+  await mirrors.once('dropped', ...RULE)
+  postgres.query('DROP TABLE dropped._archive_entry CASCADE')
+  expect((await mirrors.once('dropped', '--verify')).stdout).toContain('lacks 3 records')
+  postgres.query('DROP SCHEMA dropped CASCADE')
+  await deploy('dropped', entryOf('dropped', 'line'))
+  expect(await mirrors.once('dropped')).toMatchObject(failure('lacks 3 records'))
+  await book('dropped', 3, 4)
+  expect(await mirrors.once('dropped', ...ruleFor('line'), '--accept-loss')).toMatchObject({ status: 5 })
+  expect(postgres.query('SELECT count(*) FROM dropped._archive_entry')).toBe('1')
 })
 
 test('a key that takes over a part of an archived layout is not complete', async () => {
@@ -286,35 +426,59 @@ test('a key that takes over a part of an archived layout is not complete', async
   expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
 })
 
-test.each(['in the reload', 'afterwards'])('--keep-archive %s keeps the rows of a pending batch', async (when) => {
+test('a reload keeps the rows of a pending batch, and the live rows that the other history lacks', async () => {
   const { postgres } = site
-  postgres.query('DROP SCHEMA IF EXISTS ledger CASCADE')
   await using store = await Store.create('later', undefined)
   await using mirrors = new Mirrors([store.address], postgres)
   const rule = ruleFor('payment')
+  const payment = (id: number, at = 1_700_000_000_000) => ({ id, payer: 'ann', payee: 'bob', at })
   await store.replace()
   await store.deploy({})
   await mirrors.once('ledger', ...rule)
-  await store.write([1, 2].map((id) => ({ id, payer: 'ann', payee: 'bob', at: 1_700_000_000_000 })))
-  const unmoved = await store.backUp('file')
-  const count = () => postgres.query('SELECT count(*) FROM ledger.payment')
-  await using blocker = await connectSql(postgres)
-  await blocker.query('BEGIN; LOCK ledger._archive_payment IN SHARE MODE')
-  mirrors.start('mirror', 'ledger', ...rule)
-  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
-  await mirrors.kill('mirror')
-  await blocker.query('COMMIT')
-  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  const empty = await store.backUp('file')
+  await store.write([payment(1), payment(2), payment(3, Date.now())])
+  await mirrors.interruptBatch('ledger', 'payment', rule)
   const moved = await store.backUp('file')
-  await store.restore(unmoved)
-  if (when === 'afterwards') {
-    await store.db.run('delete scan "payment/";')
-    await mirrors.once('ledger', '--reload', '--yes')
-    expect(count()).toBe('0')
-  }
-  expect(await mirrors.once('ledger', '--reload', '--keep-archive', '--yes')).toMatchObject({ status: 0 })
-  expect(count()).toBe('2')
+  const counts = 'SELECT count(*), (SELECT count(DISTINCT key) FROM ledger._set_aside) FROM ledger.payment'
+  await store.restore(empty)
+  expect(await mirrors.once('ledger', '--reload', '--yes')).toMatchObject({ status: 0 })
+  expect(postgres.query(counts)).toBe('0|3')
   await store.restore(moved)
   expect(await mirrors.once('ledger', '--reload', '--yes')).toMatchObject({ status: 0 })
-  expect(count()).toBe('2')
+  expect(postgres.query('SELECT count(*) FROM ledger.payment')).toBe('3')
+})
+
+test("the mirror continues after a restart of the store's database, but not after its disk was restored", async () => {
+  await using database = await PostgresServer.start()
+  await using store = await Store.create('disk', database)
+  await using mirrors = new Mirrors([store.address], site.postgres)
+  const options = ['--schema', 'disk']
+  const payment = (id: number) => ({ id, payer: 'ann', payee: 'bob', at: Date.now() })
+  await store.replace()
+  await store.deploy({})
+  await store.write([payment(1)])
+  mirrors.start('mirror', 'ledger', ...options)
+  await mirrors.prints('mirror', 'is current')
+  await database.kill('SIGINT')
+  await database.start()
+  await store.write([payment(2)])
+  await mirrors.shows('SELECT count(*) FROM disk.payment', '2')
+  expect(mirrors.output('mirror').match(/copying all records/g)).toHaveLength(1)
+
+  // Unlike a standby that is promoted, a copy of the running server's files keeps the timeline.
+  await using snapshot = await PostgresServer.start('', database)
+  await snapshot.kill('SIGINT')
+  await store.write([payment(3)])
+  await mirrors.shows('SELECT count(*) FROM disk.payment', '3')
+  await mirrors.kill('mirror')
+  await store.restart(async () => {
+    await database.kill('SIGINT')
+    const restore = 'cp "$0"/postgresql.conf "$1" && rm -r "$0" "$1"/standby.signal && cp -a "$1" "$0"'
+    execFileSync('sh', ['-c', restore, database.data, snapshot.data])
+    await database.start()
+    database.query(`SET synchronous_commit = off;
+      DO $$ BEGIN FOR n IN 1..5000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`)
+  })
+  expect(await mirrors.once('ledger', ...options)).toMatchObject(failure('run the mirror with --reload'))
+  expect((await mirrors.once('ledger', ...options, '--reload', '--yes')).stderr).toContain('would remove 1 row')
 })

@@ -1,4 +1,7 @@
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { Client } from 'pg'
+import { clientCommand } from '../../client/cli/command.ts'
 import type { Database } from '../../client/index.ts'
 import { Processes } from '../support/cluster.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
@@ -42,6 +45,17 @@ export class Mirrors extends Processes {
     return this.untilExit(module, '--once', ...options)
   }
 
+  /** Like `once`, but saves the start of a process, unless the code is mutated. */
+  async onceHere(module: string, ...options: string[]) {
+    if (this.#nodeOptions.length > 0) return this.once(module, ...options)
+    const [stdin, stdout, stderr] = [new PassThrough().end(), new PassThrough(), new PassThrough()]
+    const output = Promise.all([text(stdout), text(stderr)])
+    const status = await clientCommand([...this.#arguments(module), '--once', ...options], { stdin, stdout, stderr })
+    for (const stream of [stdout, stderr]) stream.end()
+    const [out, error] = await output
+    return { status, stdout: out, stderr: error }
+  }
+
   untilExit(module: string, ...options: string[]) {
     const command = [process.execPath, ...this.#nodeOptions, CLIENT, ...this.#arguments(module), ...options]
     return runCommand(command, { msMax: 2 * PATIENCE_MS })
@@ -61,6 +75,23 @@ export class Mirrors extends Processes {
       waitFor(`${query} to return ${expected}`, () => this.#postgres.query(query) === expected),
       this.died,
     ])
+  }
+
+  /** Starts a mirror, and kills it when it waits for a lock on `table`. */
+  async killAtLock(table: string, module: string, options: readonly string[]): Promise<void> {
+    await using blocker = await connectSql(this.#postgres)
+    await blocker.query(`BEGIN; LOCK ${table} IN SHARE MODE`)
+    this.start('mirror', module, ...options)
+    await this.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
+    await this.kill('mirror')
+    await blocker.query('COMMIT')
+    const locks = `SELECT count(*) FROM pg_locks JOIN pg_database d ON d.oid = database WHERE datname = 'postgres'`
+    await this.shows(`${locks} AND locktype = 'advisory'`, '0')
+  }
+
+  /** Kills a mirror when a batch has left Decree, but is not in the archive yet. */
+  interruptBatch(module: string, view: string, rule: readonly string[]): Promise<void> {
+    return this.killAtLock(`${module}._archive_${view}`, module, rule)
   }
 
   async catchUp(schema: string, db: Database): Promise<void> {

@@ -81,10 +81,10 @@ export class Store implements AsyncDisposable {
     return administer(this.address)
   }
 
-  async #restart(change: () => unknown): Promise<void> {
+  async restart(change: () => unknown): Promise<void> {
     await this.#db?.close()
     await this.#cluster.killAll()
-    change()
+    await change()
     this.#cluster.start(this.address)
     this.#db = await connect(this.address)
     await this.#db.revision()
@@ -93,7 +93,7 @@ export class Store implements AsyncDisposable {
   /** Starts the store without data, or from a snapshot. */
   async replace(snapshot?: string): Promise<void> {
     const isFirst = this.#db === undefined
-    await this.#restart(() => {
+    await this.restart(() => {
       this.#postgres?.query(`DROP DATABASE IF EXISTS ${this.#name} WITH (FORCE); CREATE DATABASE ${this.#name}`)
       if (snapshot) this.#postgres?.query(snapshot, this.#name)
       if (this.#postgres) return
@@ -109,7 +109,7 @@ export class Store implements AsyncDisposable {
     if (kind === 'file') await this.admin.backup(path, PATIENT)
     else if (this.#postgres) return { kind, world, content: this.#postgres.dumpDatabase(this.#name) }
     else
-      await this.#restart(() =>
+      await this.restart(() =>
         cpSync(this.#cluster.dataDirectory(this.address), path, { recursive: true, filter: isData }),
       )
     return { kind, world, content: path }

@@ -72,6 +72,24 @@ const MUTANTS: readonly { bug: string; mistakes: Mistake[]; mutation: Mutation; 
     symptom: 'the rows that show the note',
   },
   {
+    bug: "an accepted loss drops the view's rows",
+    mistakes: ['deleted rows during a batch', 'deleted rows during a batch'],
+    mutation: ['await copies.keepViewRows(', 'void ('],
+    symptom: 'the records that PostgreSQL has lost',
+  },
+  {
+    bug: 'an option drops the live rows that Decree lacks',
+    mistakes: ['PostgreSQL restored, and progress deleted', 'PostgreSQL restored, and a staging copy', 'empty cluster'],
+    mutation: ['await copies.keepLiveRows(', 'void ('],
+    symptom: 'the records that PostgreSQL has lost',
+  },
+  {
+    bug: "a view is complete although Decree's key was recreated from a dump",
+    mistakes: ['PostgreSQL restored, and progress deleted'],
+    mutation: ['isAhead ? losses :', 'isAhead ? [] :'],
+    symptom: 'the rows of a complete view|the advice leads to an end',
+  },
+  {
     bug: 'an erasure misses the rows that are set aside',
     mistakes: ['Decree restored and back', 'Decree restored and back', 'erasure', 'erasure'],
     mutation: ['DELETE FROM _set_aside WHERE relation = $1 AND', 'DELETE FROM _set_aside WHERE relation <> $1 AND'],

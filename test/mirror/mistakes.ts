@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import { PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { Random } from '../support/random.ts'
-import { connectSql, Mirrors, type Mutation } from './mirrors.ts'
+import { Mirrors, type Mutation } from './mirrors.ts'
 import { type Backup, declarationOf, type Payment, Store } from './mistakes-store.ts'
 
 export const MISTAKES = [
@@ -21,8 +21,14 @@ export const MISTAKES = [
   'prefix restored',
   'PostgreSQL restored',
   'PostgreSQL restored and back',
+  'PostgreSQL restored, and a staging copy',
+  'PostgreSQL restored, and progress deleted',
+  'progress deleted',
+  'progress restored',
   'changed rows',
+  'changed rows during a batch',
   'deleted rows',
+  'deleted rows during a batch',
   'erasure',
 ] as const
 
@@ -46,6 +52,14 @@ interface Schema {
   readonly erased: ReadonlySet<number>
   /** Whether rows were deleted for good, or a loss was accepted. */
   readonly isDamaged: boolean
+}
+
+/** The payments that PostgreSQL keeps as their only copy, that it has copied from Decree, and that its view shows. */
+interface Stored {
+  readonly kept: readonly number[]
+  readonly copied: readonly number[]
+  readonly viewed: readonly number[]
+  readonly hasArchive: boolean
 }
 
 interface Dump {
@@ -100,6 +114,9 @@ class Operator {
   #lastMove = 0
   /** Whether SQL has migrated archived rows. A payment that a restore brings back then differs from its row. */
   #isMigrated = false
+  /** Whether the operator has deleted Decree's key since the last run, and whether any key was ever deleted or replaced. */
+  #isProgressDeleted = false
+  #wasProgressLost = false
 
   constructor(random: Random, postgres: PostgresServer, production: Site, staging: Site) {
     this.#random = random
@@ -234,6 +251,48 @@ class Operator {
       if (this.#lostIds().length > 0) await this.#expectRefusal()
       this.#load(latest)
     },
+    'PostgreSQL restored, and a staging copy': async () => {
+      this.#load(this.#random.pick(this.#dumps))
+      await this.#handlers['staging copy']()
+    },
+    'PostgreSQL restored, and progress deleted': async () => {
+      await this.#sync()
+      this.#dump()
+      await this.#work()
+      await this.#sync()
+      // With the first dump, neither side would have any trace of an archive.
+      this.#load(this.#random.pick(this.#dumps.slice(1)))
+      await this.#deleteProgress()
+    },
+    'progress deleted': () => this.#loseProgress(() => this.#deleteProgress()),
+    'progress restored': async () => {
+      await this.#sync()
+      const { db } = this.#store
+      const saved = await db.run('return [[k, v] for k, v in scan "archive-progress/"];')
+      await this.#work()
+      await (this.#random.chance(0.5) ? this.#sync() : this.#interruptBatch())
+      await this.#loseProgress(() => db.run('for p in $saved { put (p[0]) p[1]; }', { saved: saved.value }))
+    },
+    'changed rows during a batch': async () => {
+      await this.#sync()
+      await this.#work()
+      await this.#interruptBatch()
+      const version = ++this.#lastId
+      const migration = `UPDATE ${ARCHIVE} SET value = value || '{"version": ${version}}'`
+      expect(() => this.#postgres.query(migration), 'a migration that misses a batch').toThrow('a batch has yet')
+      if (this.#postgres.query(`SET session_replication_role = replica; ${migration}`).endsWith(' 0')) return
+      this.#isMigrated = true
+      expect(await this.#run('ledger', '--accept-changes'), 'a migration that has missed a batch').toMatchObject({
+        status: 5,
+      })
+    },
+    'deleted rows during a batch': async () => {
+      await (this.#random.chance(0.5) ? this.#handlers['prefix restored']() : this.#sync())
+      await this.#work()
+      await this.#interruptBatch()
+      this.#postgres.query(`DELETE FROM ${ARCHIVE} WHERE (parts ->> 'id')::int % 2 = ${this.#random.below(2)}`)
+      this.#schema = { ...this.#schema, isDamaged: true }
+    },
     'changed rows': async () => {
       const isDeliberate = this.#random.chance(0.3)
       const change = isDeliberate ? `value || '{"version": ${++this.#lastId}}'` : `value || '{"at": 1}'`
@@ -292,21 +351,28 @@ class Operator {
     this.#schema = dump.schema
   }
 
-  /** Kills the mirror when a batch has left Decree, but is not in the archive yet. */
   async #interruptBatch(): Promise<void> {
     this.trace.push('interrupted batch')
-    const { mirrors } = this.#site
-    await using blocker = await connectSql(this.#postgres)
-    await blocker.query(`BEGIN; LOCK ${ARCHIVE} IN SHARE MODE`)
-    mirrors.start('mirror', 'ledger', ...this.#rule)
-    await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
-    await mirrors.kill('mirror')
-    await blocker.query('COMMIT')
-    await mirrors.shows(
-      `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = 'postgres')`,
-      '0',
-    )
+    await this.#site.mirrors.interruptBatch('ledger', 'payment', this.#rule)
     await this.#noteMoves()
+  }
+
+  async #deleteProgress(): Promise<void> {
+    await this.#store.db.run('delete scan "archive-progress/";')
+    this.#isProgressDeleted = true
+    this.#wasProgressLost = true
+  }
+
+  /** If only Decree's key is lost, the view keeps all its rows, and the operator can dismiss the doubt. */
+  async #loseProgress(lose: () => Promise<unknown>): Promise<void> {
+    const wasComplete = this.#isComplete('ledger')
+    await lose()
+    this.#wasProgressLost = true
+    await this.#expectRefusal()
+    await this.#sync()
+    if (!wasComplete) return
+    expect(this.#rowsIn(VIEW), 'the rows after the loss of the key').toEqual(this.#expectedRows())
+    this.#postgres.query('UPDATE ledger._archives SET doubt = NULL; DELETE FROM ledger._set_aside WHERE batch IS NULL')
   }
 
   #hasPendingBatch(): boolean {
@@ -329,7 +395,7 @@ class Operator {
   }
 
   async #run(module: string, ...options: string[]) {
-    const result = await this.#site.mirrors.once(module, ...options)
+    const result = await this.#site.mirrors.onceHere(module, ...options)
     this.trace.push(`$ mirror ${module} ${options.join(' ')}\n${result.stderr}${result.stdout}`.trim())
     return result
   }
@@ -370,27 +436,30 @@ class Operator {
       expect([advised !== null, attempts < 5], 'the advice leads to an end').toEqual([true, true])
       options = advised![2] ? [...options, '--yes'] : advised![1]!.split(' ')
       if (advised![2]) announced = Number(advised![2])
+      if (this.#isProgressDeleted && stderr.includes('add --accept-loss')) options = ['--reload', '--accept-loss']
     }
     if (announced !== undefined) {
       const after = this.#keysInViews()
       expect(announced, 'the announced removals').toBe(rowsBefore.filter((key) => !after.includes(key)).length)
     }
     if (options.includes('--accept-loss')) {
-      expect(this.#schema.isDamaged || lost.length > 0, 'a loss is possible').toBe(true)
+      expect(this.#schema.isDamaged || this.#wasProgressLost || lost.length > 0, 'a loss is possible').toBe(true)
       const settled = lost.map((id) => world.payments.get(id)!.move!)
       this.#schema = { ...this.#schema, moves: new Set([...this.#schema.moves, ...settled]), isDamaged: true }
     }
     this.#schema = { ...this.#schema, origin: world.origin }
     await this.#noteMoves()
-    await this.#check(had)
+    this.#isProgressDeleted = false
+    await this.#check(had, options.includes('--reload'))
   }
 
-  async #check(had: { kept: number[]; copied: number[] }): Promise<void> {
+  async #check(had: Stored, hasReloaded: boolean): Promise<void> {
     const { payments, version } = this.#store.world
     const { kept, copied } = this.#storedIds()
+    const isWanted = (id: number) => this.#isShown(payments.get(id)) && !this.#givenUp.has(id)
     const needed = [
       ...had.kept,
-      ...had.copied.filter((id) => this.#isShown(payments.get(id)) && !this.#givenUp.has(id)),
+      ...[...had.copied, ...had.viewed].filter((id) => (hasReloaded && had.hasArchive) || isWanted(id)),
     ]
     expect(
       needed.filter((id) => !kept.includes(id) && !copied.includes(id)),
@@ -457,11 +526,16 @@ class Operator {
     return this.#lines(tables.map((table) => `SELECT '${table}', _key FROM ledger.${table}`).join(' UNION ALL '))
   }
 
-  /** The payments that PostgreSQL keeps as their only copy, and those that it has copied from Decree. */
-  #storedIds(): { kept: number[]; copied: number[] } {
+  #storedIds(): Stored {
     const hasArchive = this.#postgres.query(`SELECT to_regclass('${ARCHIVE}') IS NOT NULL`) === 't'
     const idsIn = (...tables: string[]) =>
       this.#lines(tables.map((table) => `SELECT parts ->> 'id' FROM ledger.${table}`).join(' UNION ')).map(Number)
-    return { kept: idsIn('_set_aside', ...(hasArchive ? ['_archive_payment'] : [])), copied: idsIn('_raw_payment') }
+    const kept = idsIn('_set_aside', ...(hasArchive ? ['_archive_payment'] : []))
+    return {
+      kept,
+      copied: idsIn('_raw_payment'),
+      viewed: this.#lines(`SELECT id FROM ${VIEW}`).map(Number),
+      hasArchive,
+    }
   }
 }

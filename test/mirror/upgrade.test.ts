@@ -20,6 +20,13 @@ async function load(version: string, program: string): Promise<void> {
   }
 }
 
+/** The entries 0 to 2 are archived, 3 and 4 are set aside, and 5 and 6 have left Decree but are still in _moving. */
+async function loadArchive(): Promise<void> {
+  const progress = '{batch: 2, before: 1799179098084, checksum: 382959529, copy: "old", moved: "11", records: 5}'
+  await load('0.9.0', `put "archive-progress/old/entry" ${progress}; put key("entry", 5) 0; put key("entry", 6) 0;`)
+  await site.db.run('delete scan "entry/";')
+}
+
 const BOOK = 'for id in range(3) { put key("entry", id) {cents: 1, at: 1700000000000 + id}; }'
 
 test("a schema of 0.8.0 is upgraded without a reload, keeps the user's objects, and hides its JSON", async () => {
@@ -43,16 +50,25 @@ test("a schema of 0.8.0 is upgraded without a reload, keeps the user's objects, 
 
 test('an archive of 0.9.0 keeps its rows, its last batch, and the rows that it has set aside', async () => {
   const { postgres, db, mirrors } = site
-  // The entries 0 to 2 are archived, 3 and 4 are set aside, and 5 and 6 have left Decree but are still in _moving.
-  const progress = '{batch: 2, before: 1799179098084, checksum: 382959529, copy: "old", moved: "11", records: 5}'
-  await load('0.9.0', `put "archive-progress/old/entry" ${progress}; put key("entry", 5) 0; put key("entry", 6) 0;`)
-  await db.run('delete scan "entry/"; put key("entry", 7) {cents: 1, at: 1700000000007};')
+  await loadArchive()
+  await db.run('put key("entry", 7) {cents: 1, at: 1700000000007};')
   const { stdout, stderr } = await mirrors.once('old', ...RULE)
-  expect(stdout + stderr).toMatch(/^1 record archived.* except for 2 records listed in old._problems/)
+  expect(stdout + stderr).toMatch(/^1 record archived.*\n_set_aside has rows/)
   expect(postgres.query(`SELECT string_agg(id::text, '' ORDER BY id) FROM old.entry`)).toBe('012567')
   expect(postgres.query(`SELECT parts ->> 'id' FROM old._set_aside ORDER BY 1`)).toBe('3\n4')
   expect(await db.get('archive-progress/old/entry')).toMatchObject({ records: 6, parts: ['entry', { name: 'id' }] })
   await mirrors.once('old', '--erase', 'entry', '--where', `parts ->> 'id' IN ('3', '4')`, '--yes')
+  expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
+})
+
+test('an archive whose part was renamed under 0.9.0 opens whole', async () => {
+  const { postgres, mirrors, deploy } = site
+  await loadArchive()
+  await deploy('old', KEYS.replace('id: int', 'number: int'))
+  postgres.query(`ALTER TABLE old._typed_entry RENAME id TO number; ALTER VIEW old.entry RENAME id TO number;
+    UPDATE old._decree_mirror SET relations = replace(relations, '"id","origin":"part id","type":"bigint"', '"number","origin":"part number","type":"bigint"')`)
+  await mirrors.once('old', '--erase', 'entry', '--where', `parts ->> 'number' IN ('3', '4')`, '--yes')
+  expect(postgres.query(`SELECT string_agg(number::text, '' ORDER BY number) FROM old.entry`)).toBe('01256')
   expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
 })
 

@@ -1,8 +1,10 @@
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
-import { type ArchiveRecord, covers, type Totals } from '../../admin/modules/archives.ts'
-import type { Relation } from './relations.ts'
+import { type ArchiveRecord, covers, hasSameLayout, layoutOf, type Totals } from '../../admin/modules/archives.ts'
+import { claimName, type Relation } from './relations.ts'
+import type { Identity } from './schema.ts'
+import type { Source } from './source.ts'
 import type { Target } from './target.ts'
-import { type Basis, type Batch, NO_TOTALS, type Sides } from './verdict.ts'
+import { type Batch, NO_TOTALS, type Sides } from './verdict.ts'
 
 export interface RelationSides extends Sides {
   readonly relation: Relation
@@ -10,67 +12,77 @@ export interface RelationSides extends Sides {
   readonly foreign: ArchiveRecord | undefined
 }
 
-/**
- * Returns the schema's id, and for each relation what Decree's `archives` and the schema say about it. Also returns the
- * archives of other modules whose layout is unknown.
- */
-export async function readSides(target: Target, relations: readonly Relation[], archives: readonly ArchiveRecord[]) {
-  const rows = await target.query<
-    Totals & {
-      id: string
-      module: string
-      relation: string | null
-      isCounted: boolean
-      shown: number
-      hidden: Basis | null
-      pending: Omit<Batch, 'to'> | null
-    }
-  >(
-    `SELECT id, module, relation, a.batch::float8, skipped, moved::float8 AS records, a.records::float8 AS shown,
-        checksum::float8, hidden, m.batch::json AS pending,
-        (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
-      FROM _decree_mirror LEFT JOIN _archives a ON true LEFT JOIN _moving m USING (relation)`,
-  )
-  const { id = '', module = '' } = rows[0] ?? {}
-  const ours = archives.filter((archive) => archive.module === module && archive.copy === id)
-  // A restored schema may have given the archive's name to another key.
-  const isClaimedBy = (archive: ArchiveRecord, relation: Relation) => {
-    const covered = relations.filter(({ isRetired, key }) => !isRetired && covers(archive, module, key))
-    return covered.length === 0 || (relation.isArchived && (relation.isRetired || covered.includes(relation)))
-  }
-  const named = (relation: Relation) =>
-    ours.find((archive) => archive.name === relation.key.name && isClaimedBy(archive, relation))
-  const unclaimed = ours.filter((archive) => !relations.map(named).includes(archive))
-  const sides = relations.map((relation): RelationSides => {
-    const row = rows.find((each) => each.relation === relation.name)
-    const isCovered = (archive: ArchiveRecord) => covers(archive, module, relation.key)
-    // A schema that was restored to a point before its first batch finds its archive by the layout.
-    const progress = named(relation) ?? unclaimed.find(isCovered)
-    const others = archives.filter(
-      (each) =>
-        each !== progress && (isCovered(each) || each.earlier?.some((layout) => canBeSameKey(layout, relation.key))),
-    )
-    const foreign = others.find(({ records }) => records > 0) ?? others[0]
-    // Version 0.9.0 has numbered its batches consecutively.
-    const pending = row?.pending
-      ? { to: { batch: row.pending.from.batch + 1, skipped: [] }, ...row.pending }
-      : undefined
-    return {
-      relation,
-      progress,
-      foreign,
-      own: row ?? NO_TOTALS,
-      shown: row?.shown,
-      hidden: row?.hidden ?? undefined,
-      isCounted: row?.isCounted === true,
-      pending,
-    }
-  })
-  const unknown = archives.filter((each) => each.module !== module && each.parts === undefined && each.records > 0)
-  return { id, sides, unknown }
+const isOwnedBy = ({ id, module }: Identity, archive: ArchiveRecord) => archive.module === module && archive.copy === id
+
+function mayContain(archive: ArchiveRecord, module: string, { key }: Relation): boolean {
+  return covers(archive, module, key) || archive.earlier?.some((layout) => canBeSameKey(layout, key)) === true
 }
 
-/** Version 0.9.0 did not store an archive's layout, so another module cannot tell which keys the archive covers. */
+/**
+ * Returns the `stored` relations, with an archived one for each archive that Decree attributes to the schema. A restored
+ * schema may be older than its archive, and then has the last copies among the live records of that layout.
+ */
+export function claimArchives(
+  identity: Identity,
+  stored: readonly Relation[],
+  archives: readonly ArchiveRecord[],
+  declared: Source['module']['keys'],
+): readonly Relation[] {
+  const own = archives.filter((archive) => isOwnedBy(identity, archive))
+  const relations = [...stored]
+  for (const archive of own) {
+    const { name } = archive
+    const parts =
+      archive.parts ?? [...stored.map(({ key }) => key), ...declared].find((key) => key.name === name)?.parts
+    if (parts === undefined) continue
+    const isClaimed = ({ isArchived, key }: Relation) => isArchived && own.some(({ name }) => name === key.name)
+    const free = relations.filter(
+      (each) => !isClaimed(each) && mayContain({ ...archive, parts }, identity.module, each),
+    )
+    const old =
+      relations.find((each) => isClaimed(each) && each.key.name === name) ??
+      free.find(({ isArchived, isRetired }) => isArchived || !isRetired) ??
+      free[0]
+    const view = claimName(name.replace(/^_+/, ''), new Set(relations.map(({ name }) => name)))
+    const key = { ...(old?.key ?? layoutOf({ parts })), name }
+    const heir = hasSameLayout(key, { parts }) ? undefined : declared.find((each) => hasSameLayout(each, { parts }))
+    const claimed = { name: view, columns: [], ...old, declared: heir?.name ?? old?.declared ?? name, key }
+    relations[old ? relations.indexOf(old) : relations.length] = { ...claimed, isArchived: true }
+  }
+  return relations
+}
+
+/** Returns for each relation what Decree's `archives` and the schema say about it. */
+export async function readSides(
+  target: Target,
+  identity: Identity,
+  relations: readonly Relation[],
+  archives: readonly ArchiveRecord[],
+): Promise<readonly RelationSides[]> {
+  const rows = await target.query<
+    Totals & { relation: string; isCounted: boolean; isInUse: boolean; pending: Omit<Batch, 'to'> | null }
+  >(
+    `SELECT relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, m.batch::json AS pending,
+        records > 0 OR archived_before IS NOT NULL AS "isInUse",
+        (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
+      FROM _archives a LEFT JOIN _moving m USING (relation)`,
+  )
+  return relations.map((relation) => {
+    const { isCounted, isInUse, pending, ...own } = rows.find((each) => each.relation === relation.name) ?? NO_ROW
+    const progress = archives.find(
+      (archive) => relation.isArchived && isOwnedBy(identity, archive) && archive.name === relation.key.name,
+    )
+    const others = archives.filter((each) => each !== progress && mayContain(each, identity.module, relation))
+    const foreign = others.find(({ records }) => records > 0) ?? others[0]
+    // Version 0.9.0 has numbered its batches consecutively.
+    const batch = pending ? { to: { batch: pending.from.batch + 1, skipped: [] }, ...pending } : undefined
+    return { relation, progress, foreign, own, isCounted, isInUse, pending: batch }
+  })
+}
+
+const NO_ROW = { ...NO_TOTALS, isCounted: false, isInUse: false, pending: null }
+
+/** Version 0.9.0 did not store an archive's layout, so only its own mirror can tell which keys the archive covers. */
 export function describeUnknown({ module, copy }: ArchiveRecord): string {
   return `the mirror of ${module} in the schema ${copy} may archive records of these views; upgrade it, and run it once`
 }

@@ -1,17 +1,14 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
-import { LIMITS } from '../../limits.ts'
-import type { Request } from '../../program/requests.ts'
-import { readRecords } from './records.ts'
+import { describeReordering, isReordering } from './inherit.ts'
 import { literal, type Relation } from './relations.ts'
-import { rowHash, tablesOf } from './statements.ts'
+import { CURRENT_HASH, rowHash, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
-import type { Basis, Batch, Count } from './verdict.ts'
+import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
 
 export type DueRecord = Pick<Batch['records'][number], 'key' | 'revision' | 'row'>
 type Rows = readonly { readonly row: string }[]
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
-const CURRENT_HASH = rowHash('jsonb_build_array(key, parts, value)')
 
 /** Returns the condition for the rows of a history's batches. */
 function inHistory({ batch, skipped = [] }: Totals): string {
@@ -38,7 +35,7 @@ export class ArchiveTable {
     return this.#target.query<Row>(text, values, WHOLE_TABLE_MS_MAX)
   }
 
-  async update(assignments: string, values: unknown[] = []): Promise<void> {
+  async #update(assignments: string, values: unknown[] = []): Promise<void> {
     await this.#target.query(`UPDATE _archives SET ${assignments} WHERE relation = ${this.#name}`, values)
   }
 
@@ -55,8 +52,7 @@ export class ArchiveTable {
       const { hash = 0, isRepeat } = found[at] ?? {}
       return isRepeat === false ? [] : { ...record, hash, ...(isRepeat && { isRepeat }) }
     })
-    const next = Math.max(last + 1, found[0]?.next ?? 0)
-    const to = { batch: next, skipped: next > last + 1 ? [...skipped, [last + 1, next - 1] as const] : skipped }
+    const to = numberAfter(progress, found[0]?.next ?? 0)
     const batch = { from: { batch: last, skipped, records: progress.records, checksum, revision }, to, before, records }
     await this.#target.query(`INSERT INTO _moving VALUES (${this.#name}, $1)`, [JSON.stringify(batch)])
     await this.#target.commitDurably()
@@ -65,7 +61,10 @@ export class ArchiveTable {
 
   /** Adds the rows that Decree has deleted, and removes the pending batch. */
   async settle(rows: Rows, totals: Totals): Promise<void> {
-    await this.#insert(rows, totals.batch)
+    await this.#target.query(
+      `INSERT INTO ${this.#tables.archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')} FROM jsonb_array_elements($1) r`,
+      [jsonOf(rows), totals.batch],
+    )
     await this.removePending()
     await this.#agree(totals, `records = records + ${rows.length}`)
   }
@@ -74,29 +73,23 @@ export class ArchiveTable {
     await this.#target.query(`DELETE FROM _moving WHERE relation = ${this.#name}`)
   }
 
-  async #insert(rows: Rows, batch: number): Promise<void> {
-    await this.#target.query(
-      `INSERT INTO ${this.#tables.archive} SELECT r ->> 0, r -> 1, r -> 2, $2, ${rowHash('r')} FROM jsonb_array_elements($1) r`,
-      [jsonOf(rows), batch],
-    )
-  }
-
   #agree({ batch, skipped = [], records, checksum }: Totals, assignments: string): Promise<void> {
     const values = [batch, JSON.stringify(skipped), records, checksum]
-    return this.update(`batch = $1, skipped = $2, moved = $3, checksum = $4, ${assignments}`, values)
+    return this.#update(`batch = $1, skipped = $2, moved = $3, checksum = $4, ${assignments}`, values)
   }
 
   /** Returns a query for the rows in `_set_aside` that the archive needs for the basis. */
   #returning(basis: Basis): string {
     const isMoved = `place IS NULL OR (batch = ${Number(basis.batch)} AND substr(${literal(basis.moved)}, place, 1) = '1')`
     return `SELECT DISTINCT ON (key) ctid AS id, key, parts, value, batch, hash FROM _set_aside s
-      WHERE relation = ${this.#name} AND ${inHistory(basis)} AND (${isMoved})
+      WHERE relation = ${this.#name} AND batch > 0 AND ${inHistory(basis)} AND (${isMoved})
         AND NOT EXISTS (SELECT FROM ${this.#tables.archive} WHERE key = s.key AND ${inHistory(basis)} OFFSET 0)`
   }
 
   /** Reads every row, and computes its hash again. */
   async count(basis: Basis): Promise<Count> {
-    if (!this.#relation.isArchived) return { records: 0, checksum: 0, changed: 0, outside: 0 }
+    const absent = await this.#run('SELECT WHERE to_regclass($1) IS NULL', [this.#tables.archive])
+    if (absent.length > 0) return { records: 0, checksum: 0, changed: 0, outside: 0 }
     const rowsOf = (table: string) =>
       `SELECT batch, 1 AS records, hash AS checksum, hash <> ${CURRENT_HASH} AS is_changed FROM ${table} t`
     const sum = (column: string) =>
@@ -122,7 +115,6 @@ export class ArchiveTable {
   /** Exchanges rows with `_set_aside`, until the archive has those of the basis. */
   async show(basis: Basis): Promise<void> {
     const { archive } = this.#tables
-    await this.#target.query(`INSERT INTO _archives (relation) VALUES (${this.#name}) ON CONFLICT DO NOTHING`)
     await this.#run(`WITH hidden AS (DELETE FROM ${archive} WHERE NOT ${inHistory(basis)} RETURNING *)
       INSERT INTO _set_aside SELECT ${this.#name}, key, parts, value, batch, hash FROM hidden`)
     await this.#run(`WITH shown AS (DELETE FROM _set_aside s USING (${this.#returning(basis)}) r WHERE s.ctid = r.id RETURNING s.*)
@@ -135,10 +127,15 @@ export class ArchiveTable {
     return this.#agree(basis, `records = (SELECT count(*) FROM ${archive}), counted = ${literal(archive)}::regclass`)
   }
 
-  /** Continues with a batch number from the clock, which no other history has used. */
-  branch(): Promise<void> {
+  /** Continues with a batch number from the clock, which no other history has used, and returns it. */
+  async branch(): Promise<number> {
     const highest = `(SELECT max(batch) FROM _set_aside WHERE relation = ${this.#name})`
-    return this.update(`next = greatest($1, ${highest} + 1), archived_before = NULL`, [Date.now()])
+    const [row] = await this.#run<{ next: number }>(
+      `UPDATE _archives SET next = greatest($1, batch + 1, ${highest} + 1), archived_before = NULL
+        WHERE relation = ${this.#name} RETURNING next::float8`,
+      [Date.now()],
+    )
+    return row?.next ?? 0
   }
 
   /** Gives the changed rows new hashes. Decree's totals stay valid, including those in its backups. */
@@ -149,41 +146,28 @@ export class ArchiveTable {
         WHERE hash <> ${CURRENT_HASH} GROUP BY batch`)
   }
 
-  async acceptLoss(basis: Basis, { records, checksum }: Count, notice: string): Promise<void> {
+  async acceptLoss(basis: Basis, { records, checksum }: Count): Promise<void> {
     const difference = [basis.batch, basis.records - records, basis.checksum - checksum]
     await this.#run(`INSERT INTO _amendments VALUES (${this.#name}, $1, $2, $3)`, difference)
-    await this.update(`loss = concat_ws('; ', loss, $1::text)`, [notice])
   }
 
-  /** Archives the copy's rows that Decree lacks, if the SQL expression `time` is below `before`. */
-  async salvage(request: Request, time: string, before: number, batch: number): Promise<void> {
-    for await (const rows of this.#lastCopies(request, `${time} < ${Number(before)}`)) await this.#insert(rows, batch)
+  /** The view is not `complete` until the user has removed the doubt. */
+  addDoubt(text: string): Promise<void> {
+    return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
-  /** Keeps the copy's other rows that Decree lacks. They may have been archived, or deleted by the application. */
-  async setLastCopiesAside(request: Request): Promise<void> {
-    const insert = `INSERT INTO _set_aside SELECT ${this.#name}, r ->> 0, r -> 1, r -> 2 FROM jsonb_array_elements($1) r`
-    for await (const rows of this.#lastCopies(request, 'true')) await this.#run(insert, [jsonOf(rows)])
-  }
-
-  /** Yields the copy's rows that meet an SQL condition, and that neither Decree nor the archive has. */
-  async *#lastCopies(request: Request, condition: string): AsyncGenerator<Rows> {
+  /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */
+  async renameParts(names: ReadonlyMap<string, string>): Promise<void> {
     const { raw, archive } = this.#tables
-    for (let after = ''; ; ) {
-      const rows = await this.#target.query<{ key: string; row: string }>(
-        `SELECT key, jsonb_build_array(key, parts, value)::text AS row FROM ${raw} r
-          WHERE key > $1 AND ${condition} AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key)
-          ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`,
-        [after],
-        WHOLE_TABLE_MS_MAX,
-      )
-      const keys = rows.map(({ key }) => key)
-      if (keys.length === 0) return
-      const { records, count } = await readRecords(request, keys)
-      const live = new Set(records.map(({ key }) => key))
-      yield rows.slice(0, count).filter(({ key }) => !live.has(key))
-      after = keys[count - 1] ?? after
-    }
+    const rename = `SET parts = (SELECT jsonb_object_agg(coalesce($1::jsonb ->> key, key), value) FROM jsonb_each(parts))`
+    for (const update of [
+      `${raw} ${rename}`,
+      `${archive} ${rename}`,
+      `_set_aside ${rename} WHERE relation = ${this.#name}`,
+    ])
+      await this.#run(`UPDATE ${update}`, [JSON.stringify(Object.fromEntries(names))])
+    await this.acceptChanges()
+    if (isReordering(names)) await this.addDoubt(describeReordering(this.#relation))
   }
 
   /**
@@ -197,7 +181,8 @@ export class ArchiveTable {
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches} RETURNING key, batch, hash),
         hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${matches} RETURNING key, batch, hash),
         typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
-        counted AS (UPDATE _archives SET records = records - (SELECT count(*) FROM shown) WHERE relation = $1),
+        counted AS (UPDATE _archives SET records = records - n, archived_before = CASE WHEN records > n THEN archived_before END
+          FROM (SELECT count(*) FROM shown) erased (n) WHERE relation = $1),
         amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches})::float8 AS live

@@ -6,31 +6,20 @@ import {
   lacksLayout,
   writeNewLayouts,
 } from '../../admin/modules/archives.ts'
-import { countText } from '../../admin/words.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
 import { ArchiveTable, type DueRecord } from './archive-table.ts'
 import type { History } from './history.ts'
+import { LastCopies } from './last-copies.ts'
 import type { Layout } from './layout.ts'
-import { type Acceptance, Refusal } from './refusal.ts'
-import { declarationOf, describeLayoutChange, type Relation, refuseLayout } from './relations.ts'
+import { type Acceptance, adviseOptions, type Fault, Refusal } from './refusal.ts'
+import { declarationOf, describeLayoutChange, type Relation } from './relations.ts'
 import type { Source } from './source.ts'
 import { GIVEN_KEYS, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
-import {
-  type Basis,
-  type Batch,
-  basisOf,
-  describeFaults,
-  judge,
-  NO_TOTALS,
-  newRecords,
-  REPAIR_ADVICE,
-  remediesFor,
-  totalsAfter,
-} from './verdict.ts'
+import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
 interface Options {
   readonly rules: readonly Rule[]
@@ -40,16 +29,18 @@ interface Options {
   log(line: string): void
 }
 
-/** What the user has asked for. It counts only before the copy changes. */
-interface Consent extends Pick<History, 'isReloading' | 'isReplaced'> {
-  readonly accepted: readonly Acceptance[]
+interface Inspection {
+  readonly sides: RelationSides
+  readonly count: Count
+  readonly faults: readonly Fault[]
 }
-
-const NO_CONSENT: Consent = { accepted: [], isReloading: false, isReplaced: false }
 
 /**
  * Keeps the schema's archives in agreement with Decree. A batch is first committed to `_moving`, and then deleted from
  * Decree. Its records enter the archive in the transaction in which the mirror applies those deletions.
+ *
+ * All archives are inspected before any is changed. What the user accepts changes only the schema, until that has
+ * committed. It deletes no row that could be an archived record's last copy, and leaves any doubt in `_problems`.
  */
 export class Archives {
   /** The cluster's time at the latest commit. */
@@ -63,9 +54,12 @@ export class Archives {
   readonly #options: Options
   /** The relations whose rows have been counted for the next filling of their typed tables. */
   readonly #counted = new Set<string>()
+  /** By key, the records that stand in for Decree's until `announce` has written them. */
+  readonly #recreated = new Map<string, ArchiveRecord>()
+  /** Ends with the first commit, so that it does not cover a later deployment. */
+  #acceptsLayout: boolean
   #sides: readonly RelationSides[] = []
   #unknown: readonly ArchiveRecord[] = []
-  #id = ''
   #notices: string | undefined
 
   /** Call this before the copy changes, because it may still have rows that an archive has lost. */
@@ -73,8 +67,11 @@ export class Archives {
     const archives = new Archives(source, target, layout, history, options)
     if (options.rules.length > 0) await archives.#requireFsync()
     await target.query('UPDATE _archives SET problem = NULL WHERE problem IS NOT NULL')
-    const { isReloading, isReplaced } = history
-    await archives.reconcile({ accepted: options.accepted, isReloading, isReplaced })
+    await archives.reconcile(options.accepted, history.isReplaced)
+    for (const [name, names] of layout.formerParts) {
+      await new ArchiveTable(target, layout.relation(name)).renameParts(names)
+      await layout.invalidate(name)
+    }
     return archives
   }
 
@@ -84,6 +81,7 @@ export class Archives {
     this.#layout = layout
     this.#history = history
     this.#options = options
+    this.#acceptsLayout = options.accepted.includes('layout')
   }
 
   async #requireFsync(): Promise<void> {
@@ -105,37 +103,25 @@ export class Archives {
 
   /** Stores the archives' layouts in Decree, where `deploy` and other mirrors find them. Call this just after a commit. */
   async announce(): Promise<void> {
-    const outdated = this.#sides.filter(
-      ({ relation, progress }) =>
-        (progress ? relation.isArchived : this.#ruleOf(relation)) &&
-        !isDeepStrictEqual(progress?.parts, relation.key.parts),
-    )
-    for (const sides of outdated) await this.#writeProgress(sides, sides.progress ?? NO_TOTALS)
-    // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
-    const accepted = this.#sides.flatMap(({ relation, progress }) =>
-      this.#acceptsLayout && !relation.isRetired && progress && lacksLayout(progress, relation.key) ? progress : [],
-    )
-    for (const progress of accepted) await writeNewLayouts(this.#source.request, { ...progress, newLayouts: undefined })
-    if (outdated.length + accepted.length > 0) await this.#read()
+    const { request } = this.#source
+    let hasWritten = false
+    for (const { relation, progress: found } of this.#sides) {
+      const progress = found ?? (this.#ruleOf(relation) && this.#firstProgress(relation))
+      if (progress === undefined) continue
+      // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
+      const isSuperseded = this.#acceptsLayout && !relation.isRetired && lacksLayout(progress, relation.key)
+      if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
+      const isOutdated = this.#recreated.delete(progress.key) || !isDeepStrictEqual(progress.parts, relation.key.parts)
+      if (isOutdated) await writeProgress(request, progress, relation.key)
+      hasWritten ||= isSuperseded || isOutdated
+    }
+    this.#acceptsLayout = false
+    if (hasWritten) await this.#read()
   }
 
-  #writeProgress({ relation, progress }: RelationSides, { batch, skipped = [], records, checksum, moved }: Basis) {
-    const name = progress?.key ?? ARCHIVES_PREFIX + key(this.#source.module.name, relation.key.name)
-    const { parts } = relation.key
-    const isReplacing = progress?.parts !== undefined && records > 0 && !isDeepStrictEqual(progress.parts, parts)
-    const earlier = [...(progress?.earlier ?? []), ...(isReplacing ? [{ parts: progress.parts }] : [])]
-    const value = {
-      copy: this.#id,
-      parts,
-      earlier,
-      batch,
-      skipped,
-      records,
-      checksum,
-      moved,
-      before: progress?.before ?? 0,
-    }
-    return writeProgress(this.#source.request, name, progress?.revision, value)
+  #firstProgress({ key: { name } }: Relation): ArchiveRecord {
+    const { id, module } = this.#layout.identity
+    return { ...NO_TOTALS, key: ARCHIVES_PREFIX + key(module, name), revision: 0, module, name, copy: id, before: 0 }
   }
 
   #ruleOf({ name }: Relation): Rule | undefined {
@@ -150,75 +136,84 @@ export class Archives {
     // SQL that changes an archive needs this lock, so the rows stay as they are until the commit.
     await this.#target.query('SELECT FROM _archives FOR UPDATE')
     const { archives, nowMs } = await this.#source.readArchives()
-    const { id, sides, unknown } = await readSides(this.#target, [...this.#layout.relations.values()], archives)
+    const all = [...this.#recreated.values(), ...archives.filter(({ key }) => !this.#recreated.has(key))]
+    this.#sides = await readSides(this.#target, this.#layout.identity, [...this.#layout.relations.values()], all)
+    const known = this.#sides.flatMap(({ progress, foreign }) => [progress, foreign])
+    this.#unknown = all.filter((each) => each.parts === undefined && each.records > 0 && !known.includes(each))
     this.nowMs = nowMs
-    this.#id = id
-    this.#sides = sides
-    this.#unknown = unknown
   }
 
   /**
    * Brings the archives to Decree's current state, or throws a Refusal. Call this before each commit. Returns the revision
-   * that the copy must reach first.
+   * that the copy must reach first. Only `open` passes arguments, because consent counts only before the copy changes.
    */
-  async reconcile(consent: Consent = NO_CONSENT): Promise<bigint> {
+  async reconcile(accepted: readonly Acceptance[] = [], isReplaced = false): Promise<bigint> {
     await this.#read()
-    // An option applies to all archives, so the message must name all their faults.
-    const refusals: Refusal[] = []
-    for (const { relation } of this.#sides)
-      await this.#reconcile(relation, consent).catch((error) => {
-        if (!(error instanceof Refusal) || error.options.length === 0) throw error
-        refusals.push(error)
-      })
-    const problems = new Set(refusals.map(({ problem }) => problem))
-    if (problems.size > 0)
-      throw new Refusal(
-        [...problems].join('. Also, '),
-        refusals.flatMap(({ options }) => options),
-      )
+    const inspections = await this.#inspectAll(accepted, isReplaced)
+    for (const inspection of inspections) await this.#adopt(inspection)
+    if (inspections.length > 0) await this.#read()
+    for (const sides of this.#sides) {
+      const { step } = judge(sides)
+      if (step?.type === 'settle') await this.#settle(sides.relation, step.batch, step.progress)
+      if (step?.type === 'send') return this.#send(step.progress, step.batch).then(() => this.reconcile())
+    }
     await this.#writeNotices()
     return BigInt(Math.max(0, ...this.#sides.map(({ progress }) => progress?.revision ?? 0)))
   }
 
-  async #reconcile(relation: Relation, consent: Consent): Promise<void> {
-    const { name } = relation
-    const found = this.#sidesOf(relation)
-    if (found.foreign !== undefined && this.#ruleOf(relation))
-      throw new Refusal(`${describeForeign(found.foreign, relation)}, and a key can have only one archive`)
-    // A filling replaces the values in the view, which may be the last good ones.
+  /** Counts the archives whose totals cannot be trusted. Changes nothing, and throws unless all faults are `accepted`. */
+  async #inspectAll(accepted: readonly Acceptance[], isReplaced: boolean): Promise<readonly Inspection[]> {
+    // Where Decree knows of no archive, the only loss to accept is that of its keys.
+    const mayTakeOver = isReplaced && this.#sides.every(({ progress }) => progress === undefined)
+    const follows = isReplaced && !(mayTakeOver && accepted.includes('loss'))
+    this.#history.hidesArchives ||= mayTakeOver && follows && this.#sides.some(({ isInUse }) => isInUse)
+    const all = this.#sides.flatMap((sides) => (sides.relation.isArchived ? { ...sides, isReplaced: follows } : []))
+    const inspections: Inspection[] = []
+    const count = async (chosen: readonly RelationSides[]) => {
+      if (chosen.length > 0) await this.#history.check()
+      for (const sides of chosen) {
+        const count = await new ArchiveTable(this.#target, sides.relation).count(judge(sides).basis)
+        inspections.push({ sides, count, faults: findFaults(sides.relation.name, sides, count) })
+      }
+    }
+    const layouts = [...this.#layout.changes.splice(0), ...all.flatMap((sides) => this.#check(sides))]
+    const suspects = all.filter((sides) => this.#mustCount(sides))
+    await count(suspects)
+    // An option applies to all archives, so a message must name all their faults.
+    if (accepted.length + layouts.length > 0 || inspections.some(({ faults }) => faults.length > 0))
+      await count(all.filter((sides) => !suspects.includes(sides)))
+    const faults = [...layouts, ...inspections.flatMap(({ faults }) => faults)]
+    const acceptances = [...accepted, ...faults.map(({ acceptance }) => acceptance)]
+    const texts = [...new Set(faults.map(({ text }) => text))].join('. Also, ')
+    const advice = adviseOptions(isReplaced ? '--reload' : '--once', acceptances)
+    if (acceptances.some((each) => !accepted.includes(each)))
+      throw new Refusal(`${texts}; the copy is unchanged. ${advice}`)
+    if (faults.length > 0) this.#options.log(`accepting that ${texts}`)
+    return inspections
+  }
+
+  /** A filling replaces the values in the view, which may be the last good ones. */
+  #mustCount(sides: RelationSides): boolean {
+    const { name } = sides.relation
     const isFillDue = this.#layout.isFillDue(name)
-    if (!relation.isArchived && (!found.progress?.records || (relation.isRetired && !isFillDue))) return
-    if (!relation.isRetired) this.#checkLayout(found)
     if (!isFillDue) this.#counted.delete(name)
-    const mustCount = (isFillDue && !this.#counted.has(name)) || consent.accepted.length > 0
-    const sides = { ...found, isCounted: found.isCounted && !mustCount, isReplaced: consent.isReplaced }
-    const verdict = judge(sides)
-    if (verdict.type === 'agree') return
-    if (verdict.type === 'settle') return this.#settle(relation, verdict.batch, verdict.progress)
-    let left = NO_CONSENT
-    if (verdict.type === 'count') left = await this.#adopt(sides, consent)
-    else await this.#send(verdict.progress, verdict.batch)
-    await this.#read()
-    await this.#reconcile(relation, left)
+    return !judge(sides).isTrusted || (isFillDue && !this.#counted.has(name))
   }
 
-  get #acceptsLayout(): boolean {
-    return this.#options.accepted.includes('layout')
-  }
-
-  /** The schema alone does not notice a change if it was restored, or if the module's file is outdated. */
-  #checkLayout({ relation, progress }: RelationSides): void {
-    const { parts = relation.key.parts } = progress ?? {}
-    const problem = `a deployment has changed the layout of the archived key ${relation.declared}`
-    const isOutdated = progress !== undefined && lacksLayout(progress, relation.key)
+  /** The schema alone does not notice a new layout if it was restored, or if the module's file is outdated. */
+  #check(sides: RelationSides): readonly Fault[] {
+    const { relation, progress, foreign } = sides
+    if (foreign !== undefined && (this.#ruleOf(relation) || judge(sides).isAhead))
+      throw new Refusal(`${describeForeign(foreign, relation)}, and a key can have only one archive`)
+    if (progress === undefined || relation.isRetired) return []
+    const text = `a deployment has changed the layout of the archived key ${relation.declared}`
+    const isOutdated = lacksLayout(progress, relation.key)
     if (isOutdated && this.#source.readsFile)
-      throw new Refusal(`${problem}; update the module's file, or pass the module's name instead`)
-    if (this.#acceptsLayout) return
-    if (!hasSameLayout({ parts }, relation.key))
-      throw refuseLayout(
-        describeLayoutChange({ ...relation, key: { ...relation.key, parts } }, declarationOf(relation)),
-      )
-    if (isOutdated) throw refuseLayout(problem)
+      throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
+    if (this.#acceptsLayout) return []
+    const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
+    if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
+    return isOutdated ? [{ acceptance: 'layout', text }] : []
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
@@ -229,77 +224,41 @@ export class Archives {
     this.onSettled(relation.name, moved, batch.records.length - moved)
   }
 
-  /** Counts the rows, and shows those of Decree's state. Returns the consent that it has not used. */
-  async #adopt(sides: RelationSides, consent: Consent): Promise<Consent> {
-    const { relation, own, progress, pending } = sides
-    const { accepted, isReloading } = consent
-    await this.#history.check()
+  /** Shows the rows of Decree's state, and makes the totals agree. */
+  async #adopt({ sides, count, faults }: Inspection): Promise<void> {
+    const { relation, own, progress, pending, isReplaced } = sides
+    const { step, isAhead, isBehind, basis: found } = judge(sides)
     const table = new ArchiveTable(this.#target, relation)
-    const basis = basisOf(sides)
-    const count = await table.count(basis)
-    const adoption = judge(sides, count)
-    const { faults, setsPendingAside, isBehind, isForked } = adoption
-    const isRewound = faults.includes('rewound')
-    const kept = isRewound ? { ...own, moved: '' } : adoption.recoverable
-    if (kept !== undefined && accepted.includes('rewound')) {
-      if (isForked)
-        throw new Refusal(
-          `--keep-archive would hide records that this store has moved from ${relation.name}; use --reload without it`,
-        )
-      // The reload asks only at its end, but a rollback in PostgreSQL would not undo this write.
-      const effect = isRewound ? 'make the store take over the archive' : 'show the hidden rows'
-      const unfinished = pending
-        ? ` That includes ${countText(pending.records.length, 'record')} of an unfinished batch, even if the application has deleted any since.`
-        : ''
-      if (isReloading || !isRewound || pending)
-        await this.#history.confirm(`This would ${effect} of ${relation.name}.${unfinished}`, 'continue')
-      // All of a pending batch counts as moved, so a kill loses no row. Its records that Decree still has are repeats.
-      const moved = pending === undefined ? kept.moved : '1'.repeat(pending.records.length)
-      await this.#writeProgress(sides, { ...(pending === undefined ? kept : totalsAfter(pending, moved)), moved })
-      await table.branch()
-      return { ...consent, accepted: accepted.filter((fault) => fault !== 'rewound') }
+    const copies = new LastCopies(this.#source.bulkRequest, this.#target, relation)
+    const losses = faults.filter(({ acceptance }) => acceptance === 'loss')
+    if (isReplaced || losses.length > 0) await copies.keepViewRows(losses.length > 0)
+    // After a fault, nothing that was prepared before it may leave Decree.
+    const isDropped = pending !== undefined && step?.type !== 'settle' && (step === undefined || faults.length > 0)
+    if (pending && (isDropped || isReplaced)) await table.copyAside(pending, isDropped ? '' : progress?.moved)
+    if (isDropped) await table.removePending()
+    const next = isReplaced || isDropped || isAhead || own.batch !== found.batch ? await table.branch() : 0
+    const basis = isAhead ? successorOf(own, next) : found
+    const before = Math.max(progress?.before ?? 0, pending?.before ?? 0)
+    if (isAhead) {
+      const record = { ...(progress ?? this.#firstProgress(relation)), ...basis, before }
+      this.#recreated.set(record.key, record)
     }
-    const rule = this.#ruleOf(relation)
-    const open = faults.filter((fault) => !(fault === 'rewound' ? isReloading : accepted.includes(fault)))
-    if (open.length > 0 || (isBehind && !rule)) {
-      const problem = describeFaults(relation.name, open.length > 0 ? open : faults, basis, count)
-      const remedies = remediesFor({ ...adoption, faults: open }, rule ? undefined : relation.declared)
-      const sentences = [
-        `${problem}; the copy is unchanged`,
-        own.batch === 0 && 'A second mirror needs another --schema',
-        isBehind && relation.isRetired && 'Declare and select the key again',
-        !isBehind && 'The view may have the last good values',
-        REPAIR_ADVICE,
-      ]
-      throw new Refusal(sentences.filter(Boolean).join('. '), remedies)
-    }
-    const damage = faults.filter((fault) => fault !== 'rewound')
-    if (damage.length > 0) this.#options.log(`accepting that ${describeFaults(relation.name, damage, basis, count)}`)
-    if (isRewound) {
-      await this.#history.noteRows(this.#layout)
-      this.#history.hidesArchivedRows ||= !isForked
-      const moved = '1'.repeat(pending?.records.length ?? 0)
-      const { batch, skipped, records, checksum } = pending === undefined ? own : totalsAfter(pending, moved)
-      await table.update('hidden = $1', [JSON.stringify({ batch, skipped, records, checksum, moved })])
-    }
-    if (pending !== undefined && setsPendingAside) {
-      await table.copyAside(pending)
-      await table.removePending()
-    } else if (pending !== undefined && sides.isReplaced) await table.copyAside(pending, progress?.moved)
     await table.show(basis)
-    if (faults.includes('changed')) await table.acceptChanges()
-    if (isBehind && rule)
-      await table.salvage(this.#source.bulkRequest, timeOf(rule), progress?.before ?? 0, basis.batch)
-    const saved = isBehind ? await table.count(basis) : count
-    if (judge(sides, saved).faults.includes('lost')) {
-      if (isBehind) await table.setLastCopiesAside(this.#source.bulkRequest)
-      await table.acceptLoss(basis, saved, describeFaults(relation.name, ['lost'], basis, saved))
-    }
-    if (sides.isReplaced || isRewound || basis.batch < own.batch) await table.branch()
+    if (count.changed > 0) await table.acceptChanges()
+    const arriving = step?.type === 'settle' ? newRecords(step.batch, step.progress.moved) : []
+    if (count.changed > 0 && arriving.length > 0)
+      await table.addDoubt(`the changes in SQL have missed the batch ${progress?.batch} of ${relation.name}`)
+    const rule = this.#ruleOf(relation)
+    const salvages = losses.length > 0 && isBehind && rule !== undefined
+    if (salvages) await copies.archive(`${timeOf(rule)} < ${before}`, basis.batch)
+    const saved = salvages ? { ...(await table.count(basis)), outside: count.outside } : count
+    const doubts = isAhead ? losses : findFaults(relation.name, sides, { ...saved, changed: 0 })
+    for (const { text } of doubts) await table.addDoubt(text)
+    if (doubts.length > 0) await table.acceptLoss(basis, saved)
+    if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)
     await table.markCounted(basis)
-    if (own.records + basis.records > 0) await this.#layout.invalidate(relation.name)
+    if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name)
     this.#counted.add(relation.name)
-    return NO_CONSENT
   }
 
   /** Erases the archived rows of a view or key for which the SQL `condition` is true. Call this just after a commit. */

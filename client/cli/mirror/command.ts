@@ -18,7 +18,6 @@ interface Options extends SharedOptions {
   readonly acceptLoss?: boolean
   readonly acceptChanges?: boolean
   readonly acceptLayout?: boolean
-  readonly keepArchive?: boolean
   readonly keys?: string
   readonly erase?: string
   readonly where?: string
@@ -44,17 +43,10 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
     const erase = given.erase === undefined ? undefined : { key: given.erase, where: given.where ?? '' }
     const once = given.once === true || reload !== undefined || erase !== undefined
-    const flags = {
-      changed: given.acceptChanges,
-      rewound: given.keepArchive,
-      lost: given.acceptLoss,
-      layout: given.acceptLayout,
-    }
-    const accepted = (['changed', 'rewound', 'lost', 'layout'] as const).filter((fault) => flags[fault])
+    const flags = { layout: given.acceptLayout, changes: given.acceptChanges, loss: given.acceptLoss }
+    const accepted = (['layout', 'changes', 'loss'] as const).filter((each) => flags[each])
     if (accepted.length > 0 && !once)
-      throw new UsageError(
-        '--accept-loss, --accept-changes, --accept-layout and --keep-archive need --once, so that they cannot hide a later fault.',
-      )
+      throw new UsageError(`--accept-${accepted[0]} needs --once, so that it cannot hide a later fault.`)
     const keys = given.keys === '*' ? null : given.keys?.split(',')
     const ask = async (warning: string, act: string) => {
       progress.clear()
@@ -94,10 +86,9 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       '--accept-partial-indexes',
       'with --archive: accept that counts, sums and unique indexes ignore the archive',
     )
-    .option('--accept-loss', 'with --once: continue although archived records are missing')
+    .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
     .option('--accept-changes', "with --once: accept an archive's rows that SQL has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
-    .option('--keep-archive', 'with --once or --reload: keep showing archived records that Decree does not know of')
     .option('--erase <key>', "delete this key's archived records that meet the condition of --where, and exit")
     .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value')
     .option('--yes', 'do not ask before a reload removes rows, or before an erasure')

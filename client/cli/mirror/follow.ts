@@ -1,6 +1,4 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { DecreeError } from '../../errors.ts'
-import { isSameCluster, parsePosition } from '../../watch/position.ts'
 import type { Archives } from './archives.ts'
 import type { Copy } from './copy.ts'
 import type { History } from './history.ts'
@@ -47,9 +45,8 @@ export async function* follow(
       await writer.add(part)
       isListing ||= part.reset
       if (!part.last) continue
+      history.expect(part.position)
       if (isListing) {
-        if (isOtherCluster(history.position, part.position))
-          throw new DecreeError('unreachable', 'the servers belong to different clusters')
         await source.loadModule()
         consistentFrom = await source.sampleRevision()
         isListing = false
@@ -94,10 +91,6 @@ async function load(source: Source, declared: DeclaredKey, copy: Copy, reporter:
   }
   await writer.flush()
   return reached
-}
-
-function isOtherCluster(before: string, now: string): boolean {
-  return parsePosition(before)?.revision !== 0 && !isSameCluster(parsePosition(before), parsePosition(now))
 }
 
 function settlesBefore(promise: Promise<unknown>, untilMs: number): Promise<boolean> | false {

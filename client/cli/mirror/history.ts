@@ -1,7 +1,12 @@
 import { countText } from '../../admin/words.ts'
+import { DecreeError } from '../../errors.ts'
+import { isSameCluster, parsePosition, splitLineage } from '../../watch/position.ts'
+import type { Progress } from '../command-result.ts'
+import { compareRecords, Findings } from './compare.ts'
 import type { Layout } from './layout.ts'
 import { Refusal } from './refusal.ts'
 import { literal } from './relations.ts'
+import { readSchema } from './schema.ts'
 import type { Source } from './source.ts'
 import { tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
@@ -12,12 +17,11 @@ export type Confirm = (warning: string, act: string) => Promise<unknown>
 /** Binds a copy to one history of one store. Only a reload that the user has confirmed moves the copy to another one. */
 export class History {
   /** A position in the history, or 0 before the first copy. */
-  position = '0'
-  /** Until the first commit: whether the user has asked for a reload, and whether it changes the history. */
-  isReloading = false
+  #position = '0'
+  /** Until the first commit: whether the user's reload changes the history, and to one that knows of no archive. */
   isReplaced = false
-  hidesArchivedRows = false
-  readonly confirm: Confirm
+  hidesArchives = false
+  readonly #confirm: Confirm
   readonly #source: Source
   readonly #target: Target
   #hasNotedRows = false
@@ -25,27 +29,54 @@ export class History {
   constructor(source: Source, target: Target, confirm: Confirm) {
     this.#source = source
     this.#target = target
-    this.confirm = confirm
+    this.#confirm = confirm
   }
 
-  /** The schema must exist, in any format. */
-  async load(isReloading: boolean): Promise<void> {
+  /** The schema must exist, in any format. With `progress`, the caller has the lock, so the records can be compared. */
+  async load(isReloading: boolean, progress?: Progress): Promise<void> {
     const [status] = await this.#target.query<{ position: string }>(
       `SELECT coalesce(to_jsonb(s) ->> 'history', position) AS position FROM _status s`,
     )
-    this.position = status?.position ?? '0'
-    this.isReloading = isReloading
-    if (!isReloading) return this.check()
-    const { isSame, current } = await this.#source.compareHistory(this.position)
-    this.isReplaced = !isSame
-    this.position = current
+    this.#position = status?.position ?? '0'
+    const { isSame, current } = await this.#source.compareHistory(this.#position)
+    const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
+    this.isReplaced = !isSame || (isInDoubt && (isReloading || !(await this.#hasSameRecords(progress))))
+    if (this.isReplaced && !isReloading) throw this.#refusal()
+    this.#position = current
+  }
+
+  async #hasSameRecords(progress: Progress): Promise<boolean> {
+    const findings = new Findings()
+    const copied = []
+    for (const relation of (await readSchema(this.#target)).relations) {
+      const tables = await this.#run(`SELECT WHERE to_regclass(${literal(tablesOf(relation).raw)}) IS NOT NULL`)
+      if (!relation.isRetired && tables.length > 0) copied.push(relation)
+    }
+    await compareRecords(this.#source, this.#target, copied, this.#position, findings, progress).catch((error) => {
+      throw error instanceof Refusal ? this.#refusal() : error
+    })
+    return findings.differences === 0
   }
 
   /** Throws a Refusal unless the store certainly continues the copy's history. */
   async check(): Promise<void> {
-    if ((await this.#source.compareHistory(this.position)).isSame) return
+    if (!(await this.#source.compareHistory(this.#position)).isSame) throw this.#refusal()
+  }
+
+  #refusal(): Refusal {
     const problem = `${this.#target.subject} may be a copy of another store, or the store was restored or rolled back`
-    throw new Refusal(`${problem}; the copy is unchanged. Check both addresses`, ['--reload'])
+    return new Refusal(
+      `${problem}; the copy is unchanged. Check both addresses. To continue anyway, run the mirror with --reload`,
+    )
+  }
+
+  /** Throws if the watch has reached a `position` about which only a new connection's `load` can decide. */
+  expect(position: string): void {
+    const [before, now] = [this.#position, position].map(parsePosition)
+    if (before?.revision !== 0 && !isSameCluster(before, now))
+      throw new DecreeError('unreachable', 'the servers belong to different clusters')
+    if (hasDatabaseRestarted(this.#position, position))
+      throw new DecreeError('unreachable', "the store's database has restarted, so the copy must be compared with it")
   }
 
   /** Call this before rows can leave the views. `advance` then asks the user. */
@@ -72,11 +103,12 @@ export class History {
       }
       await this.#run('DROP TABLE _before')
       const effect = `would remove ${countText(removed, 'row')} from the views of ${this.#target.subject}`
-      const hint = this.hidesArchivedRows ? ' To keep showing the archived rows, use --keep-archive.' : ''
-      await this.confirm(`The reload ${effect}, and give the other rows this store's values.${hint}`, 'reload')
+      const hint = this.hidesArchives
+        ? ' This store knows of no archive. If it has only lost that record, add --accept-loss.'
+        : ''
+      await this.#confirm(`The reload ${effect}, and give the other rows this store's values.${hint}`, 'reload')
     }
-    this.position = position
-    this.isReloading = false
+    this.#position = position
     this.isReplaced = false
     this.#hasNotedRows = false
   }
@@ -84,4 +116,15 @@ export class History {
   #run<Row>(text: string): Promise<Row[]> {
     return this.#target.query<Row>(text, [], WHOLE_TABLE_MS_MAX)
   }
+}
+
+/**
+ * Whether a store in PostgreSQL, whose id is a UUID, has begun an epoch between two positions. If its database has started
+ * from a disk snapshot, other applications may have reused the lost transactions' ids, so only the records can tell.
+ */
+function hasDatabaseRestarted(...positions: [before: string, now: string]): boolean {
+  const [before, now] = positions.map(parsePosition)
+  const { cluster, epoch } = splitLineage(before?.lineage)
+  const isLater = (now?.revision ?? 0) > (before?.revision ?? 0)
+  return isLater && cluster?.includes('-') === true && epoch !== undefined && epoch !== splitLineage(now?.lineage).epoch
 }

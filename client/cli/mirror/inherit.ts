@@ -1,4 +1,5 @@
-import { identifier, type Relation } from './relations.ts'
+// Carries over what the schemas of earlier releases contain.
+import { identifier, literal, type Relation } from './relations.ts'
 import { granteesOf } from './schema.ts'
 import { columnName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
@@ -33,4 +34,30 @@ export async function inheritFromRaw(target: Target, relation: Relation, log: (l
 function asPrinted(json: string): string {
   const [, column, name] = /^(\w+) -> E('.*')$/s.exec(json) ?? []
   return name === undefined ? json : `(${column} -> ${name.replaceAll('\\\\', '\\')}::text)`
+}
+
+/**
+ * Version 0.9.0 has stored an archive's parts under their first names, and has shown them by position. Returns the
+ * relation with the names that its view has, and for each stored name that differs, the one in the view.
+ */
+export function inheritPartNames(relation: Relation) {
+  const names = new Map<string, string>()
+  const parts = relation.key.parts.map((part) => {
+    if (typeof part === 'string' || !relation.isArchived) return part
+    const column = relation.columns.find(
+      ({ isDeclared, json }) => isDeclared && json === `parts -> ${literal(part.name)}`,
+    )
+    const name = column?.origin?.slice('part '.length) ?? part.name
+    if (name !== part.name) names.set(part.name, name)
+    return { ...part, name }
+  })
+  const hasOldKeys = isReordering(names) || relation.hasOldKeys === true
+  return { relation: { ...relation, key: { ...relation.key, parts }, hasOldKeys }, names }
+}
+
+/** Whether a name has moved to another place. No row shows whether it was archived before or after that. */
+export const isReordering = (names: ReadonlyMap<string, string>) => [...names.values()].some((name) => names.has(name))
+
+export function describeReordering({ name }: Relation): string {
+  return `the parts of ${name} were reordered under version 0.9.0, so the records that were archived before that may have exchanged parts`
 }

@@ -1,12 +1,13 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { hasSameLayout } from '../../admin/modules/archives.ts'
-import { inheritFromRaw } from './inherit.ts'
-import { REMEDIES, Refusal } from './refusal.ts'
+import { type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
+import { claimArchives } from './archive-sides.ts'
+import { describeReordering, inheritFromRaw, inheritPartNames, isReordering } from './inherit.ts'
+import { type Fault, Refusal } from './refusal.ts'
 import {
-  type ArchiveChoice,
   claimName,
   columnsOf,
   declarationOf,
+  describeLayoutChange,
   hasSameKeys,
   identifier,
   literal,
@@ -15,7 +16,7 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { PRIVATE_TABLES, readRelations, restrict } from './schema.ts'
+import { type Identity, PRIVATE_TABLES, readSchema, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -54,6 +55,11 @@ export class Layout {
   readonly relations = new Map<string, Relation>()
   /** For each declaration of this version, the name of its relation. */
   readonly names = new Map<string, string>()
+  /** The changes of archived layouts, until `Archives` has taken them to ask for the user's consent. */
+  readonly changes: Fault[] = []
+  /** By relation, the new names for the parts of its stored rows. */
+  readonly formerParts = new Map<string, ReadonlyMap<string, string>>()
+  readonly identity: Identity
   /** Whether the views show this version of the module. */
   isComplete = false
   readonly #target: Target
@@ -66,40 +72,45 @@ export class Layout {
   #problems: string | null = null
   #dueMs = 0
 
-  private constructor(target: Target, log: (line: string) => void) {
+  private constructor(target: Target, identity: Identity, log: (line: string) => void) {
+    this.identity = identity
     this.#target = target
     this.#log = log
   }
 
-  /** Creates the missing tables, including an archive for each declaration that `archived` names. */
+  /** Creates the missing tables, including an archive for each declaration that `archived` names or Decree has one of. */
   static async open(
     target: Target,
     keys: readonly DeclaredKey[],
-    { archived, acceptsLayout }: ArchiveChoice,
+    archived: readonly string[],
+    archives: readonly ArchiveRecord[],
     log: (line: string) => void,
   ): Promise<Layout> {
-    const layout = new Layout(target, log)
-    const { stored, selected } = await layout.#load()
+    const { identity, relations, selected } = await readSchema(target)
+    const layout = new Layout(target, identity, log)
+    const stored = claimArchives(identity, await layout.#load(relations), archives, keys)
     const isSelected = (name: string) => keys.some((key) => key.name === name) && (selected?.includes(name) ?? true)
     for (const name of [...(selected ?? []), ...archived])
       if (!isSelected(name))
         throw new Refusal(`${name} is not a declared and selected key; correct --archive or --keys`)
     const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
-    const matches = matchRelations(stored, keys, { archived, acceptsLayout })
+    const matches = matchRelations(stored, keys)
+    const archiveNames = new Set(stored.flatMap(({ isArchived, key }) => (isArchived ? key.name : [])))
     layout.ignored.push(...keys.filter(({ name }) => !isSelected(name)))
     for (const declared of keys.filter(({ name }) => isSelected(name))) {
       const old = matches.get(declared)
-      const namesake = stored.find((each) => each !== old && each.key.name === declared.name)
+      const namesake = stored.find((each) => each !== old && each.isArchived && each.key.name === declared.name)
       const isArchived = old?.isArchived === true || archived.includes(declared.name)
-      if (isArchived && !old?.isArchived && namesake?.isArchived && !acceptsLayout)
-        throw new Refusal(
-          `${declared.name} now names another key than the archived one. To archive ${namesake.declared}, change --archive`,
-          [REMEDIES.layout],
-        )
+      if (old?.isArchived && !hasSameLayout(old.key, declared)) layout.changes.push(describeLayoutChange(old, declared))
+      if (isArchived && !old?.isArchived && namesake) {
+        const text = `${declared.name} now names another key than the archived one (to archive that, change --archive)`
+        layout.changes.push({ acceptance: 'layout', text })
+      }
       if (old !== undefined && old.declared !== declared.name)
         log(`the view of ${declared.name} is called ${old.name}, like its archive`)
       const name = old?.name ?? layout.#chooseName(declared, taken)
-      const key = { ...storedKeyOf(declared), name: old?.key.name ?? (namesake ? name : declared.name) }
+      const ownName = () => (namesake ? claimName(name, archiveNames) : declared.name)
+      const key = { ...storedKeyOf(declared), name: old?.isArchived ? old.key.name : ownName() }
       await layout.#adopt({ name, declared: declared.name, key, isArchived }, declared, old)
     }
     for (const old of stored.filter(({ name }) => !layout.relations.has(name))) {
@@ -113,19 +124,22 @@ export class Layout {
     return layout
   }
 
-  async #load() {
+  async #load(stored: readonly Relation[]): Promise<readonly Relation[]> {
     const names = await this.#target.query<{ name: string; options: string | null }>(
       `SELECT relname AS name, array_to_string(reloptions, ',') AS options FROM pg_class WHERE pg_table_is_visible(oid)
         UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
-    const [state] = await this.#target.query<{ keys: string[] | null; problems: string | null; rebuild: boolean }>(
-      'SELECT keys, problems, rebuild FROM _decree_mirror FOR UPDATE',
+    const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
+      'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
     this.#problems = state?.problems ?? null
-    const stored = await readRelations(this.#target)
     if (state?.rebuild) await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
-    return { stored: state?.rebuild ? stored.map((each) => ({ ...each, filled: '' })) : stored, selected: state?.keys }
+    return stored.map(inheritPartNames).map(({ relation, names }) => {
+      if (names.size > 0) this.formerParts.set(relation.name, names)
+      if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
+      return state?.rebuild ? { ...relation, filled: '' } : relation
+    })
   }
 
   /** Whether `complete` will compute all rows of the view again. */
@@ -215,7 +229,7 @@ export class Layout {
     }
     for (const table of [tables.raw, tables.typed]) {
       // A write through the view also reaches the typed table.
-      await this.#watchWrites(table, '_truncated()')
+      await this.#watchWrites(table, 'AFTER', '_truncated()')
     }
     await this.#restrict(tables.raw)
     if (!relation.isArchived) return
@@ -223,7 +237,9 @@ export class Layout {
     const byParts = `CREATE INDEX IF NOT EXISTS _named_${hashOf(relation.name)} ON ${tables.archive} USING hash (parts)`
     if (relation.hasOldKeys) await target.query(byParts, [], WHOLE_TABLE_MS_MAX)
     const name = literal(relation.name)
-    if (await this.#watchWrites(tables.archive, `_changed(${name})`))
+    await target.query(`INSERT INTO _archives (relation) VALUES (${name}) ON CONFLICT DO NOTHING`)
+    // The trigger's lock keeps further batches out of the table while the statement runs.
+    if (await this.#watchWrites(tables.archive, 'BEFORE', `_changed(${name})`))
       await target.query(`UPDATE _archives SET counted = NULL WHERE relation = ${name}`)
   }
 
@@ -234,10 +250,10 @@ export class Layout {
   }
 
   /** Makes each statement that is not the mirror's own call a function. Returns false if the table already does so. */
-  async #watchWrites(table: string, call: string): Promise<boolean> {
+  async #watchWrites(table: string, when: 'BEFORE' | 'AFTER', call: string): Promise<boolean> {
     const query = `SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
     if ((await this.#target.query(query, [table])).length > 0) return false
-    await this.#target.query(`CREATE TRIGGER written AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
+    await this.#target.query(`CREATE TRIGGER written ${when} INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
       WHEN (current_setting('decree.mirror', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION ${call}`)
     return true
   }

@@ -14,7 +14,7 @@ import { follow } from './follow.ts'
 import { type Confirm, History } from './history.ts'
 import { Layout } from './layout.ts'
 import type { Reporter } from './part-writer.ts'
-import { type Acceptance, REMEDIES, Refusal, ruleOptions } from './refusal.ts'
+import { type Acceptance, Refusal } from './refusal.ts'
 import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
@@ -80,17 +80,6 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
     } catch (error) {
       run.usesSavepoints ||= error instanceof SavepointsNeeded
       if (error instanceof SavepointsNeeded) continue
-      if (error instanceof Refusal && error.options.length > 0) {
-        // The next run still needs the options that have brought this one so far.
-        const given = [
-          ...(options.reload ? [`--${options.reload}`] : []),
-          ...options.accepted.map((each) => REMEDIES[each]),
-          ...(error.options.some((each) => each.startsWith('--archive')) ? options.archive.rules : []).map(({ key }) =>
-            ruleOptions(key),
-          ),
-        ]
-        throw new Refusal(error.problem, [...given, ...error.options])
-      }
       const { code, cause } = DecreeError.from(error)
       const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
       const isFatal = code === 'not_allowed' || error instanceof Refusal
@@ -161,8 +150,8 @@ async function claimAndFollow(
   if (format === 0 && (reload || options.erase))
     throw invalid(`${target.subject} is missing; run mirror without this option first`)
   const history = new History(source, target, options.confirm)
-  if (format > 0) await history.load(reload !== undefined)
   if (!isLocked) {
+    if (format > 0) await history.load(reload !== undefined)
     // The running mirror can reload, but it must not act on this user's consent.
     const needsConsent = history.isReplaced || accepted.length > 0 || keys !== undefined
     if (reload === undefined || needsConsent || format !== FORMAT) throw target.inUse()
@@ -173,6 +162,7 @@ async function claimAndFollow(
       await target.commit()
     }
   }
+  if (format > 0) await history.load(reload !== undefined, reporter.progress)
   await prepareSchema(target, name, format)
   if (reload !== undefined) await requestReload(target, reload === 'rebuild')
   if (keys !== undefined) await target.query('UPDATE _decree_mirror SET keys = $1', [keys])
@@ -188,6 +178,7 @@ async function followVersions(
   run: Run,
 ): Promise<MirrorResult> {
   const { schema } = target
+  const { log } = reporter
   for (;;) {
     const { module } = source
     const beganMs = performance.now()
@@ -195,16 +186,12 @@ async function followVersions(
     const { rules, problems } = await selectRules(source, module, archive)
     if (run.isStarting || once) for (const problem of problems.values()) throw invalid(problem)
     for (const problem of problems.values()) reporter.log(`archiving is suspended, because ${problem}`)
-    const wanted = { archived: rules.map(({ key }) => key), acceptsLayout: accepted.includes('layout') }
-    const layout = await Layout.open(target, module.keys, wanted, reporter.log)
+    const archived = rules.map(({ key }) => key)
+    const layout = await Layout.open(target, module.keys, archived, (await source.readArchives()).archives, log)
     if (history.isReplaced) await history.noteRows(layout)
     const copy = await Copy.open(target, layout, run.usesSavepoints)
-    const archives = await Archives.open(source, target, layout, history, {
-      rules,
-      problems,
-      accepted,
-      log: reporter.log,
-    })
+    const options = { rules, problems, accepted: run.isStarting ? accepted : [], log }
+    const archives = await Archives.open(source, target, layout, history, options)
     const archiver = new Archiver(source, target, layout, archives, rules, reporter, (records) => {
       run.archived += records
     })
@@ -221,10 +208,9 @@ async function followVersions(
       const isMoving = (!once || !archiver.isDone) && (await archiver.step())
       if (once && !isMoving && layout.isComplete && archiver.isDone) {
         const erasure = erase && (await archives.erase(erase.key, erase.where))
-        if (erasure?.erased) {
+        if (erasure?.erased)
           await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
-          await copy.commit()
-        }
+        if (erasure) await copy.commit()
         return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
       }
     }

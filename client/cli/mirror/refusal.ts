@@ -1,31 +1,23 @@
 import { DecreeError } from '../../errors.ts'
 
-/** The option that accepts each fault of an archive, or its key's new layout. */
-export const REMEDIES = {
-  changed: '--accept-changes',
-  rewound: '--keep-archive',
-  lost: '--accept-loss',
-  layout: '--accept-layout',
-} as const
+/** Each is the end of an option that begins with `--accept-`. */
+export type Acceptance = 'layout' | 'changes' | 'loss'
 
-export type Acceptance = keyof typeof REMEDIES
-
-export const ruleOptions = (key: string): string => `--archive ${key} --by FIELD --older-than TIME`
-
-export function adviseOptions(options: readonly string[]): string {
-  const once = options.includes('--reload') || options.includes('--rebuild') ? [] : ['--once']
-  return `To continue anyway, run the mirror with ${[...once, ...new Set(options)].join(' ')}`
+/** Something about an archive that the mirror passes only if the user accepts it. */
+export interface Fault {
+  readonly acceptance: Acceptance
+  readonly text: string
 }
 
 /** The mirror cannot tell what is right. It exits without a commit, and a retry would not help. */
 export class Refusal extends DecreeError {
-  readonly problem: string
-  /** The options with which the mirror continues, if there are any. */
-  readonly options: readonly string[]
-
-  constructor(problem: string, options: readonly string[] = []) {
-    super('invalid_argument', options.length === 0 ? problem : `${problem}. ${adviseOptions(options)}`)
-    this.problem = problem
-    this.options = options
+  constructor(message: string) {
+    super('invalid_argument', message)
   }
+}
+
+/** `mode` is the option that makes the mirror exit after its run. */
+export function adviseOptions(mode: '--once' | '--reload', acceptances: readonly Acceptance[]): string {
+  const options = [mode, ...new Set(acceptances.map((each) => `--accept-${each}`))].join(' ')
+  return `Repair the archive if you can; see "When the mirror stops" in docs/archive.md. To continue anyway, keep any --archive options, and run the mirror with ${options}`
 }

@@ -47,19 +47,10 @@ test('a column is NULL beyond 200 nested types, where undeclared fields could no
   expect(filteredWith(201)).toContain("WHEN E'f200' THEN NULL")
 })
 
-test('an archive passes to reordered parts only with consent', () => {
+test('an archive follows its layout, and not the name of its declaration', () => {
   const key = storedKeyOf(declare('key k("k", payer: string, payee: string): int;'))
   const stored = { name: 'k', declared: 'k', key, columns: [], isArchived: true }
-  const reordered = declare('key k("k", payee: string, payer: string): int;')
-  const match = (acceptsLayout: boolean) => matchRelations([stored], [reordered], { archived: [], acceptsLayout })
-  expect(() => match(false)).toThrow('--once --accept-layout')
-  expect(match(true).get(reordered)).toBe(stored)
-})
-
-test('the refusal explains that 0.9.0 has stored parts by their position', () => {
-  const earlier = declare('key k("k", id: int): int;')
-  const columns = columnsOf(earlier, []).map((column) => ({ ...column, origin: 'part number' }))
-  const stored = { name: 'k', declared: 'k', key: storedKeyOf(earlier), columns, isArchived: true }
-  const renamed = declare('key k("k", number: int): int;')
-  expect(() => matchRelations([stored], [renamed], { archived: [], acceptsLayout: false })).toThrow('Version 0.9.0')
+  const reordered = { ...declare('key k("k", payee: string, payer: string): int;'), name: 'other' }
+  const namesake = declare('key k("journal", id: int): int;')
+  expect([...matchRelations([stored], [namesake, reordered])]).toEqual([[reordered, stored]])
 })

@@ -5,7 +5,7 @@ import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { hasSameLayout, type KeyLayout, layoutOf } from '../../admin/modules/archives.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
-import { REMEDIES, Refusal } from './refusal.ts'
+import type { Fault } from './refusal.ts'
 
 /** PostgreSQL allows 63 bytes. The rest is for our prefixes and suffixes. */
 const NAME_BYTES_MAX = 52
@@ -35,7 +35,7 @@ export interface Relation {
 }
 
 /** A declaration without its value, and without the compiler's details. */
-interface StoredKey extends KeyLayout {
+export interface StoredKey extends KeyLayout {
   readonly name: string
 }
 
@@ -82,21 +82,11 @@ export function storedKeyOf(key: DeclaredKey): StoredKey {
   return { name: key.name, ...layoutOf(key) }
 }
 
-export interface ArchiveChoice {
-  /** The declarations whose old records this run archives. */
-  readonly archived: readonly string[]
-  readonly acceptsLayout: boolean
-}
-
 /**
  * Finds the stored relation that each declaration continues. An archive belongs to a layout: its fixed strings, and its
- * parts by name. It passes to a declaration with another layout or order only if `acceptsLayout` is set.
+ * parts by name. The user must accept a match with another layout or order.
  */
-export function matchRelations(
-  stored: readonly Relation[],
-  keys: readonly DeclaredKey[],
-  { archived, acceptsLayout }: ArchiveChoice,
-) {
+export function matchRelations(stored: readonly Relation[], keys: readonly DeclaredKey[]) {
   const matches = new Map<DeclaredKey, Relation>()
   const free = new Set(stored)
   const match = (fits: (old: Relation, declared: DeclaredKey) => boolean | undefined) => {
@@ -115,34 +105,17 @@ export function matchRelations(
   )
   match((old, declared) => old.isArchived && hasSameLayout(old.key, declared))
   match((old, declared) => old.isArchived && signatureOf(old.key) === signatureOf(declared))
-  // A schema that was restored to a point before its first batch may have the last copies under an earlier name.
-  match(
-    (old, declared) =>
-      archived.includes(declared.name) && !old.isRetired && signatureOf(old.key) === signatureOf(declared),
-  )
   match((old, declared) => old.isArchived && (old.declared === declared.name || canBeSameKey(old.key, declared)))
   match((old, declared) => old.declared === declared.name)
-  const changes = [...matches].flatMap(([declared, old]) =>
-    old.isArchived && !hasSameLayout(old.key, declared) ? describeLayoutChange(old, declared) : [],
-  )
-  if (changes.length > 0 && !acceptsLayout) throw refuseLayout(changes.join('; '))
   return matches
 }
 
-export function describeLayoutChange(old: Relation, declared: DeclaredKey): string {
-  const change = `the archive of ${old.name} has the layout ${formatKey(declarationOf(old))}, but the module declares ${formatKey(declared)}`
-  const isByPosition = old.columns.some(
-    ({ origin, json }) => origin?.startsWith('part ') && json !== `parts -> ${literal(origin.slice('part '.length))}`,
-  )
-  return isByPosition
-    ? `${change}. Version 0.9.0 has stored the parts of later records under the earlier names too, so correct their column parts in SQL, or the view will change`
-    : change
-}
-
 /** After a reordering, the mirror cannot tell a key that awaits its migration from a migrated one. */
-export function refuseLayout(changes: string): Refusal {
-  const advice = 'If that is another key, declare the archived one too. Otherwise, migrate the keys in Decree first'
-  return new Refusal(`${changes}. ${advice}`, [REMEDIES.layout])
+export function describeLayoutChange(old: Relation, declared: DeclaredKey): Fault {
+  const [before, after] = [declarationOf(old), { ...declared, name: old.name }].map(formatKey)
+  const advice = 'if that is another key, declare the archived one too; otherwise, migrate the keys in Decree first'
+  const text = `the archive of ${old.name} has the layout ${before}, but the module declares ${after} (${advice})`
+  return { acceptance: 'layout', text }
 }
 
 /** Returns a declaration of a relation's keys, under the relation's name. */

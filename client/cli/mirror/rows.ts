@@ -95,6 +95,9 @@ export class PendingRows {
   }
 }
 
+/** Returns a value's JSON text, as a row contains it. */
+export const jsonOfValue = (value: Value): string => writeJson(convert(value, storable))
+
 /** The library does not distinguish 4.0 from 4, so both become ints. An int also fits where a float is declared. */
 function convert(value: Value, text: (original: string) => string): LanguageValue {
   if (typeof value === 'string') return text(value)

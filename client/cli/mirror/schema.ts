@@ -9,6 +9,12 @@ export const FORMAT = 3
 /** Like the `_raw_` and `_archive_` tables, these contain undeclared fields or keys. */
 export const PRIVATE_TABLES = ['_moving', '_set_aside', '_unstorable']
 
+/** What Decree's records call the schema. */
+export interface Identity {
+  readonly id: string
+  readonly module: string
+}
+
 interface Found {
   /** The owner of the mirror's tables, or else of the schema. */
   readonly owner: string
@@ -107,22 +113,34 @@ function toFormat2(schema: string): readonly string[] {
 const TO_FORMAT_3 = [
   'ALTER TABLE _status ADD history text; UPDATE _status SET history = position',
   'ALTER TABLE _decree_mirror ADD keys text[]; UPDATE _decree_mirror SET format = 3',
-  `ALTER TABLE _archives ADD loss text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
-    ADD next bigint NOT NULL DEFAULT 0, ADD counted oid, ADD hidden jsonb; UPDATE _archives SET moved = records`,
+  `ALTER TABLE _archives ADD doubt text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
+    ADD next bigint NOT NULL DEFAULT 0, ADD counted oid;
+    UPDATE _archives SET moved = records, archived_before = CASE WHEN batch > 0 THEN archived_before END`,
   'ALTER TABLE _set_aside ADD batch bigint, ADD hash int, ADD place int; CREATE INDEX ON _set_aside (batch)',
   'CREATE TABLE _amendments (relation text NOT NULL, batch bigint, records bigint NOT NULL, checksum bigint NOT NULL)',
   'CREATE TABLE _notices (relation text NOT NULL, problem text NOT NULL)',
   'DROP FUNCTION IF EXISTS _count_archived CASCADE',
-  trigger('_changed', 'UPDATE _archives SET counted = NULL WHERE relation = TG_ARGV[0]'),
+  // A migration would miss the pending batch. Once the rows have changed, an update may be their repair.
+  trigger(
+    '_changed',
+    `IF TG_OP = 'UPDATE' AND EXISTS (SELECT FROM _moving JOIN _archives USING (relation) WHERE relation = TG_ARGV[0] AND counted IS NOT NULL)
+      THEN RAISE 'a batch has yet to reach this table; stop the mirror, and run it once without --archive'; END IF;
+      UPDATE _archives SET counted = NULL WHERE relation = TG_ARGV[0]`,
+  ),
 ]
 
-export async function readRelations(target: Target): Promise<readonly Relation[]> {
-  const [schema] = await target.query<{ relations: Relation[] }>('SELECT relations::json FROM _decree_mirror')
+/** Returns what the schema has stored about itself. `selected` is null if all keys are. */
+export async function readSchema(target: Target) {
+  const [row] = await target.query<{ row: Identity & { relations: string; keys?: string[] | null } }>(
+    'SELECT to_jsonb(m) AS row FROM _decree_mirror m',
+  )
+  const { id = '', module = '', relations = '[]', keys = null } = row?.row ?? {}
   // Format 2 has not stored a declaration's later names.
-  return (schema?.relations ?? []).map((relation) => ({
-    ...relation,
-    declared: relation.declared ?? relation.key.name,
+  const named = (JSON.parse(relations) as Relation[]).map((each) => ({
+    ...each,
+    declared: each.declared ?? each.key.name,
   }))
+  return { identity: { id, module }, relations: named, selected: keys }
 }
 
 /** Returns the roles besides the owner that have `privilege` on a table, or any privilege, as SQL names. */

@@ -7,7 +7,7 @@ import { type Column, identifier, literal, type Relation } from './relations.ts'
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
 const REUSED = 'Decree has another record with the key or the parts of an archived one'
-const SET_ASIDE = 'the record may belong in the archive, but a restore has left that unknown; see _set_aside'
+const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
 const RETIRED = 'the view lacks the archived records, because their key is no longer declared or selected'
 /** The problem of a record that is in the copy. Any other problem in `_unstorable` concerns an undeclared key. */
@@ -17,6 +17,7 @@ export const STRAY = 'a key does not match its declaration; the table _unstorabl
 /** A 32-bit hash of `[key, parts, value]` as jsonb. An archive's checksum is the sum of these hashes. */
 export const rowHash = (row: string): string =>
   `('x' || encode(substr(sha256(convert_to(${row}::text, 'UTF8')), 1, 4), 'hex'))::bit(32)::int`
+export const CURRENT_HASH = rowHash('jsonb_build_array(key, parts, value)')
 
 export type TableKind = 'raw' | 'typed' | 'archive'
 
@@ -150,10 +151,11 @@ export function problemsQuery(relations: readonly Relation[]): string {
       CASE WHEN ${isCopied} THEN problem ELSE ${literal(STRAY)} END AS problem FROM _unstorable`,
     'SELECT relation, NULL, problem FROM _notices',
     'SELECT relation, NULL, problem FROM _archives WHERE problem IS NOT NULL',
-    'SELECT relation, NULL, loss FROM _archives WHERE loss IS NOT NULL',
+    'SELECT relation, NULL, doubt FROM _archives WHERE doubt IS NOT NULL',
     `SELECT relation, NULL, ${literal(RETIRED)} FROM _archives WHERE records > 0 AND relation = ANY(ARRAY[${retired.join()}]::text[])`,
     // No restore can show a row without a batch. Such rows come from `--accept-loss`, and from version 0.9.0.
-    `SELECT relation, key, ${literal(SET_ASIDE)} FROM _set_aside WHERE batch IS NULL`,
+    `SELECT relation, NULL, ${literal(SET_ASIDE)} FROM _archives a
+      WHERE EXISTS (SELECT FROM _set_aside WHERE batch IS NULL AND relation = a.relation OFFSET 0)`,
     ...selects,
     ...relations.flatMap(staleViewsQuery),
   ].join(' UNION ALL ')

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import type { ArchiveRecord } from '../../admin/modules/archives.ts'
-import { type Batch, basisOf, type Count, judge, type Sides } from './verdict.ts'
+import { type Batch, type Count, findFaults, judge, type Sides, successorOf } from './verdict.ts'
 
 /** Both sides agree on two batches. The pending one has two new records and a repeat. */
 const OWN = { batch: 2, records: 10, checksum: 100 }
+const NONE = { batch: 0, records: 0, checksum: 0 }
 const PENDING: Batch = {
   from: { ...OWN, revision: 50 },
   to: { batch: 3, skipped: [] },
@@ -21,6 +22,7 @@ const LATER = decree({ batch: 5, records: 20, checksum: 200 })
 const sidesWith = (change: Partial<Sides>): Sides => ({
   progress: decree(),
   own: OWN,
+  isInUse: true,
   isCounted: true,
   pending: undefined,
   ...change,
@@ -28,7 +30,7 @@ const sidesWith = (change: Partial<Sides>): Sides => ({
 
 test.each<[string, Partial<Sides>, string]>([
   ['the totals are equal', {}, 'agree'],
-  ['nothing was ever archived', { progress: undefined, own: { batch: 0, records: 0, checksum: 0 } }, 'agree'],
+  ['nothing was ever archived', { progress: undefined, own: NONE, isInUse: false }, 'agree'],
   ['SQL has touched the rows', { isCounted: false }, 'count'],
   ['the store was replaced', { isReplaced: true }, 'count'],
   ["Decree's key is gone", { progress: undefined }, 'count'],
@@ -54,50 +56,53 @@ test.each<[string, Partial<Sides>, string]>([
     'count',
   ],
 ])('if %s, the verdict is right', (_, change, type) => {
-  expect(judge(sidesWith(change)).type).toBe(type)
+  const { isTrusted, step } = judge(sidesWith(change))
+  expect(isTrusted ? (step?.type ?? 'agree') : 'count').toBe(type)
 })
+
+const RECREATED = decree(successorOf(OWN, 1_000))
 
 test.each<[string, Partial<Sides>, Partial<Count>, string]>([
   ['the rows are intact', {}, {}, ''],
-  ['a value has changed', {}, { changed: 1 }, 'changed'],
-  ['a row is missing', {}, { records: 9 }, 'lost'],
-  ['a row was exchanged', {}, { checksum: 1 }, 'lost'],
-  ['a row is missing while a batch is moved', { pending: PENDING, progress: MOVED }, { records: 9 }, 'lost'],
+  ['a value has changed', {}, { changed: 1 }, 'changes'],
+  ['a row is missing', {}, { records: 9 }, 'loss'],
+  ['a row was exchanged', {}, { checksum: 1 }, 'loss'],
+  ["another history's row was inserted", {}, { outside: 1 }, 'loss'],
+  ['a row is missing while a batch is moved', { pending: PENDING, progress: MOVED }, { records: 9 }, 'loss'],
   ['a batch is moved', { pending: PENDING, progress: MOVED }, OWN, ''],
-  ['PostgreSQL was restored', { progress: LATER }, OWN, 'lost behind'],
-  ['the missing rows were inserted', { progress: LATER }, {}, ''],
-  ['PostgreSQL was restored with a batch', { progress: LATER, pending: PENDING }, OWN, 'lost behind aside'],
+  ['PostgreSQL was restored', { progress: LATER }, OWN, 'loss behind'],
+  ['the missing rows were inserted', { progress: LATER }, {}, 'behind'],
+  ['PostgreSQL was restored with a batch', { progress: LATER, pending: PENDING }, OWN, 'loss behind'],
+  [
+    'PostgreSQL was restored with a batch that was never sent',
+    { progress: { ...LATER, skipped: [[3, 3]] }, pending: PENDING },
+    OWN,
+    'loss behind',
+  ],
   [
     'PostgreSQL has only another history',
-    { progress: EARLIER, own: { ...OWN, skipped: [[1, 1]] } },
+    { progress: EARLIER, own: { ...OWN, skipped: [[1, 1]] }, isReplaced: true },
     { records: 0, outside: 10 },
-    'rewound lost behind forked',
+    'loss behind',
   ],
+  ['Decree was restored', { progress: EARLIER, isReplaced: true }, { outside: 6 }, ''],
+  ['Decree was restored, and a value has changed', { progress: EARLIER, isReplaced: true }, { changed: 1 }, 'changes'],
+  ['another store has the state before the batch', { pending: PENDING, isReplaced: true }, {}, ''],
+  ["only Decree's key was restored", { progress: EARLIER }, {}, 'loss ahead behind'],
+  ["Decree's key and a row are gone", { progress: undefined }, { records: 9 }, 'loss loss ahead behind'],
+  ["Decree's key is gone during a batch", { progress: undefined, pending: PENDING }, {}, 'loss ahead behind'],
   [
-    'PostgreSQL has both histories',
-    { progress: EARLIER, own: { ...OWN, skipped: [[1, 1]] } },
-    { outside: 10 },
-    'rewound forked',
+    "Decree's key is gone, and a dump is from before the first batch",
+    { progress: undefined, own: NONE },
+    {},
+    'loss ahead behind',
   ],
-  ['Decree was restored', { progress: EARLIER }, { outside: 6 }, 'rewound'],
-  [
-    'Decree was restored, and a value has changed',
-    { progress: EARLIER },
-    { outside: 6, changed: 1 },
-    'changed rewound',
-  ],
-  ["Decree's key and all rows are gone", { progress: undefined, shown: 10 }, {}, 'rewound'],
-  ['another store has the state before the batch', { pending: PENDING, isReplaced: true }, {}, 'rewound aside'],
-  ["Decree's key is gone during a batch", { progress: undefined, pending: PENDING }, {}, 'rewound aside'],
+  ["Decree's key was deleted after the archive was emptied", { progress: undefined, isInUse: false }, {}, ''],
+  ["the dump from which Decree's key was recreated is restored again", { progress: RECREATED }, OWN, 'loss behind'],
 ])('if %s, the count finds the right faults', (_, change, difference, expected) => {
   const sides = sidesWith(change)
-  const { faults, isBehind, isForked, setsPendingAside } = judge(sides, {
-    ...basisOf(sides),
-    changed: 0,
-    outside: 0,
-    ...difference,
-  })
-  expect(
-    [...faults, isBehind && 'behind', isForked && 'forked', setsPendingAside && 'aside'].filter(Boolean).join(' '),
-  ).toBe(expected)
+  const { basis, isAhead, isBehind } = judge(sides)
+  const faults = findFaults('entry', sides, { ...basis, changed: 0, outside: 0, ...difference })
+  const found = [...faults.map(({ acceptance }) => acceptance), isAhead && 'ahead', isBehind && 'behind']
+  expect(found.filter(Boolean).join(' ')).toBe(expected)
 })

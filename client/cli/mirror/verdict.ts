@@ -1,7 +1,7 @@
-// Decides what the states of Decree and PostgreSQL mean for one archive. The mirror and `--verify` both ask `judge`.
+// Decides what the states of Decree and PostgreSQL mean for one archive. The mirror and `--verify` both ask here.
 import type { ArchiveRecord, Progress, Totals } from '../../admin/modules/archives.ts'
 import { countText } from '../../admin/words.ts'
-import { REMEDIES, ruleOptions } from './refusal.ts'
+import type { Fault } from './refusal.ts'
 
 /** Records that PostgreSQL has committed, and that Decree may or may not have deleted. */
 export interface Batch {
@@ -20,10 +20,8 @@ export interface Sides {
   readonly progress: ArchiveRecord | undefined
   /** Decree's totals when the schema last agreed with them. */
   readonly own: Totals
-  /** The number of rows that the archive should have, by the schema's own count. */
-  readonly shown?: number | undefined
-  /** The schema's state before it last hid rows, including the batch that was pending then. */
-  readonly hidden?: Basis | undefined
+  /** Whether the schema depends on Decree's record: it shows archived rows, or has been archiving. */
+  readonly isInUse: boolean
   /** Whether the rows have been counted, and only the mirror has changed them since. */
   readonly isCounted: boolean
   readonly pending: Batch | undefined
@@ -39,57 +37,67 @@ export interface Count extends Pick<Totals, 'records' | 'checksum'> {
   readonly outside: number
 }
 
-export type Fault = 'changed' | 'rewound' | 'lost'
-
-/** What to do next. */
-export type Verdict =
-  | { readonly type: 'agree' }
+export interface Verdict {
   /** Decree has yet to delete the pending batch, or has deleted it. */
-  | { readonly type: 'send' | 'settle'; readonly batch: Batch; readonly progress: ArchiveRecord }
-  /** Only the rows can decide. Count them, and ask again. */
-  | { readonly type: 'count' }
-
-/** The schema can show the rows of the basis, provided that the user accepts the faults. */
-export interface Adoption {
-  readonly faults: readonly Fault[]
-  readonly setsPendingAside: boolean
-  /** Whether the lost rows are of batches that the schema has never had, so that the copy may still have them. */
+  readonly step:
+    | { readonly type: 'send' | 'settle'; readonly batch: Batch; readonly progress: ArchiveRecord }
+    | undefined
+  /** Whether Decree's record was deleted or restored, although the store has kept its history. */
+  readonly isAhead: boolean
+  /** The state whose rows the archive should have, apart from a pending batch. */
+  readonly basis: Basis
+  /** Whether Decree may have moved batches that the schema has never had, so that its live rows are their last copies. */
   readonly isBehind: boolean
-  /** Whether each side has batches that the other lacks. The schema's totals then cannot replace Decree's. */
-  readonly isForked: boolean
-  /** The totals with which the view would show the rows again that were hidden last, if Decree has moved none since. */
-  readonly recoverable: Basis | undefined
+  /** Whether the totals agree, and can stand for the rows. Otherwise only `findFaults` can decide. */
+  readonly isTrusted: boolean
 }
 
 export const NO_TOTALS: Basis = { batch: 0, records: 0, checksum: 0, moved: '' }
 
-/** Returns the state whose rows the archive should have, apart from a pending batch. */
-export function basisOf(sides: Sides): Basis {
+export function judge(sides: Sides): Verdict {
+  const { progress, own, pending, isInUse, isCounted, isReplaced = false } = sides
   const step = stepOf(sides)
-  return step === undefined ? (sides.progress ?? NO_TOTALS) : { ...step.batch.from, moved: '' }
+  const known = progress ?? NO_TOTALS
+  const isUnexplained = pending !== undefined && step === undefined
+  const lacksPending = isUnexplained && hasBatch(own, known.batch) && !hasBatch(known, pending.to.batch)
+  const isAhead = !isReplaced && (lacksPending || (isInUse && !(progress && hasBatch(progress, own.batch))))
+  const basis = isAhead ? { ...own, moved: '' } : step ? { ...step.batch.from, moved: '' } : known
+  const isTrusted = isCounted && !isReplaced && !isAhead && !isUnexplained && hasSameTotals(own, basis)
+  return { step, isAhead, basis, isBehind: isAhead || (!step && !hasBatch(own, basis.batch)), isTrusted }
 }
 
-export function judge(sides: Sides): Verdict
-export function judge(sides: Sides, count: Count): Adoption
-export function judge(sides: Sides, count?: Count): Verdict | Adoption {
-  const { own, shown = 0, hidden, pending } = sides
-  const step = stepOf(sides)
-  const basis = basisOf(sides)
-  const setsPendingAside = pending !== undefined && step === undefined
-  if (count === undefined) {
-    const isKnown = sides.isCounted && !sides.isReplaced && !setsPendingAside && hasSameTotals(own, basis)
-    return isKnown ? (step ?? { type: 'agree' }) : { type: 'count' }
-  }
+/** `count` must be that of the verdict's basis. */
+export function findFaults(name: string, sides: Sides, count: Count): readonly Fault[] {
+  const { basis, isAhead, isBehind } = judge(sides)
   const faults: Fault[] = []
-  if (count.changed > 0) faults.push('changed')
-  // Rows that SQL has deleted must not hide that the schema is ahead.
-  const isAhead = count.outside > 0 || (shown > 0 && !hasBatch(basis, own.batch))
-  if (isAhead || (setsPendingAside && !hasBatch(basis, pending.to.batch))) faults.push('rewound')
-  if (count.records !== basis.records || count.checksum !== basis.checksum) faults.push('lost')
-  const isBehind = faults.includes('lost') && !hasBatch(own, basis.batch)
-  const isForked = faults.includes('rewound') && !hasBatch(pending?.to ?? own, basis.batch)
-  const isRecoverable = hidden && !pending && hasBatch(hidden, basis.batch) && !hasBatch(basis, hidden.batch)
-  return { faults, setsPendingAside, isBehind, isForked, recoverable: isRecoverable ? hidden : undefined }
+  const add = (acceptance: Fault['acceptance'], text: string) =>
+    faults.push({ acceptance, text: `the archive of ${name} ${text}` })
+  const missing = basis.records - count.records
+  const hint = isBehind && sides.own.batch === 0 ? ' (a second mirror needs another --schema)' : ''
+  if (count.changed > 0)
+    add(
+      'changes',
+      `has ${countText(count.changed, 'row')} that SQL has changed (the view may have the last good values)`,
+    )
+  if (isAhead) add('loss', "may lack records, because Decree's key under archive-progress/ was deleted or restored")
+  if (missing > 0) add('loss', `lacks ${countText(missing, 'record')} that Decree has moved${hint}`)
+  else if (missing < 0 || count.checksum !== basis.checksum || (count.outside > 0 && !sides.isReplaced))
+    add('loss', 'has other records than Decree has moved')
+  return faults
+}
+
+/**
+ * Returns the totals that replace a lost record in Decree. They end with a `batch` that has a checksum but no rows, so
+ * that an older dump of the schema does not agree with them either.
+ */
+export function successorOf(own: Totals, batch: number): Basis {
+  return { ...numberAfter(own, batch), records: own.records, checksum: own.checksum + 1, moved: '' }
+}
+
+/** Returns the batches of a history whose next one has at least the number `wanted`. */
+export function numberAfter({ batch: last, skipped = [] }: Totals, wanted: number): Batch['to'] {
+  if (wanted <= last + 1) return { batch: last + 1, skipped }
+  return { batch: wanted, skipped: [...skipped, [last + 1, wanted - 1]] }
 }
 
 /** Returns undefined if there is no pending batch, or if Decree's record does not tell what has become of it. */
@@ -106,7 +114,7 @@ export function newRecords({ records }: Batch, moved: string): Batch['records'] 
   return records.filter(({ isRepeat }, at) => moved[at] === '1' && !isRepeat)
 }
 
-export function totalsAfter(batch: Batch, moved: string): Totals {
+function totalsAfter(batch: Batch, moved: string): Totals {
   const added = newRecords(batch, moved)
   const checksum = added.reduce((sum, { hash }) => sum + hash, batch.from.checksum)
   return { ...batch.to, records: batch.from.records + added.length, checksum }
@@ -119,24 +127,3 @@ function hasSameTotals(a: Totals, b: Totals): boolean {
 function hasBatch({ batch, skipped = [] }: Pick<Totals, 'batch' | 'skipped'>, number: number): boolean {
   return number <= batch && !skipped.some(([first, last]) => first <= number && number <= last)
 }
-
-export function describeFaults(name: string, faults: readonly Fault[], basis: Totals, count: Count): string {
-  const missing = basis.records - count.records
-  const texts: Record<Fault, string> = {
-    changed: `has ${countText(count.changed, 'row')} that SQL has changed`,
-    rewound: "is ahead of Decree's key under archive-progress/, which was deleted or restored",
-    lost:
-      missing > 0
-        ? `lacks ${countText(missing, 'record')} that Decree has moved`
-        : 'has other records than Decree has moved',
-  }
-  return `the archive of ${name} ${faults.map((fault) => texts[fault]).join(', and ')}`
-}
-
-/** Returns the options with which the mirror continues. Only a rule says which of the copy's rows can replace lost ones. */
-export function remediesFor({ faults, isBehind, isForked }: Adoption, keyWithoutRule?: string): readonly string[] {
-  const options = faults.map((fault) => (fault === 'rewound' && isForked ? '--reload' : REMEDIES[fault]))
-  return isBehind && keyWithoutRule ? [...options, ruleOptions(keyWithoutRule)] : options
-}
-
-export const REPAIR_ADVICE = 'Repair the archive if you can; see "When the mirror stops" in docs/archive.md'
