@@ -48,7 +48,9 @@ export class Mirrors extends Processes {
   /** Like `once`, but saves the start of a process, unless the code is mutated. */
   async onceHere(module: string, ...options: string[]) {
     if (this.#nodeOptions.length > 0) return this.once(module, ...options)
-    const [stdin, stdout, stderr] = [new PassThrough().end(), new PassThrough(), new PassThrough()]
+    const stdin = new PassThrough().end()
+    const stdout = new PassThrough()
+    const stderr = new PassThrough()
     const output = Promise.all([text(stdout), text(stderr)])
     const status = await clientCommand([...this.#arguments(module), '--once', ...options], { stdin, stdout, stderr })
     for (const stream of [stdout, stderr]) stream.end()

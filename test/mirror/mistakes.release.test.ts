@@ -27,7 +27,7 @@ const MUTANTS: readonly { bug: string; mistakes: Mistake[]; mutation: Mutation; 
     bug: 'the copy follows another store',
     mistakes: ['staging copy', 'Decree restored'],
     mutation: ['old.revision === 0 ||', 'true ||'],
-    symptom: 'the status for another history|a run that should stop|the advice leads to an end',
+    symptom: 'the status for another history|a run that should stop|a loss is possible',
   },
   {
     bug: 'a restore deletes archived rows',

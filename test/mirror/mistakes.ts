@@ -424,8 +424,8 @@ class Operator {
     const rowsBefore = this.#keysInViews()
     let options: string[] = []
     let announced: number | undefined
+    const before = this.#contents()
     for (let attempts = 0; ; attempts += 1) {
-      const before = this.#contents()
       const { status, stderr } = await this.#run('ledger', ...this.#rule, ...options)
       if (attempts === 0 && world.origin !== this.#schema.origin)
         expect(status, 'the status for another history').toBe(1)
@@ -528,14 +528,9 @@ class Operator {
 
   #storedIds(): Stored {
     const hasArchive = this.#postgres.query(`SELECT to_regclass('${ARCHIVE}') IS NOT NULL`) === 't'
-    const idsIn = (...tables: string[]) =>
-      this.#lines(tables.map((table) => `SELECT parts ->> 'id' FROM ledger.${table}`).join(' UNION ')).map(Number)
-    const kept = idsIn('_set_aside', ...(hasArchive ? ['_archive_payment'] : []))
-    return {
-      kept,
-      copied: idsIn('_raw_payment'),
-      viewed: this.#lines(`SELECT id FROM ${VIEW}`).map(Number),
-      hasArchive,
-    }
+    const ids = (table: string) => `SELECT (parts ->> 'id')::int FROM ledger.${table}`
+    const kept = [ids('_set_aside'), ...(hasArchive ? [ids('_archive_payment')] : [])].join(' UNION ')
+    const lists = `ARRAY(${kept}) AS kept, ARRAY(${ids('_raw_payment')}) AS copied, ARRAY(SELECT id FROM ${VIEW}) AS viewed`
+    return { ...JSON.parse(this.#postgres.query(`SELECT to_json(s) FROM (SELECT ${lists}) s`)), hasArchive }
   }
 }
