@@ -465,12 +465,19 @@ test("the mirror continues after a restart of the store's database, but not afte
   await mirrors.shows('SELECT count(*) FROM disk.payment', '2')
   expect(mirrors.output('mirror').match(/copying all records/g)).toHaveLength(1)
 
+  await mirrors.kill('mirror')
+  await database.kill('SIGINT')
+  await database.start()
+  await store.write([payment(2)])
+  expect(await mirrors.once('ledger', ...options, '--reload'), 'a reload that need not ask').toMatchObject({
+    status: 0,
+  })
+
   // Unlike a standby that is promoted, a copy of the running server's files keeps the timeline.
   await using snapshot = await PostgresServer.start('', database)
   await snapshot.kill('SIGINT')
   await store.write([payment(3)])
-  await mirrors.shows('SELECT count(*) FROM disk.payment', '3')
-  await mirrors.kill('mirror')
+  expect(await mirrors.once('ledger', ...options)).toMatchObject({ status: 0 })
   await store.restart(async () => {
     await database.kill('SIGINT')
     const restore = 'cp "$0"/postgresql.conf "$1" && rm -r "$0" "$1"/standby.signal && cp -a "$1" "$0"'

@@ -4,7 +4,6 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { parsePosition } from '../../watch/position.ts'
 import type { Progress } from '../command-result.ts'
 import { scanRecords } from './records.ts'
-import { Refusal } from './refusal.ts'
 import { declarationOf, type Relation } from './relations.ts'
 import { PendingRows } from './rows.ts'
 import type { Source } from './source.ts'
@@ -28,7 +27,7 @@ export class Findings {
   }
 }
 
-/** The tables must stay at `position` meanwhile. Throws a Refusal if Decree no longer has the changes since then. */
+/** The tables must stay at `position` meanwhile. Returns false if Decree no longer has the changes since then. */
 export async function compareRecords(
   source: Source,
   target: Target,
@@ -36,16 +35,18 @@ export async function compareRecords(
   position: string,
   findings: Findings,
   progress: Progress,
-): Promise<void> {
+): Promise<boolean> {
   const revision = parsePosition(position)?.revision ?? 0
   const meter = progress.meter('record', 'compared')
   const surplus: string[] = []
   const deleted = new Set<string>()
   let endRevision: bigint | undefined
+  let isTooOld = false
   const scan = async () => {
     for (const relation of relations) {
       const declared = declarationOf(relation)
       for await (const { records, after, last } of scanRecords(source.bulkRequest, declared)) {
+        if (isTooOld) return
         const rows = new PendingRows([declared], () => undefined)
         const own = records.filter((record) => rows.add(record))
         const changed = new Set(own.flatMap((record) => (record.revision > revision ? record.key : [])))
@@ -76,7 +77,8 @@ export async function compareRecords(
       position,
       stop.signal,
     )) {
-      if (part.reset) throw new Refusal(`${target.subject} is too old; run mirror first`)
+      isTooOld = part.reset
+      if (isTooOld) return
       for (const { key, value } of part.changes) if (value === null) deleted.add(key)
       if (part.last && endRevision !== undefined && part.revision >= endRevision) return
     }
@@ -86,4 +88,5 @@ export async function compareRecords(
     if (deleted.has(key)) findings.changed += 1
     else findings.add(`${quoted(key)} is in the copy, but not in Decree`)
   }
+  return !isTooOld
 }

@@ -40,7 +40,7 @@ export class History {
     this.#position = status?.position ?? '0'
     const { isSame, current } = await this.#source.compareHistory(this.#position)
     const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
-    this.isReplaced = !isSame || (isInDoubt && (isReloading || !(await this.#hasSameRecords(progress))))
+    this.isReplaced = !isSame || (isInDoubt && !(await this.#hasSameRecords(progress)))
     if (this.isReplaced && !isReloading) throw this.#refusal()
     this.#position = current
   }
@@ -52,10 +52,8 @@ export class History {
       const tables = await this.#run(`SELECT WHERE to_regclass(${literal(tablesOf(relation).raw)}) IS NOT NULL`)
       if (!relation.isRetired && tables.length > 0) copied.push(relation)
     }
-    await compareRecords(this.#source, this.#target, copied, this.#position, findings, progress).catch((error) => {
-      throw error instanceof Refusal ? this.#refusal() : error
-    })
-    return findings.differences === 0
+    const isCompared = await compareRecords(this.#source, this.#target, copied, this.#position, findings, progress)
+    return isCompared && findings.differences === 0
   }
 
   /** Throws a Refusal unless the store certainly continues the copy's history. */

@@ -46,7 +46,8 @@ export async function verify(source: Source, target: Target, progress: Progress)
     }
   }
   const copied = relations.filter(({ isRetired }) => !isRetired)
-  await compareRecords(source, target, copied, status.position, findings, progress)
+  if (!(await compareRecords(source, target, copied, status.position, findings, progress)))
+    throw invalid(`${target.subject} is too old; run mirror first`)
   for (const relation of relations) {
     const { name } = relation
     const count = async (query: string) => {
