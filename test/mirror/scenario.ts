@@ -172,6 +172,10 @@ class Run {
   }
 
   async end(): Promise<number> {
+    // Until a record needs the latest version, the mirror may not have it, and --verify would report that.
+    const currency = `"${this.#model.state.version.currencies.at(-1)}"`
+    const hasVersion = 'SELECT FROM bank._decree_mirror WHERE strpos(relations, $1) > 0'
+    await this.#workUntil('the latest version', async () => (await this.#sql.query(hasVersion, [currency])).rowCount)
     await this.#workDuring(this.#mirrors.once('bank', '--verify'), 'matches the store')
     return this.#archived()
   }
