@@ -87,19 +87,26 @@ export interface FieldNode extends Node {
   readonly name: string
   readonly quoted?: Literal
   readonly type: TypeNode
+  readonly default?: Expression
 }
 
-export type Label = Omit<FieldNode, 'type'>
+export type Label = Omit<FieldNode, 'type' | 'default'>
 
 /**
  * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, `T?` is
- * an optional value, and `"a" | "b"` is a union of strings. In `Base & {field: T}`, the record has a `base`.
+ * an optional value, `"a" | "b"` is a union of strings, and `A | B` is one of records. In `Base & {field: T}`, the record has a `base`.
  */
 export type TypeNode =
   | BuiltInType
   | { readonly kind: 'list' | 'map' | 'optional'; readonly of: TypeNode }
   | { readonly kind: 'record'; readonly fields: readonly FieldNode[]; readonly base?: Variable }
   | { readonly kind: 'union'; readonly members: readonly Literal[]; readonly hasLeadingBar?: true }
+  | {
+      readonly kind: 'variants'
+      readonly members: readonly TypeNode[]
+      readonly hasLeadingBar?: true
+      readonly at: number
+    }
   | { readonly kind: 'named'; readonly name: string; readonly at: number }
 
 interface BuiltInType {
@@ -113,13 +120,25 @@ interface BuiltInType {
 export type Type = { readonly name?: string } & (
   | BuiltInType
   | { readonly kind: 'list' | 'map' | 'optional'; readonly of: Type }
-  | { readonly kind: 'record'; readonly fields: readonly Field[] }
+  | RecordType
   | { readonly kind: 'union'; readonly values: readonly string[] }
 )
+
+export interface RecordType {
+  readonly kind: 'record'
+  readonly name?: string
+  readonly fields: readonly Field[]
+  /** Present for a union of records, whose `fields` are only a summary. The field `tag` selects the member. */
+  readonly variants?: { readonly tag: string; readonly members: readonly RecordType[] }
+}
 
 export interface Field extends Node {
   readonly name: string
   readonly type: Type
+  /** The default as JSON. It replaces an absent or null value whenever the type is checked. */
+  readonly defaultText?: string
+  /** The text of the `///` comments before the field. */
+  readonly doc?: string
 }
 
 /** A program declaration whose types have been resolved (see `ResolvedModule`). */

@@ -29,6 +29,8 @@ export const limits = {
   exportsMax: 1_024,
   /** The number of key declarations in a module. The checker compares every pair. */
   declaredKeysMax: 512,
+  /** Maximum size of a default, including the defaults of its fields. Nested ones could otherwise grow exponentially. */
+  defaultBytesMax: 16 * KiB,
   /** The number of indexes in a store, and so in a module. */
   indexesMax: 1_024,
   /** Maximum size of an index's definition, which contains its key's fixed parts and unions, and its fields' names. */

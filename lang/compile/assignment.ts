@@ -3,7 +3,7 @@ import { BuiltinCall } from '../builtins/call.ts'
 import { withPart } from '../builtins/collections.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
-import { conform, conformPart, type Expectation } from '../module/conform.ts'
+import { conform, conformPart, depthOfUnion, type Expectation } from '../module/conform.ts'
 import { joinLists } from '../runtime/arithmetic.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
@@ -31,7 +31,10 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
   const checkedItems = (items: readonly Value[], path: readonly Value[], first: number, frame: Frame) =>
     declared ? items.map((item, index) => conformPart(item, [...path, first + index], declared, frame.spend)) : items
   const isInPlace =
-    isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name) && !scope.keys?.has(assignment.value.name)
+    !(type && depthOfUnion(type, ['']) === 0) &&
+    isInPlaceCall(assignment) &&
+    !scope.routines?.has(assignment.value.name) &&
+    !scope.keys?.has(assignment.value.name)
   const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile, declared) : compile(value)
   if (operator === '=' && steps.length === 0) {
     return (frame) => {
@@ -80,28 +83,18 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
           ? memberOf(holder, String(key), at, frame.spend)
           : elementOf(holder, key, at, frame.spend)
     }
-    const list = declared && operator === '+=' ? opened(old) : null
+    const keyPath = declared ? path.map(({ key }) => key) : []
+    const unionDepth = declared ? depthOfUnion(declared.type, keyPath) : 0
+    const list = unionDepth > path.length && operator === '+=' ? opened(old) : null
     const more = isList(list) ? opened(right) : null
-    const added =
-      isList(list) && isList(more)
-        ? checkedItems(
-            more,
-            path.map(({ key }) => key),
-            list.length,
-            frame,
-          )
-        : null
+    const added = isList(list) && isList(more) ? checkedItems(more, keyPath, list.length, frame) : null
     let built = changed(old, added ?? right, frame)
     // A container that is created implicitly may lack required fields, so it belongs to the changed part.
-    const changedDepth = declared && (holders.includes(EMPTY_MAP) ? holders.indexOf(EMPTY_MAP) : path.length)
+    const changedDepth =
+      declared && Math.min(unionDepth, holders.includes(EMPTY_MAP) ? holders.indexOf(EMPTY_MAP) : path.length)
     for (const { key, at } of path.toReversed()) {
       if (declared && added === null && holders.length === changedDepth)
-        built = conformPart(
-          built,
-          path.slice(0, changedDepth).map((step) => step.key),
-          declared,
-          frame.spend,
-        )
+        built = conformPart(built, keyPath.slice(0, changedDepth), declared, frame.spend)
       const holder = holders.pop() ?? null
       const mayChange = holders.length === 0 && isOwned(frame, slot)
       built = withPart(holder, key, built, new BuiltinCall('this assignment', frame, at), mayChange)

@@ -3,6 +3,7 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
+import { defaultOf } from '../module/defaults.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
@@ -14,7 +15,9 @@ export const ABORTED = new Error('the program has aborted')
 export function compileRoutineCall({ args, at }: CallExpression, routine: Routine, compile: Compile): Evaluate {
   const { name, parameters } = routine.declaration
   const compiled = args.map(compile)
-  const expectations = parameters.slice(0, args.length).map(
+  const defaults = parameters.map(defaultOf)
+  const count = Math.max(args.length, defaults.findLastIndex((value) => value !== null) + 1)
+  const expectations = parameters.slice(0, count).map(
     (parameter, index): Expectation => ({
       type: parameter.type,
       subject: `in the call of ${name}, the argument ${abbreviate(parameter.name)}`,
@@ -26,7 +29,9 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, cost)
-    const checked = expectations.map((expectation, index) => checkArgument(values[index] ?? null, expectation, frame))
+    const checked = expectations.map((expectation, index) =>
+      checkArgument(values[index] ?? defaults[index] ?? null, expectation, frame),
+    )
     try {
       return routine.run(frame, checked)
     } catch (error) {

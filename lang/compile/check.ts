@@ -23,6 +23,7 @@ import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
+import { isOmittable } from '../module/defaults.ts'
 import { formatIndex, formatKey, shortestPrefix } from '../module/signature.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { checkClauses, checkDeletable, checkIndexRange, isTotal } from './check-reads.ts'
@@ -481,7 +482,7 @@ class Checker {
   #programCall(program: Declaration, args: number, at: number): void {
     const { name, parameters } = program
     if (!this.#facts.calls.has(program)) this.#facts.calls.set(program, at)
-    const least = parameters.findLastIndex(({ type }) => type.kind !== 'optional') + 1
+    const least = parameters.findLastIndex((parameter) => !isOmittable(parameter)) + 1
     if (args >= least && args <= parameters.length) return
     throw new TokenError(
       'syntax_error',

@@ -1,8 +1,8 @@
 // Converts the rows of a scan to the pairs that a program sees: records, columns or groups.
-import type { CallExpression, DeclaredIndex, DeclaredKey, Scan } from '../ast.ts'
+import type { CallExpression, DeclaredIndex, DeclaredKey, RecordType, Scan } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import { encodedColumns } from '../indexes/catalog.ts'
-import { columnsType, groupType, type RecordType } from '../indexes/columns.ts'
+import { columnsType, groupType } from '../indexes/columns.ts'
 import { decodeColumn } from '../indexes/entries.ts'
 import { type KeyPart, parseExactKey, parseKey } from '../key-parts.ts'
 import { costs } from '../limits.ts'

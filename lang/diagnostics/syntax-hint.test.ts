@@ -53,7 +53,6 @@ test.each([
   ['program f(name^?: string) { }', 'write name: type?'],
   ['program f(a: int, b^) { }', 'every parameter needs a type, as in b: string'],
   ['program f() ^-> int { }', 'a result type follows a colon'],
-  ['program f(n: int ^= 1) { }', 'parameters have no defaults'],
   ['program f(^$n: int) { }', 'parameters of a module have no $'],
   ['program f(^version: int) { }', 'which is a reserved word; choose another name'],
   ['program ^delete(n: int) { }', 'which is a reserved word; choose another name'],

@@ -98,11 +98,6 @@ const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string
   ['":"', / (\w+) @ \? :/, 'the question mark follows the type: write $1: type?'],
   ['":"', /program \w+ \( ([^)]* )?(\w+) @ [,)]/, 'every parameter needs a type, as in $2: string'],
   ['":"', /program \w+ \( [^)]*\) @ [-\w]/, 'a result type follows a colon'],
-  [
-    '")"',
-    /program \w+ \( [^)]*@ = /,
-    'parameters have no defaults: make the type optional with ?, and use ?? in the body',
-  ],
   ['a name', /[(,] @ \$\w+ :/, 'parameters of a module have no $'],
   ['a name', new RegExp(`@ ${anyOf(reservedWords)} [:=] |program @ \\w`), 'choose another name'],
 

@@ -1,10 +1,7 @@
 // The types of what `groups` and `columns` yield.
-import type { DeclaredIndex, DeclaredKey, Field, Type } from '../ast.ts'
+import type { DeclaredIndex, DeclaredKey, Field, RecordType } from '../ast.ts'
 import { memoize } from '../lru.ts'
 import { compareKeys } from '../value-operations.ts'
-
-/** The fields are sorted by name, like the entries of a map. */
-export type RecordType = Extract<Type, { kind: 'record' }>
 
 /** The parts of a key, and the columns of an index. */
 export const columnsType = memoize((source: DeclaredIndex | DeclaredKey) =>
@@ -27,6 +24,7 @@ export const totalsType = memoize(({ sum, at }: DeclaredIndex) =>
   ),
 )
 
+/** The fields are sorted by name, like the entries of a map. */
 function recordOf(fields: readonly Field[]): RecordType {
   return { kind: 'record', fields: fields.toSorted((a, b) => compareKeys(a.name, b.name)) }
 }

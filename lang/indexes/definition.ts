@@ -2,6 +2,9 @@ import type { DeclaredIndex, Expression } from '../ast.ts'
 import { joinKey, type KeyPart } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
+import { parseDefault } from '../module/defaults.ts'
+import { fieldNamed } from '../module/variants.ts'
+import { fieldOf, type Value } from '../value.ts'
 
 /** What a store needs in order to maintain an index. It has no names, so equal declarations share one index. */
 export interface IndexDefinition {
@@ -14,10 +17,19 @@ export interface IndexDefinition {
   readonly count?: number | undefined
   /** The field that the counters add up. */
   readonly sum?: string | undefined
+  /** The columns and the summed field that have a default, each with its JSON text. */
+  readonly defaults?: readonly (readonly [field: string, text: string])[] | undefined
 }
 
 /** Returns the text that identifies a declaration's definition. Stores keep this text, so its form must never change. */
 export const definitionOf = memoize(({ key, columns, isUnique, count, sum }: DeclaredIndex): string => {
+  const used = new Set(
+    [...columns.filter(({ part }) => part === undefined), ...(sum ? [sum] : [])].map(({ name }) => name),
+  )
+  const defaults = [...used].flatMap((name) => {
+    const text = key.value.kind === 'record' ? fieldNamed(key.value, name)?.defaultText : undefined
+    return text === undefined ? [] : [[name, text] as const]
+  })
   const definition: IndexDefinition = {
     layout: key.parts.map((part) => {
       if (typeof part === 'string') return [part]
@@ -31,13 +43,14 @@ export const definitionOf = memoize(({ key, columns, isUnique, count, sum }: Dec
     isUnique,
     count: count?.length,
     sum: sum?.name,
+    defaults: defaults.length > 0 ? defaults : undefined,
   }
   return JSON.stringify(definition)
 })
 
 /** The inverse of `definitionOf`. Throws an Error if no declaration has this definition. */
 export function parseDefinition(text: string): IndexDefinition {
-  const { layout, columns, isUnique, count, sum } =
+  const { layout, columns, isUnique, count, sum, defaults } =
     Buffer.byteLength(text) > limits.indexDefinitionBytesMax ? NOTHING : JSON.parse(text)
   const isTexts = (list: unknown): list is string[] =>
     Array.isArray(list) && list.length > 0 && list.every((each) => typeof each === 'string' && each.isWellFormed())
@@ -54,12 +67,25 @@ export function parseDefinition(text: string): IndexDefinition {
     typeof isUnique === 'boolean' &&
     (count === undefined || (!isUnique && Number.isInteger(count) && count >= 0 && count <= columns.length)) &&
     (sum === undefined || (count !== undefined && isTexts([sum]))) &&
-    JSON.stringify({ layout, columns, isUnique, count, sum }) === text
-  if (!isValid) throw new Error('the definition of the index is invalid')
-  return { layout, columns, isUnique, count, sum }
+    (defaults === undefined ||
+      (Array.isArray(defaults) && defaults.every((each) => isTexts(each) && parseDefault(each[1] ?? '') !== null))) &&
+    JSON.stringify({ layout, columns, isUnique, count, sum, defaults }) === text
+  if (!isValid) throw new Error(INVALID_DEFINITION)
+  return { layout, columns, isUnique, count, sum, defaults }
 }
 
 const NOTHING = {}
+export const INVALID_DEFINITION = 'the definition of the index is invalid'
+
+const defaultsOf = memoize(
+  ({ defaults }: IndexDefinition) => new Map(defaults?.map(([name, text]) => [name, parseDefault(text)])),
+)
+
+/** Like `fieldOf`, but returns the field's default in place of null. */
+export function indexedField(definition: IndexDefinition, record: Value, name: string): Value | undefined {
+  const field = fieldOf(record, name)
+  return field === null && definition.defaults ? (defaultsOf(definition).get(name) ?? null) : field
+}
 
 /** Returns the prefix of all keys in an index, or the only key if all parts are fixed. */
 export function recordPrefix({ layout }: IndexDefinition): string {

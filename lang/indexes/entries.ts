@@ -2,9 +2,9 @@
 import { exceeded, type TokenError } from '../errors.ts'
 import { type KeyPart, parseExactKey } from '../key-parts.ts'
 import { limits } from '../limits.ts'
-import { fieldOf, opened, type Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { isList } from '../value-operations.ts'
-import { hasLayout, type IndexDefinition } from './definition.ts'
+import { hasLayout, type IndexDefinition, indexedField } from './definition.ts'
 
 /** An index in a store. Writes maintain it unless it is being removed, and programs can read it once it is ready. */
 export interface Index {
@@ -62,7 +62,8 @@ export function deriveEntries(
       derived.excess = tooMany(elements.length)
       continue
     }
-    const addend = index.definition.sum === undefined ? null : fieldOf(value, index.definition.sum)
+    const addend =
+      index.definition.sum === undefined ? null : indexedField(index.definition, value, index.definition.sum)
     if (addend !== null && typeof addend !== 'bigint') derived.unsummed = index
     derived.count += elements.length * (index.definition.count === undefined ? 1 : 2)
     for (const element of elements) {
@@ -113,18 +114,20 @@ const NO_LIST = Symbol('no list')
 const ONE_ENTRY = [NO_LIST] as const
 
 /** Returns the elements of the list column, and the encoded columns around it. Undefined if the record is left out. */
-function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], value: Value) {
+function columnsOf(definition: IndexDefinition, parts: readonly KeyPart[], value: Value) {
   let before = ''
   let after = ''
   let elements: readonly (Value | typeof NO_LIST)[] = ONE_ENTRY
-  for (const column of columns) {
+  for (const column of definition.columns) {
     if (typeof column === 'object') {
-      const list = opened(fieldOf(value, column[0]) ?? null)
+      const list = opened(indexedField(definition, value, column[0]) ?? null)
       if (!isList(list)) return undefined
       elements = list
       continue
     }
-    const encoded = encodeColumn((typeof column === 'number' ? parts[column] : fieldOf(value, column)) ?? null)
+    const encoded = encodeColumn(
+      (typeof column === 'number' ? parts[column] : indexedField(definition, value, column)) ?? null,
+    )
     if (encoded === undefined) return undefined
     if (elements === ONE_ENTRY) before += encoded
     else after += encoded
@@ -133,10 +136,10 @@ function columnsOf({ columns }: IndexDefinition, parts: readonly KeyPart[], valu
 }
 
 /** Whether the value is not a record, or has a column that is neither null nor of a kind that the index can contain. */
-function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
-  return columns.some((column) => {
+function hasInvalidColumn(definition: IndexDefinition, value: Value): boolean {
+  return definition.columns.some((column) => {
     if (typeof column === 'number') return false
-    const field = fieldOf(value, String(column))
+    const field = indexedField(definition, value, String(column))
     if (field === null || field === undefined) return field === undefined
     return typeof column === 'object' ? !isList(opened(field)) : encodeColumn(field) === undefined
   })
@@ -145,7 +148,7 @@ function hasInvalidColumn({ columns }: IndexDefinition, value: Value): boolean {
 /** The value that is stored under an entry's key. */
 export function entryValue({ definition }: Index, recordKey: string, record: Value): Value {
   if (definition.sum === undefined) return definition.isUnique ? recordKey : true
-  const addend = fieldOf(record, definition.sum)
+  const addend = indexedField(definition, record, definition.sum)
   return typeof addend === 'bigint' ? addend : 0n
 }
 

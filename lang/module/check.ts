@@ -14,6 +14,7 @@ export interface CheckedProgram {
   /** All of the module's declared keys and indexes, by name. */
   readonly keys: ResolvedModule['keys']
   readonly indexes: ResolvedModule['indexes']
+  readonly tags: ReadonlySet<string>
   /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
   /** A bound on stack usage: the depth of this program's syntax tree, plus the largest `nesting` of its callees. */
@@ -53,7 +54,7 @@ export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
         throw exceeded('callNestingMax', `nesting ${nesting} levels deep in a chain of calls`, nesting, at)
       }
     }
-    const program = { declaration, facts, callees, keys, indexes, depth, nesting }
+    const program = { declaration, facts, callees, keys, indexes, tags: module.tags, depth, nesting }
     checked.set(declaration, program)
     return program
   }

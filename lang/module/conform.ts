@@ -1,4 +1,5 @@
-import type { Field, Type } from '../ast.ts'
+import type { Field, RecordType, Type } from '../ast.ts'
+import { inKeyOrder } from '../builtins/order.ts'
 import { collisionWeight, entriesWeight, Meter, weights } from '../builtins/weights.ts'
 import { ChangedRecord } from '../changed-record.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
@@ -7,9 +8,11 @@ import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { interned } from '../text.ts'
-import { Encoded, type Fields, Lazy, opened, type Shape, type Value } from '../value.ts'
+import { Encoded, type Fields, fieldOf, Lazy, opened, type Shape, type Value } from '../value.ts'
 import { compareKeys, describeNonInt, isList, isMap, type Spend, typeName } from '../value-operations.ts'
+import { defaultOf } from './defaults.ts'
 import { formatDefinition, formatType, isWord } from './signature.ts'
+import { variantFor } from './variants.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
 export interface Expectation {
@@ -25,7 +28,7 @@ export interface Expectation {
 
 /**
  * Checks a value against its expected type, and throws a TokenError on a mismatch. Returns the value, with ints
- * converted to floats wherever the type expects a float.
+ * converted to floats wherever the type expects a float, and with the defaults of the fields that are absent or null.
  */
 export function conform(value: Value, expectation: Expectation, spend: Spend): Value {
   const { type } = expectation
@@ -46,6 +49,13 @@ export function partType(declared: Type, step: number | string): Type {
   const type = required(declared)
   if (type.kind === 'record') return planOf(type.fields).byName.get(String(step))?.type ?? ANY
   return 'of' in type ? type.of : ANY
+}
+
+/** The number of steps in `path` that lead to a union of records, or Infinity. A change inside a union needs a check of all of it. */
+export function depthOfUnion(declared: Type, path: readonly Value[]): number {
+  const type = required(declared)
+  if (path.length === 0 || type.kind === 'any') return Number.POSITIVE_INFINITY
+  return type.kind === 'record' && type.variants ? 0 : 1 + depthOfUnion(partType(type, String(path[0])), path.slice(1))
 }
 
 /** Returns `T` for `T?`. */
@@ -83,12 +93,21 @@ class TypeCheck {
       const found = type.kind === 'int' ? describeNonInt(value) : typeName(value)
       throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${found}`)
     }
+    if (type.kind === 'record' && type.variants) return this.value(value, this.#variant(value, type, type.variants.tag))
     if (!(value instanceof Encoded)) return this.#contents(value, type) ?? value
     if (value.checkedType === type && this.#expectation.undeclared === 'keep') return value
     this.#meter.add(weights.jsonMap)
     const copy = this.#contents(value, type)
     if (copy === undefined) value.checkedType = type
     return copy ?? value
+  }
+
+  #variant(value: Value, union: RecordType, tag: string): Type {
+    const given = fieldOf(value, tag) ?? null
+    const variant = variantFor(union, given)
+    // Without a variant, the tag does not fit its type, so this throws.
+    if (variant === undefined) this.#part(tag, given, partType(union, tag))
+    return variant ?? ANY
   }
 
   #contents(value: Value, type: Type): Value | undefined {
@@ -103,7 +122,7 @@ class TypeCheck {
   }
 
   // `#list`, `#map` and `#record` check the elements of a container. They return a copy of the container if an int
-  // inside it was converted to a float or a field was dropped, and undefined if nothing changed.
+  // inside it was converted to a float or a field was added or dropped, and undefined if nothing changed.
 
   #list(list: readonly Value[], type: Type): Value | undefined {
     let copy: Value[] | undefined
@@ -140,9 +159,9 @@ class TypeCheck {
     let dropsFields = false
     let converted: Map<string, Value> | undefined
     this.#meter.add(entriesWeight(names.length))
-    for (const { position, type } of unsettled) {
+    for (const { position, field } of unsettled) {
       const name = names[position] ?? ''
-      if (type === undefined) {
+      if (field === undefined) {
         if (undeclared === 'reject')
           throw this.#error(
             `has the unknown field ${JSON.stringify(abbreviate(name))}${suggestion(
@@ -154,13 +173,16 @@ class TypeCheck {
         continue
       }
       const value = fields.valueAt(position)
-      const checked = this.#part(name, value, type)
+      const checked = this.#part(name, value ?? field.fallback, field.type)
       if (checked !== value) converted = (converted ?? new Map()).set(name, checked)
     }
     this.#meter.add((names.length - unsettled.length) * weights.visit)
     if (!isComplete) {
       const present = new Set(names)
-      for (const { name, type } of declared) if (!present.has(name)) this.#part(name, null, type)
+      for (const field of declared) {
+        const added = present.has(field.name) ? null : this.#part(field.name, defaultOf(field), field.type)
+        if (added !== null) converted = (converted ?? new Map()).set(field.name, added)
+      }
     }
     if (converted === undefined && !dropsFields) return undefined
     if (converted !== undefined && fields instanceof MapFields) this.#meter.add(2 * collisionWeight(fields.map))
@@ -169,7 +191,7 @@ class TypeCheck {
     const copy = new Map<string, Value>()
     for (const [position, name] of names.entries())
       if (!dropsFields || plan.byName.has(name)) copy.set(name, converted?.get(name) ?? fields.valueAt(position))
-    return copy
+    return isComplete ? copy : inKeyOrder(new Map([...copy, ...(converted ?? [])]), this.#meter)
   }
 
   #part(step: number | string, value: Value, type: Type): Value {
@@ -214,10 +236,11 @@ class MapFields implements Fields {
 const planOf = memoize((fields: readonly Field[]) => {
   const sorted = fields
     .toSorted((a, b) => compareKeys(a.name, b.name))
-    .map(({ name, type }, rank) => ({
+    .map(({ name, type, ...field }, rank) => ({
       name: interned(name),
       rank,
       type,
+      fallback: defaultOf(field),
       isRequired: type.kind !== 'optional' && type.kind !== 'any',
       kind: SCALARS.find((kind) => kind === required(type).kind) ?? 'other',
     }))
@@ -233,7 +256,10 @@ const planOf = memoize((fields: readonly Field[]) => {
 interface Match {
   readonly shape: Shape
   /** The fields whose values must be checked, and the undeclared fields. */
-  readonly unsettled: readonly { readonly position: number; readonly type: Type | undefined }[]
+  readonly unsettled: readonly {
+    readonly position: number
+    readonly field: { type: Type; fallback: Value } | undefined
+  }[]
   /** Whether all required fields are present. */
   readonly isComplete: boolean
 }
@@ -251,7 +277,7 @@ function matchFields({ sorted, byName, requiredCount, recent }: ReturnType<typeo
     const field = next < sorted.length && sorted[next]?.name === name ? sorted[next] : byName.get(name)
     if (field !== undefined) next = field.rank + 1
     if (field?.isRequired) missing -= 1
-    if (field?.kind !== types[position] && field?.kind !== 'any') unsettled.push({ position, type: field?.type })
+    if (field?.kind !== types[position] && field?.kind !== 'any') unsettled.push({ position, field })
   }
   const match = { shape, unsettled, isComplete: missing === 0 }
   if (!(fields instanceof MapFields) && recent.push(match) > RECENT_MATCHES_MAX) recent.shift()

@@ -26,6 +26,14 @@ test.each([
   ['{n: int}', '{[string]: int}', null],
   ['{n: bool}', '{[string]: int}', 'bool as the value.n'],
   ['any', 'int', null],
+  ['{n: int}', '{n: int, m: int = 0}', null],
+  ['{n: float = 1}', '{n: float = 1.0}', null],
+  ['{n: int = 1}', '{n: int = 2}', 'a has the default 1 for the value.n, but b has the default 2'],
+  ['[{n: int = 1}]', '[{n: int?}]', 'a has the default 1 for the value[…].n, but b has no default'],
+  ['{k: "a", n: int} | {k: "b"}', '{k: "b"} | {k: "a", n: int} | {k: "c"}', null],
+  ['{k: "a", n: int} | {k: "b"}', '{k: string, n: int?}', null],
+  ['{k: "a"} | {k: "b"} | {k: "c"}', '{k: "a"} | {k: "b"}', 'a can write {k: "c"} as the value'],
+  ['{k: "a", n: int} | {k: "b"}', '{k: "a"} | {k: "b", n: int}', 'nothing as the value.n'],
 ])('a writer of %s and a reader of %s: %s', (written, read, problem) => {
   expectProblem(moduleOf('a', `${KEY}: ${written}`, WRITE), moduleOf('b', `${KEY}: ${read}`, READ), problem)
 })

@@ -2,10 +2,13 @@
 import type { DeclaredKey, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { memoize } from '../lru.ts'
+import { findChangedDefault } from './changed-defaults.ts'
 import { formatStep, required } from './conform.ts'
+import { acceptedBy } from './defaults.ts'
 import type { Findings } from './findings.ts'
 import { formatDefinition, formatKey } from './signature.ts'
 import { canBeSameKey } from './stored-records.ts'
+import { fieldNamed, pairVariants } from './variants.ts'
 
 /** A module's keys. Without `keyUses`, the module is assumed to write all of them. */
 export interface KeyDeclarations extends Partial<Pick<Findings, 'keyUses'>> {
@@ -21,7 +24,11 @@ export function findDisagreements(
   const theirs = sidesOf(other)
   return sidesOf(own).flatMap((a) =>
     theirs.flatMap((b) => {
-      const problem = compareParts(a, b) ?? (canBeSameKey(a.key, b.key) ? compareValues(a, b) : undefined)
+      const problem =
+        compareParts(a, b) ??
+        (canBeSameKey(a.key, b.key)
+          ? (compareDefaults(a, b) ?? compareDefaults(b, a) ?? compareValues(a, b))
+          : undefined)
       if (problem === undefined) return []
       const key = a.key.name
       return { key, message: `${own.name} and ${other.name} disagree about the key ${key}: ${problem}` }
@@ -47,6 +54,11 @@ function compareParts(a: Side, b: Side): string | undefined {
   const hasMoved = a.key.parameters.some(({ name }, at) => names.includes(name) && names[at] !== name)
   if (layout(a) === layout(b) && !hasMoved) return undefined
   return `${a.module} declares ${formatKey(a.key)}, but ${b.module} declares ${formatKey(b.key)}`
+}
+
+function compareDefaults(a: Side, b: Side): string | undefined {
+  const found = findChangedDefault(a.key.value, b.key.value)
+  return found && `${a.module} has ${found.before} for the value${found.path}, but ${b.module} has ${found.after}`
 }
 
 function compareValues(a: Side, b: Side): string | undefined {
@@ -91,10 +103,19 @@ function findMismatch(given: Type, expected: Type, isWritten: boolean): Mismatch
     const extra = from.kind === 'union' && to.kind === 'union' && from.values.find((each) => !to.values.includes(each))
     if (typeof extra === 'string') return mismatch(JSON.stringify(abbreviate(extra)))
   }
+  if (from.kind === 'record' && to.kind === 'record' && (from.variants || to.variants)) {
+    for (const [member, reader] of pairVariants(from, to)) {
+      const found = reader
+        ? (isWritten ? unreadablePart : contradiction)(member)(reader)
+        : isWritten && mismatch(format(member))
+      if (found) return found
+    }
+    return undefined
+  }
   const fields = to.kind === 'record' ? to.fields : from.kind === 'record' ? from.fields : undefined
   for (const name of fields?.map((field) => field.name) ?? [undefined]) {
     const part = memberOf(from, name)
-    const wanted = memberOf(to, name)
+    const wanted = memberOf(to, name, true)
     if (wanted === undefined) continue
     const step = name === undefined ? '[…]' : formatStep(name)
     const isMissing = part === undefined && wanted.kind !== 'optional' && wanted.kind !== 'any'
@@ -106,8 +127,9 @@ function findMismatch(given: Type, expected: Type, isWritten: boolean): Mismatch
 }
 
 /** The type of a record's field, or of the elements of a list or a map. */
-function memberOf(type: Type, name: string | undefined): Type | undefined {
-  if (type.kind === 'record') return type.fields.find((field) => field.name === name)?.type
+function memberOf(type: Type, name: string | undefined, isRead = false): Type | undefined {
+  const field = type.kind === 'record' ? fieldNamed(type, name ?? '') : undefined
+  if (field !== undefined) return isRead ? acceptedBy(field) : field.type
   return 'of' in type ? type.of : undefined
 }
 

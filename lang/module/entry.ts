@@ -1,4 +1,4 @@
-import type { Declaration } from '../ast.ts'
+import type { Declaration, Field } from '../ast.ts'
 import { compileResult } from '../compile/calls.ts'
 import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
@@ -16,6 +16,7 @@ import type { Value } from '../value.ts'
 import type { Spend } from '../value-operations.ts'
 import { type CheckedProgram, checkModule, transactionFacts } from './check.ts'
 import { conform, type Expectation } from './conform.ts'
+import { defaultOf, isOmittable } from './defaults.ts'
 import { predictKeys } from './predict-keys.ts'
 import type { ResolvedModule } from './resolve.ts'
 import { formatType } from './signature.ts'
@@ -35,7 +36,7 @@ export class EntryPoint {
   readonly #routine: Routine
   /** What to report for each declared unique index, if the store does not enforce it. */
   readonly #uniqueIndexes: readonly IndexGap[]
-  readonly #parameters: readonly (Expectation & { readonly name: string })[]
+  readonly #parameters: readonly (Expectation & Field)[]
 
   constructor(module: ResolvedModule) {
     const exported = checkModule(module).filter(({ declaration }) => declaration.isExported)
@@ -67,8 +68,9 @@ export class EntryPoint {
 
   /** Throws a TokenError if a required argument is missing or an unknown argument is given. */
   checkNames(given: Arguments): void {
-    for (const { name, type, subject, at } of this.#parameters) {
-      if (given.has(name) || type.kind === 'optional') continue
+    for (const parameter of this.#parameters) {
+      const { name, type, subject, at } = parameter
+      if (given.has(name) || isOmittable(parameter)) continue
       throw new TokenError('missing_parameter', `${subject} of type ${abbreviate(formatType(type))} is missing`, at)
     }
     const names = this.facts.parameterNames
@@ -84,7 +86,9 @@ export class EntryPoint {
 
   /** Checks the types of the arguments, and returns their values in the order of the parameters. */
   checkTypes(given: Arguments, spend: Spend): Value[] {
-    return this.#parameters.map((parameter) => conform(given.get(parameter.name) ?? null, parameter, spend))
+    return this.#parameters.map((parameter) =>
+      conform(given.get(parameter.name) ?? defaultOf(parameter), parameter, spend),
+    )
   }
 
   readonly perform = (frame: Frame): void => {

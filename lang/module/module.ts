@@ -36,6 +36,8 @@ export interface Module extends Findings {
   /** Whether the programs' texts declare the unique indexes of their keys, so that a store can warn if it lacks one. */
   readonly carriesUniqueIndexes: boolean
   readonly parts: readonly ModulePart[]
+  /** Whether the module uses something that the previous release cannot compile. */
+  readonly needsLatestRelease: boolean
 }
 
 /** A program that can be called from outside its module. */
@@ -62,7 +64,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
     const { shape, literals } = scan(text, source)
     const tree = treeOf(parseIncrementally(shape, options))
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
-    const module = new ResolvedModule(tree, literals)
+    const module = new ResolvedModule(tree, literals, (token) => source.docBefore(token))
     const programs = checkModule(module)
     for (const { facts } of programs) bind(facts, literals)
     const exported = checkExports(module, programs)
@@ -87,6 +89,7 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
       indexes: Array.from(module.indexes.values(), (index) => ({ ...index, doc: source.docBefore(index.at) })),
       ...extractAll(exported, module, source),
       parts: outline(module, programs, source, literals),
+      needsLatestRelease: module.hasDefaults || module.tags.size > 0,
     }
   })
 }
@@ -115,7 +118,7 @@ function extract(
   const indexes = new Set(needed.flatMap(({ facts }) => [...facts.readIndexes]))
   for (const index of unique) if (keys.has(index.key)) indexes.add(index)
   const types = module.typesUsedBy([...keys, ...needed.map(({ declaration }) => declaration)])
-  const constants = module.constantsUsedBy(needed.map(({ declaration }) => declaration))
+  const constants = module.constantsUsedBy([...types, ...keys, ...needed.map(({ declaration }) => declaration)])
   const ranges = [
     HEADER,
     ...[...constants, ...types, ...keys, ...indexes].map(({ at, end }): TokenRange => [at, end]),

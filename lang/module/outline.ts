@@ -29,7 +29,11 @@ export function outline(
   const part = (id: string, { at, end }: Pick<Declaration, 'at' | 'end'>, called: readonly string[] = []) => ({
     id,
     at,
-    uses: [...module.typesMentionedAt(at).map(({ name }) => `type ${name}`), ...called],
+    uses: [
+      ...module.typesMentionedAt(at).map(({ name }) => `type ${name}`),
+      ...module.constantsUsedBy([{ at }]).map(({ name }) => `const ${name}`),
+      ...called,
+    ],
     ...source.continueWith([at, end], at - 1),
     abortCodes: [],
   })
@@ -42,7 +46,6 @@ export function outline(
     ...Array.from(module.indexes.values(), (index) => part(`index ${index.name}`, index, [`key ${index.key.name}`])),
     ...programs.map(({ declaration, facts, callees }) => ({
       ...part(`program ${declaration.name}`, declaration, [
-        ...module.constantsUsedBy([declaration]).map(({ name }) => `const ${name}`),
         ...Array.from(facts.builtKeys, ({ name }) => `key ${name}`),
         ...Array.from(facts.readIndexes, ({ name }) => `index ${name}`),
         ...Array.from(callees.keys(), (name) => `program ${name}`),

@@ -6,6 +6,7 @@ import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../value-operations.ts'
 import { childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
+import { defaultOf } from './defaults.ts'
 
 /** A value computed from the arguments and literals alone, or undefined if the value cannot be predicted. */
 type Predicted = Value | undefined
@@ -20,7 +21,9 @@ export function predictKeys(program: CheckedProgram, args: readonly Predicted[],
   let stepsLeft = STEPS_MAX
 
   function run({ declaration, callees }: CheckedProgram, values: readonly Predicted[]): Predicted {
-    const variables = new Map(values.map((value, index) => [declaration.parameters[index]?.name, value]))
+    const variables = new Map<string, Predicted>(
+      declaration.parameters.map((field, index) => [field.name, values[index] ?? defaultOf(field) ?? undefined]),
+    )
     let result: Predicted
 
     function call({ name, args }: CallExpression): Predicted {

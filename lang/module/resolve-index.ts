@@ -1,4 +1,4 @@
-import type { DeclaredIndex, DeclaredKey, Field, IndexColumn, IndexDeclaration, Type } from '../ast.ts'
+import type { DeclaredIndex, DeclaredKey, Field, IndexColumn, IndexDeclaration, RecordType, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
@@ -6,6 +6,7 @@ import { definitionOf } from '../indexes/definition.ts'
 import { limits } from '../limits.ts'
 import { required } from './conform.ts'
 import { formatType } from './signature.ts'
+import { fieldNamed, membersOf } from './variants.ts'
 
 /** Looks up an index's key and columns, and throws a TokenError if they are invalid. */
 export function resolveIndex(node: IndexDeclaration, keys: ReadonlyMap<string, DeclaredKey>): DeclaredIndex {
@@ -36,6 +37,7 @@ export function resolveIndex(node: IndexDeclaration, keys: ReadonlyMap<string, D
   if (secondList !== undefined) throw syntaxError('an index can contain only one list', secondList.at)
   const index = { ...rest, key, columns }
   checkCounters(index, fields)
+  checkDefaults(index)
   const bytes = Buffer.byteLength(definitionOf(index))
   if (bytes > limits.indexDefinitionBytesMax)
     throw exceeded('indexDefinitionBytesMax', `the definition of ${name}, ${bytes} bytes,`, bytes, at)
@@ -56,6 +58,16 @@ function checkCounters({ isUnique, key, columns, count, sum, at }: DeclaredIndex
   const summed = fields.find(({ name }) => name === sum?.name)?.type
   if (sum !== undefined && (summed === undefined || required(summed).kind !== 'int'))
     throw syntaxError(`sum needs an int field of ${key.name}, and ${abbreviate(sum.name)} is not one`, sum.at)
+}
+
+/** An index does not know the variants of a union, so it gives all records the same default. */
+function checkDefaults({ key: { value }, columns, sum }: DeclaredIndex): void {
+  if (value.kind !== 'record') return
+  for (const { name, at } of [...columns.filter(({ part }) => part === undefined), ...(sum ? [sum] : [])]) {
+    const hasDefault = (record: RecordType) => fieldNamed(record, name)?.defaultText !== undefined
+    if (!hasDefault(value) && membersOf(value).some(hasDefault))
+      throw syntaxError(`${abbreviate(name)} can be indexed only if all records of the union have the same default`, at)
+  }
 }
 
 const SCALARS: readonly Type['kind'][] = ['string', 'union', 'int', 'float', 'bool', 'bytes']

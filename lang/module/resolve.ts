@@ -4,6 +4,7 @@ import type {
   DeclarationNode,
   DeclaredIndex,
   DeclaredKey,
+  Expression,
   Field,
   FieldNode,
   IndexDeclaration,
@@ -18,18 +19,25 @@ import type {
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
+import { writeJson } from '../json/write.ts'
 import { limits } from '../limits.ts'
+import { valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
 import { flatten } from '../walk.ts'
+import { conform } from './conform.ts'
 import { constantValue, inlineConstants } from './constants.ts'
+import { evaluateDefault } from './defaults.ts'
 import { resolveIndex } from './resolve-index.ts'
 import { formatType } from './signature.ts'
+import { fieldNamed, findTag, membersOf, unionOf } from './variants.ts'
 
 const BUILT_IN_TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any']
 /** Lower than the limit on tokens, because a node also resolves a program's types, on its main thread. */
 const INHERITED_FIELDS_MAX = 32_000
 const RESERVED_NAMES = ['key', 'keyPrefix', 'expires']
 const ALL_TYPES = '; the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'
+const NO_TAG =
+  'the records of a union need a tag, which is a field with different strings in each, as in {kind: "a"} | {kind: "b"}'
 const TYPE_HINTS: ReadonlyMap<string, string> = new Map([
   ['number', '; write int or float'],
   ['void', '; omit the result type if the program returns nothing'],
@@ -49,8 +57,13 @@ export class ResolvedModule {
   readonly programs: readonly Declaration[]
   /** Whether a type or key contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
-  /** The constants that each program uses, by its token index. */
-  readonly #usedConstants = new Map<number, ReadonlySet<ConstDeclaration>>()
+  /** Whether a field or a parameter has a default. */
+  hasDefaults = false
+  /** The fields that are the tag of a union. */
+  readonly tags = new Set<string>()
+  /** The constants that each declaration uses, by its token index. */
+  readonly #usedConstants = new Map<number, Set<ConstDeclaration>>()
+  readonly #docBefore: (token: number) => string
   readonly #literals: readonly Value[]
   readonly #declared: ReadonlyMap<string, TypeDeclaration>
   /** The named types that each declaration mentions, by its token index. */
@@ -58,12 +71,17 @@ export class ResolvedModule {
   /** The declarations that are being resolved, outermost first. */
   readonly #open: (TypeDeclaration | KeyDeclaration | DeclarationNode)[] = []
   readonly #depths = new Map<Type, number>()
-  /** The number of fields that extensions have copied. */
+  /** The number of fields that extensions and unions have copied. */
   #inherited = 0
 
   /** Throws a TokenError if a type is invalid. */
-  constructor({ name, at, constants = [], types, keys, indexes, programs }: ModuleNode, literals: readonly Value[]) {
+  constructor(
+    { name, at, constants = [], types, keys, indexes, programs }: ModuleNode,
+    literals: readonly Value[],
+    docBefore = (_token: number) => '',
+  ) {
     this.name = name
+    this.#docBefore = docBefore
     this.at = at
     this.#literals = literals
     checkDistinct(constants, 'constant')
@@ -98,8 +116,8 @@ export class ResolvedModule {
     return [...found]
   }
 
-  constantsUsedBy(programs: readonly Named[]): readonly ConstDeclaration[] {
-    return [...new Set(programs.flatMap(({ at }) => [...(this.#usedConstants.get(at) ?? [])]))]
+  constantsUsedBy(users: readonly Pick<Named, 'at'>[]): readonly ConstDeclaration[] {
+    return [...new Set(users.flatMap(({ at }) => [...(this.#usedConstants.get(at) ?? [])]))]
   }
 
   #key(node: KeyDeclaration): DeclaredKey {
@@ -107,9 +125,11 @@ export class ResolvedModule {
     checkName(node)
     if (RESERVED_NAMES.includes(name)) throw syntaxError(`a key cannot be named ${name}`, at)
     this.#open.push(node)
-    const parts = node.parts.map((part) =>
-      'slot' in part ? this.#text(part) : { ...part, type: this.#type(part.type, 0) },
-    )
+    const parts = node.parts.map((part) => {
+      if ('slot' in part) return this.#text(part)
+      if (part.default) throw syntaxError('a part of a key cannot have a default', part.default.at)
+      return { name: part.name, at: part.at, type: this.#type(part.type, 0) }
+    })
     const value = this.#type(node.value, 0)
     this.#open.pop()
     const parameters = parts.filter((part) => typeof part !== 'string')
@@ -142,7 +162,7 @@ export class ResolvedModule {
     const variables = this.#variables(node)
     this.#open.pop()
     const { body, used } = inlineConstants(node, this.constants)
-    this.#usedConstants.set(node.at, used)
+    this.#usedConstants.set(node.at, new Set([...this.constantsUsedBy([node]), ...used]))
     return { ...node, body, parameters, result, variables }
   }
 
@@ -203,6 +223,8 @@ export class ResolvedModule {
           fields.map(({ type }) => type),
         )
       }
+      case 'variants':
+        return this.#union(node, depth)
       case 'optional': {
         const of = this.#type(node.of, depth)
         return of.kind === 'optional' ? of : this.#around({ kind: 'optional', of }, [of], 0)
@@ -217,18 +239,36 @@ export class ResolvedModule {
     }
   }
 
+  #union({ members: nodes, at }: TypeNode & { kind: 'variants' }, depth: number): Type {
+    const types = nodes.map((node) => this.#type(node, depth))
+    const members = types.flatMap((type) => {
+      if (type.kind === 'record') return membersOf(type)
+      throw syntaxError(`a union consists of strings or of records, and ${abbreviate(formatType(type))} is neither`, at)
+    })
+    for (const { name, fields } of members) if (name !== undefined) this.#inherit(fields, at)
+    const tag = findTag(members)
+    if (tag === undefined) throw syntaxError(NO_TAG, at)
+    if (members.filter((member) => fieldNamed(member, tag)?.defaultText).length > 1)
+      throw syntaxError(`only one record of a union can have a default for the tag ${abbreviate(tag)}`, at)
+    this.tags.add(tag)
+    return this.#around(unionOf(tag, members), types, 0)
+  }
+
   #extended(base: Named, own: readonly Field[], depth: number): readonly Field[] {
     const type = this.#reference(base, depth)
     if (type.kind !== 'record')
       throw syntaxError(`only a record can be extended, and ${abbreviate(base.name)} is not one`, base.at)
-    this.#inherited += type.fields.length
-    if (this.#inherited > INHERITED_FIELDS_MAX)
-      throw exceeded('moduleTokensMax', `inheriting ${this.#inherited} fields`, this.#inherited, base.at, {
-        bound: INHERITED_FIELDS_MAX,
-      })
-    const fields = [...type.fields, ...own]
+    if (type.variants) throw syntaxError(`${abbreviate(base.name)} is a union; extend each of its records`, base.at)
+    const fields = [...this.#inherit(type.fields, base.at), ...own]
     checkDistinct(fields, 'field')
     return fields
+  }
+
+  #inherit(fields: readonly Field[], at: number): readonly Field[] {
+    this.#inherited += fields.length
+    if (this.#inherited <= INHERITED_FIELDS_MAX) return fields
+    const bound = INHERITED_FIELDS_MAX
+    throw exceeded('moduleTokensMax', `inheriting ${this.#inherited} fields`, this.#inherited, at, { bound })
   }
 
   #reference({ name, at }: Named, depth: number): Type {
@@ -254,7 +294,31 @@ export class ResolvedModule {
   #fields(nodes: readonly FieldNode[], kind: string, depth: number): readonly Field[] {
     const named = nodes.map((node) => (node.quoted === undefined ? node : { ...node, name: this.#text(node.quoted) }))
     checkDistinct(named, kind)
-    return named.map(({ name, type, at }) => ({ name, type: this.#type(type, depth), at }))
+    return named.map(({ name, at, ...node }) => {
+      const type = this.#type(node.type, depth)
+      const doc = this.#docBefore(at)
+      const defaultText = node.default && this.#default(node.default, type, `the default of ${abbreviate(name)}`)
+      return { name, type, at, ...(defaultText && { defaultText }), ...(doc && { doc }) }
+    })
+  }
+
+  #default(node: Expression, type: Type, subject: string): string {
+    const { at } = node
+    if (type.kind === 'optional' || type.kind === 'any')
+      throw syntaxError(`${subject} replaces null, so the type cannot be ${abbreviate(formatType(type))}`, at)
+    this.hasLiterals = true
+    this.hasDefaults = true
+    const user = this.#open.at(-1)?.at ?? 0
+    const value = evaluateDefault(node, this.#literals, (name) => {
+      const constant = this.constants.get(name)
+      if (constant) this.#usedConstants.set(user, (this.#usedConstants.get(user) ?? new Set()).add(constant))
+      return constant && constantValue(constant, this.#literals)
+    })
+    const checked = conform(value, { type, subject, at, undeclared: 'reject' }, () => {})
+    const bytes = valueBytes(checked)
+    if (bytes > limits.defaultBytesMax) throw exceeded('defaultBytesMax', `${subject}, ${bytes} bytes,`, bytes, at)
+    // A nested record stays incomplete, so that a new field in its type does not count as a change of this default.
+    return writeJson(typeof value === 'object' ? value : checked)
   }
 
   #text({ slot }: Literal): string {

@@ -51,7 +51,7 @@ export function formatDefinition(type: Type): string {
     case 'optional':
       return `${formatType(type.of)}?`
     case 'record':
-      return `{${formatFields(type.fields)}}`
+      return type.variants?.members.map(formatType).join(' | ') ?? `{${formatFields(type.fields)}}`
     case 'union':
       return type.values.map((value) => JSON.stringify(value)).join(' | ')
     default:
@@ -60,7 +60,9 @@ export function formatDefinition(type: Type): string {
 }
 
 function formatFields(fields: readonly Field[]): string {
-  return fields.map(({ name, type }) => `${isWord(name) ? name : JSON.stringify(name)}: ${formatType(type)}`).join(', ')
+  const format = ({ name, type, defaultText }: Field) =>
+    `${isWord(name) ? name : JSON.stringify(name)}: ${formatType(type)}${defaultText ? ` = ${defaultText}` : ''}`
+  return fields.map(format).join(', ')
 }
 
 /** Whether a field's name can be written without quotes. */

@@ -60,10 +60,15 @@ function keyProblem(declared: DeclaredKey, parts: readonly KeyPart[]): string | 
   return undefined
 }
 
+/** Returns the value as a program reads it. Throws a TokenError if it does not fit the type. */
+export function withDefaults(value: Value, type: Type, subject = 'the value'): Value {
+  return conform(value, { type, subject, at: 0, undeclared: 'keep' }, () => {})
+}
+
 /** Returns the message with which a program would reject the value, or undefined if the value fits the type. */
 export function typeProblem(value: Value, type: Type, subject: string): string | undefined {
   try {
-    conform(value, { type, subject, at: 0, undeclared: 'keep' }, () => {})
+    withDefaults(value, type, subject)
     return undefined
   } catch (error) {
     if (error instanceof TokenError) return error.message

@@ -127,7 +127,9 @@ semantics.addOperation<Built>('tree', {
   Result: (_colon, type) => type.tree(),
   Fields_some: (fields, _comma) => fields.asIteration().tree(),
   Fields_none: (_nothing) => Object.freeze([]),
-  Field: (name, _colon, type) => Object.freeze({ ...labelOf(name), type: type.tree() }),
+  Field: (name, _colon, type, { children: [value] }) =>
+    Object.freeze({ ...labelOf(name), type: type.tree(), ...(value && { default: value.tree() }) }),
+  Default: (_sign, value) => value.tree(),
   Type: (type, sign) => (sign.numChildren === 0 ? type.tree() : Object.freeze({ kind: 'optional', of: type.tree() })),
   Extension: (base, _sign, _open, fields, _close) =>
     Object.freeze({ kind: 'record', fields: fields.tree(), base: base.tree() }),
@@ -136,6 +138,13 @@ semantics.addOperation<Built>('tree', {
   RequiredType_union: (members) => Object.freeze({ kind: 'union', members: members.asIteration().tree() }),
   RequiredType_barred: (_bar, members) =>
     Object.freeze({ kind: 'union', members: members.asIteration().tree(), hasLeadingBar: true }),
+  RequiredType_variants: (bar, first, _bars, rest) =>
+    Object.freeze({
+      kind: 'variants',
+      members: Object.freeze([first.tree(), ...rest.tree()]),
+      ...(bar.numChildren > 0 && { hasLeadingBar: true }),
+      at: tokenOf(first),
+    }),
   RequiredType_list: (_open, type, _close) => Object.freeze({ kind: 'list', of: type.tree() }),
   RequiredType_map: (_begin, _open, _key, _close, _colon, type, _end) =>
     Object.freeze({ kind: 'map', of: type.tree() }),

@@ -110,6 +110,7 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (outline?.place === 'of') return words('of')
   if (outline?.indexClause) return words(outline.indexClause)
   if (outline?.place === 'index') return last.look === 'keyword' && before === 'of' ? keys : []
+  if (outline?.isInDefault) return words('true', 'false', ...(whole?.constants ?? []))
   if (outline !== undefined && outline.place !== 'body')
     return outline.expectsType ? words(...typeWords, ...(whole?.types ?? [])) : []
   if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []

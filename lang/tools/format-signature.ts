@@ -45,7 +45,12 @@ function fieldsLayout(
       fields.map((field) =>
         'slot' in field
           ? layouts.of(field)
-          : [field.quoted ? layouts.of(field.quoted) : field.name, ': ', typeLayout(field.type, layouts)],
+          : [
+              field.quoted ? layouts.of(field.quoted) : field.name,
+              ': ',
+              typeLayout(field.type, layouts),
+              field.default ? [' = ', layouts.of(field.default)] : '',
+            ],
       ),
     ),
     closing(','),
@@ -63,11 +68,13 @@ export function typeLayout(type: TypeNode, layouts: ExpressionLayouts): Layout {
       return [typeLayout(type.of, layouts), '?']
     case 'record':
       return fieldsLayout(type.base ? `${type.base.name} & {` : '{', type.fields, '}', layouts)
-    case 'union': {
+    case 'union':
+    case 'variants': {
       const start = type.hasLeadingBar ? [softline, '| '] : ''
-      return group(
-        indent(type.members.map((member, index) => [index === 0 ? start : [line, '| '], layouts.of(member)])),
+      const members = type.members.map((member) =>
+        'slot' in member ? layouts.of(member) : typeLayout(member, layouts),
       )
+      return group(indent(members.map((member, index) => [index === 0 ? start : [line, '| '], member])))
     }
     case 'named':
       return type.name

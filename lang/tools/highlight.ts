@@ -208,12 +208,12 @@ class Spans implements ScanListener {
 function styleInDeclaration(
   word: string,
   next: string,
-  { place, expectsType, indexClause, types }: Outline,
+  { place, expectsType, isInDefault, indexClause, types }: Outline,
 ): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
   if (place === 'top') return declarationWords.includes(word) ? 'keyword' : 'name'
-  if (place === 'const') return constantWords.has(word) ? 'constant' : 'name'
+  if (place === 'const' || isInDefault) return constantWords.has(word) ? 'constant' : 'name'
   if (place === 'of') return word === 'of' ? 'keyword' : 'name'
   if (place === 'index') return word === indexClause ? 'keyword' : next === '(' ? 'function' : 'name'
   return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'

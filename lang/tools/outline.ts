@@ -38,6 +38,8 @@ export class Outline {
   #statementTokens = 0
   #isInPut = false
   #isExported = false
+  /** The number of brackets around the current default, or 0 outside of one. */
+  #defaultDepth = 0
   /** The number of complete lists in the current index declaration. */
   #indexLists = 0
 
@@ -48,8 +50,13 @@ export class Outline {
 
   /** Whether the next token begins a type. */
   get expectsType(): boolean {
-    if (this.place === 'type' && this.#previous === '=') return true
-    return ['signature', 'type', 'variable'].includes(this.place) && (this.#previous === ':' || this.#previous === '[')
+    if (this.isInDefault || !['signature', 'type', 'variable'].includes(this.place)) return false
+    return [':', '[', '|', '&', '='].includes(this.#previous)
+  }
+
+  /** Whether the next token belongs to the default of a field or a parameter. */
+  get isInDefault(): boolean {
+    return this.#defaultDepth > 0
   }
 
   /** Adds the next token, which begins at the offset `start`. */
@@ -64,6 +71,9 @@ export class Outline {
     this.#isInPut = this.#statementTokens <= 1 ? token === 'put' : this.#isInPut
     if ('([{'.includes(token)) this.#brackets += isBlock ? ';' : token
     else if (')]}'.includes(token)) this.#brackets = this.#brackets.slice(0, -1)
+    const depth = this.#brackets.length
+    if (depth < this.#defaultDepth || (depth === this.#defaultDepth && ',;'.includes(token))) this.#defaultDepth = 0
+    if (token === '=' && ['signature', 'type'].includes(this.place)) this.#defaultDepth = depth
     switch (this.place) {
       case 'header':
       case 'index':
@@ -82,7 +92,7 @@ export class Outline {
         break
       case 'type':
       case 'const':
-        if (token === '=') (this.place === 'type' ? this.types : this.constants).push(this.#previous)
+        if (token === '=' && depth === 0) (this.place === 'type' ? this.types : this.constants).push(this.#previous)
         if (token === ';') this.place = 'top'
         break
       case 'variable':

@@ -157,7 +157,8 @@ function merged(a: Case, b: Case, at: number, operations: Operations): Inferred 
     // In a patch, an optional field is assumed to be omitted rather than null.
     if (isDeclared(b) && caseOf(later, 'null') && a.fields?.has(name))
       later = [...without(without(later, 'null'), 'absent'), ...ABSENT]
-    if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
+    if (caseOf(earlier, 'string') && onlyString(later) !== undefined && !relations.tags.has(name))
+      operations.comparable(earlier, later, at)
     fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }
   return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER), a.declared ?? a.origin ?? b.declared ?? b.origin)

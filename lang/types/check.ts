@@ -46,7 +46,7 @@ export function checkTypes(
   observe?: TypeObserver,
   writtenKeys = new Set<string>(),
 ): readonly Finding[] {
-  const relations = new Relations()
+  const relations = new Relations(programs[0]?.tags ?? new Set())
   const keys = [...(programs[0]?.keys.values() ?? [])]
   const layouts = new Layouts(keys, relations)
   const order = keys.length > 0 ? new PartOrder(programs, relations) : undefined
@@ -296,7 +296,7 @@ class ProgramCheck {
     const keys = steps.map((step) => expressions.keyOf(step, scope))
     const right = expressions.infer(value, scope)
     const holders: Inferred[] = []
-    let old = scope.isReachable ? scope.get(name) : NEVER
+    let old = expressions.variable(name, scope)
     let place = expressions.facts.placeOf({ type: 'variable', name, at })
     for (const [index, step] of steps.entries()) {
       // An assignment creates a missing map.
@@ -311,7 +311,7 @@ class ProgramCheck {
         )
       old = isReplaced ? NEVER : operations.element(holder, keys[index] ?? ANY, step.at)
       place = expressions.facts.inside(place, step)
-      if (place !== undefined) old = relations.restrict(old, scope.get(place.key))
+      old = expressions.facts.refine(old, place, scope)
     }
     const part = operator === '=' ? right : operations.arithmetic(operator.charAt(0), old, right, at)
     const whole = steps.reduceRight(
@@ -355,7 +355,12 @@ class ProgramCheck {
     if (operator === '=' && steps.length === 0) this.#expressions.checkFit(value, declared, abbreviate(name))
     else if (problem !== undefined) this.#operations.report(at, abbreviate(name) + problem)
     const type = fromDeclared(declared)
-    if (problem === undefined && whole !== ANY) return withKeysOf(whole, this.#relations.restrict(type, whole))
+    if (problem === undefined && whole !== ANY) {
+      const map = caseOf(whole, 'map')
+      const tagOf = (tag: string) =>
+        map?.fields?.get(tag)?.every(({ kind }) => kind === 'string') ? this.#relations.field(map, tag) : ANY
+      return withKeysOf(whole, this.#relations.narrowed(this.#relations.restrict(type, whole), tagOf))
+    }
     const fallback = value.type === 'logic' ? value.operands.at(-1) : undefined
     const hasDefault =
       fallback !== undefined && fallback.type !== 'get' && !caseOf(this.#expressions.typeOf(fallback), 'null')

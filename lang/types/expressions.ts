@@ -23,6 +23,7 @@ import { boundValues, calledIndex } from '../indexes/definition.ts'
 import { memoize } from '../lru.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import { partType, required } from '../module/conform.ts'
+import { acceptedBy } from '../module/defaults.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../value-operations.ts'
 import { childrenOf } from '../walk.ts'
@@ -124,6 +125,10 @@ export class Expressions {
     return type
   }
 
+  variable(name: string, scope: Scope): Inferred {
+    return scope.isReachable ? this.facts.refine(scope.get(name), this.facts.variable(name), scope) : NEVER
+  }
+
   /** The type that was last inferred for an expression. */
   typeOf(node: Expression): Inferred {
     return this.#types.get(node) ?? ANY
@@ -207,7 +212,7 @@ export class Expressions {
         `${subject} needs the field next: string?, which contains the page's cursor`,
       )
     const reported = this.#operations.findings.size
-    if (node.type === 'map' && record.kind === 'record' && record.name !== undefined)
+    if (node.type === 'map' && record.kind === 'record' && record.name !== undefined && !record.variants)
       for (const { key, at } of node.entries)
         this.#operations.element(fromDeclared(record), this.#types.get(key) ?? ANY, at)
     const problem = reported === this.#operations.findings.size ? this.#relations.misfit(type, declared) : undefined
@@ -226,7 +231,7 @@ export class Expressions {
         return typeOfConstant(node.type === 'constant' ? node.value : (this.#literals[node.slot] ?? null))
       case 'variable':
         this.reads.add(node.name)
-        return scope.isReachable ? scope.get(node.name) : NEVER
+        return this.variable(node.name, scope)
       case 'parameter':
         return ANY
       case 'template':
@@ -403,14 +408,16 @@ export class Expressions {
       const parameter = declaration.parameters[index]
       const guarantee = guarantees?.[index] ?? ANY
       const subject = `in the call of ${node.name}, the argument ${abbreviate(parameter?.name ?? '')}`
-      if (parameter?.type.kind === 'bool') {
+      const accepted = parameter && acceptedBy(parameter)
+      if (accepted?.kind === 'bool') {
         const { values } = caseOf(guarantee, 'bool') ?? {}
         const outcomes = this.condition(arg, scope, subject)
         return values?.size === 1 ? outcomes[values.has('true') ? 0 : 1] : NO_CHANGES
       }
       const type = this.infer(arg, scope)
-      if (parameter !== undefined) this.checkFit(arg, parameter.type, subject)
-      const isGuarded = caseOf(type, 'null') && guarantee !== ANY && !caseOf(guarantee, 'null')
+      if (accepted !== undefined) this.checkFit(arg, accepted, subject)
+      const isGuarded =
+        !parameter?.defaultText && caseOf(type, 'null') && guarantee !== ANY && !caseOf(guarantee, 'null')
       return isGuarded ? (this.#assume(arg, NOT_NULL, scope) ?? NO_CHANGES) : NO_CHANGES
     })
     if (reason !== undefined) this.#addAbort(reason, scope)
@@ -476,7 +483,7 @@ export class Expressions {
         step.type === 'index' ? this.position(step.index) : undefined,
       )
       place = this.facts.inside(place, step)
-      if (place !== undefined) type = this.#relations.restrict(type, scope.get(place.key))
+      type = this.facts.refine(type, place, scope)
       if (step.type === 'member') this.#observe(step.at + 1, type)
     }
     return this.#relations.join(type, skipped)

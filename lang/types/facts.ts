@@ -91,6 +91,16 @@ export class Facts {
     return { key: JSON.stringify(path), path, inputs: [...place.inputs, ...inputs] }
   }
 
+  /** Applies what is known about a place, and about the tag of the union in it, to the place's type. */
+  refine(type: Inferred, place: Place | undefined, scope: Scope): Inferred {
+    if (place === undefined) return type
+    const known = place.path.length > 1 ? this.#relations.restrict(type, scope.get(place.key)) : type
+    return this.#relations.narrowed(known, (name) => {
+      const tag = this.inside(place, { type: 'member', name, at: 0 })
+      return tag === undefined ? ANY : scope.get(tag.key)
+    })
+  }
+
   /** Records that a place can only have the kinds and strings in `allowed`. */
   narrow(place: Place | undefined, allowed: Inferred, scope: Scope): void {
     if (place === undefined || allowed === ANY) return

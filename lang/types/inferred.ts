@@ -1,4 +1,4 @@
-import type { DeclaredKey, Type } from '../ast.ts'
+import type { DeclaredKey, Field, RecordType, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
@@ -26,6 +26,8 @@ export interface Case {
   /** The individual elements of a short list whose length is known. */
   readonly items?: readonly Inferred[] | undefined
   readonly fields?: ReadonlyMap<string, Inferred> | undefined
+  /** The maps with different tags that a map can be. Its other properties are then only a summary. */
+  readonly variants?: readonly Case[] | undefined
   /**
    * The token of an operation that makes some uses of the value a mistake. For an int, it is a division. For a key, it
    * is a scan's bound that may be null. For a list, it is the addition of a list that may be null. For a map, it is
@@ -69,8 +71,10 @@ export const fromDeclared = memoize((type: Type): Inferred => {
       return [{ kind: type.kind, of: fromDeclared(type.of) }]
     case 'union':
       return [{ kind: 'string', values: valuesOf(type.values), declared: type }]
-    case 'record':
-      return [{ kind: 'map', fields: fieldsOf(type.fields), of: ANY, declared: type }]
+    case 'record': {
+      const variants = type.variants?.members.flatMap(fromDeclared)
+      return [{ kind: 'map', fields: fieldsOf(type.fields), of: ANY, declared: type, variants }]
+    }
     default:
       return SCALARS[type.kind]
   }
@@ -79,8 +83,7 @@ export const fromDeclared = memoize((type: Type): Inferred => {
 // Aliases of a type share its values and fields.
 const valuesOf = memoize((values: readonly string[]) => new Set(values))
 const fieldsOf = memoize(
-  (fields: Extract<Type, { kind: 'record' }>['fields']): Case['fields'] =>
-    new Map(fields.map(({ name, type }) => [name, fromDeclared(type)])),
+  (fields: readonly Field[]): Case['fields'] => new Map(fields.map(({ name, type }) => [name, fromDeclared(type)])),
 )
 
 export function listOf(of: Inferred, items?: readonly Inferred[]): Inferred {
@@ -109,6 +112,14 @@ export function caseOf(type: Inferred, kind: Kind): Case | undefined {
 
 export function without(type: Inferred, kind: Kind): Inferred {
   return caseOf(type, kind) === undefined ? type : type.filter((one) => one.kind !== kind)
+}
+
+/** The declared record that a map comes from. For a union, it is the remaining variant if there is only one. */
+export function recordOf(type: Inferred): RecordType | undefined {
+  const map = caseOf(type, 'map')
+  const { declared, origin } = (map?.variants?.length === 1 ? map.variants[0] : map) ?? {}
+  const record = declared ?? origin
+  return record?.kind === 'record' ? record : undefined
 }
 
 /** The declarations that a key comes from. Empty if the key may be any other string. */

@@ -170,6 +170,8 @@ export class Operations {
   /** The type of `target[key]`. `position` is the index if it is a literal. */
   element(target: Inferred, key: Inferred, at: number, position?: number): Inferred {
     const { relations } = this
+    const ofUnion = this.#fieldOfUnion(target, onlyString(key), at)
+    if (ofUnion !== undefined && target.length === 1) return ofUnion
     return relations.mapCases(target, (one) => {
       if (!this.#isIndexable(one, target, key, at)) return NEVER
       if (one.kind === 'list') return one.items?.[position ?? -1] ?? relations.parts(one)
@@ -183,6 +185,21 @@ export class Operations {
       if (advice !== '') return this.report(at, `this map has no field ${quote(name ?? '')}${advice}`, 'unknown-field')
       return relations.read(relations.joinAll([...names].map((each) => relations.field(one, each))))
     })
+  }
+
+  /** Returns the tag of a declared union with all its strings, and reports a field that only some variants have. */
+  #fieldOfUnion(target: Inferred, name: string | undefined, at: number): Inferred | undefined {
+    const { declared, fields, variants = [] } = caseOf(target, 'map') ?? {}
+    if (declared?.kind !== 'record' || declared.variants === undefined || name === undefined) return undefined
+    const { tag } = declared.variants
+    const valuesOf = (list: readonly Case[]) => this.relations.joinAll(list.map((one) => one.fields?.get(tag) ?? NEVER))
+    if (name === tag) return this.relations.restrict(fields?.get(tag) ?? ANY, valuesOf(variants))
+    const [lacking] = caseOf(valuesOf(variants.filter((one) => !one.fields?.has(name))), 'string')?.values ?? []
+    if (lacking === undefined) return undefined
+    const advice = fields?.has(name)
+      ? ` if its ${tag} is ${quote(lacking)}; test ${tag} first`
+      : this.relations.suggest(name, fields?.keys() ?? [])
+    return this.report(at, `${nameOf(declared)} has no field ${quote(name)}${advice}`, 'unknown-field')
   }
 
   #isIndexable(one: Case, target: Inferred, key: Inferred, at: number): boolean {
@@ -203,12 +220,13 @@ export class Operations {
   /** The type of `target` after `target[key] = value`. A declared record's fields keep their types. */
   withElement(target: Inferred, key: Inferred, value: Inferred, at: number): Inferred {
     const { relations } = this
+    this.#fieldOfUnion(target, onlyString(key), at)
     return relations.mapCases(target, (one) => {
       if (!this.#isIndexable(one, target, key, at)) return [one]
       if (one.kind === 'list') return listOf(relations.join(relations.parts(one), value))
       const name = onlyString(key)
       if (one.declared !== undefined && name !== undefined) {
-        const problem = relations.misfit(value, partType(one.declared, name))
+        const problem = relations.misfit(value, partType(one.declared, name), false)
         if (problem !== undefined) this.report(at, `the field ${abbreviate(name)}${problem}`)
         return problem === undefined ? relations.withInts([one], mapOf(new Map([[name, value]]), NEVER)) : [one]
       }

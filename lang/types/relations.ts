@@ -1,9 +1,11 @@
-import type { Type } from '../ast.ts'
+import type { Field, RecordType, Type } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { formatStep, partType, required } from '../module/conform.ts'
+import { acceptedBy } from '../module/defaults.ts'
+import { fieldNamed, variantFor } from '../module/variants.ts'
 import {
   ABSENT,
   ANY,
@@ -28,8 +30,16 @@ export const INT_DIVISION =
 export class Relations {
   #steps = 0
   readonly #joins = memoize((a: Case) => memoize((b: Case) => this.#joinCases(a, b)))
-  readonly #misfits = memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type)))
+  readonly #misfits = this.#misfitFinder(true)
+  readonly #uncheckedMisfits = this.#misfitFinder(false)
   readonly #widened = memoize((one: Case) => memoize((given: Case) => this.#caseWithInts(one, given)))
+
+  /** The fields that are the tag of any union in the module. */
+  readonly tags: ReadonlySet<string>
+
+  constructor(tags: ReadonlySet<string>) {
+    this.tags = tags
+  }
 
   spend(steps: number): void {
     this.#steps += steps
@@ -58,15 +68,19 @@ export class Relations {
     return this.join(this.joinAll(types.slice(0, half)), this.joinAll(types.slice(half)))
   }
 
-  /** Joins the results for each case of `type`. For `any`, the result is `any`. */
+  /** Joins the results for each case or variant of `type`. For `any`, the result is `any`. */
   mapCases(type: Inferred, result: (one: Case) => Inferred): Inferred {
-    return type === ANY ? ANY : this.joinAll(type.map(result))
+    return type === ANY ? ANY : this.joinAll(type.flatMap(variantsOf).map(result))
   }
 
   #joinCases(a: Case, b: Case): Case {
     this.spend(10)
-    if (this.#isInstance(b, a)) return this.#widened(a)(b)
-    if (this.#isInstance(a, b)) return this.#widened(b)(a)
+    const variants = a.kind === 'map' && this.tags.size > 0 ? this.#joinVariants(a, b) : undefined
+    if (variants === undefined) {
+      if (this.#isInstance(b, a)) return this.#widened(a)(b)
+      if (this.#isInstance(a, b)) return this.#widened(b)(a)
+    } else if (variants === a.variants) return a
+    else if (a.declared?.kind === 'record' && a.declared.variants && a.fields === b.fields) return { ...a, variants }
     const items =
       a.items?.length === b.items?.length
         ? a.items?.map((item, index) => this.join(item, b.items?.[index] ?? NEVER))
@@ -77,6 +91,7 @@ export class Relations {
       of: a.of && this.join(a.of, b.of ?? NEVER),
       items: items?.every((item, index) => item === a.items?.[index]) ? a.items : items,
       fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
+      variants,
       hazard: a.hazard ?? b.hazard,
       origin: a.origin ?? b.origin,
       isPartial: (a.isPartial ?? a.declared) && (b.isPartial ?? b.declared) && (a.isPartial ?? b.isPartial),
@@ -86,6 +101,39 @@ export class Relations {
       isZero: a.isZero && b.isZero,
     }
     return Object.entries(both).every(([name, value]) => a[name as keyof Case] === value) ? a : both
+  }
+
+  /** Keeps maps with different tags apart, so that each can be compared with its variant of a union. */
+  #joinVariants(a: Case, b: Case): Case['variants'] {
+    if (!a.variants && !b.variants && this.#tagsOf(a) === this.#tagsOf(b)) return undefined
+    let joined = variantsOf(a)
+    for (const other of variantsOf(b)) {
+      this.spend(joined.length)
+      const index = joined.findIndex((one) => this.#tagsOf(one) === this.#tagsOf(other))
+      const one = joined[index]
+      const both = one === undefined || one === other ? other : this.#joins(one)(other)
+      if (both !== one) joined = one === undefined ? [...joined, both] : joined.with(index, both)
+    }
+    return joined
+  }
+
+  readonly #tagsOf = memoize(({ fields }: Case) => {
+    const valuesOf = (tag: string) => [...(caseOf(fields?.get(tag) ?? NEVER, 'string')?.values ?? [])].sort()
+    return JSON.stringify(Array.from(this.tags, valuesOf))
+  })
+
+  /** Keeps the variants whose tags can have the values that `allowed` returns. */
+  narrowed(type: Inferred, allowed: (tag: string) => Inferred): Inferred {
+    const map = caseOf(type, 'map')
+    if (map?.variants === undefined) return type
+    let { variants } = map
+    for (const tag of this.tags) {
+      const values = allowed(tag)
+      variants = variants.filter((one) => this.restrict(this.read(this.field(one, tag)), values).length > 0)
+    }
+    this.spend(map.variants.length * this.tags.size)
+    if (variants.length === map.variants.length) return type
+    return type.flatMap((one) => (one !== map ? [one] : variants.length > 0 ? [{ ...map, variants }] : []))
   }
 
   /** Adds the ints that `given` has where `type` has floats. They remain ints until a run-time check converts them. */
@@ -100,6 +148,7 @@ export class Relations {
 
   #caseWithInts(one: Case, given: Case): Case {
     const { fields, of = NEVER } = one
+    if (one.variants !== undefined) return this.#joins(one)(given)
     if (fields === undefined) {
       const widened = this.withInts(of, this.parts(given))
       return widened === of ? one : { ...one, of: widened }
@@ -119,7 +168,8 @@ export class Relations {
     if (declared?.kind !== 'record' || (one.declared === undefined && one.of?.length !== 0)) return false
     this.spend(one.fields?.size ?? 0)
     return (
-      [...(one.fields?.keys() ?? [])].every((name) => fields?.has(name)) && this.#misfits(declared)(one) === undefined
+      [...(one.fields?.keys() ?? [])].every((name) => fields?.has(name)) &&
+      this.#uncheckedMisfits(declared)(one) === undefined
     )
   }
 
@@ -185,23 +235,35 @@ export class Relations {
     return values.size === 0 ? NEVER : [{ ...one, values }]
   }
 
-  /** Explains why a value may not fit a declared type. The text continues the value's name: `.seats must be int, …`. */
-  misfit(type: Inferred, declared: Type): string | undefined {
+  /**
+   * Explains why a value may not fit a declared type. The text continues the value's name: `.seats must be int, …`.
+   * `isChecked` says that the value will be checked at run time, which adds the defaults.
+   */
+  misfit(type: Inferred, declared: Type, isChecked = true): string | undefined {
     this.spend(1)
     if (type === ANY || required(declared).kind === 'any') return undefined
     for (const one of type) {
       const isNull = one.kind === 'null' || one.kind === 'absent'
       if (isNull && declared.kind === 'optional') continue
       if (one.kind === 'absent') return type.length === 1 ? ' is missing' : ' may be missing'
-      const problem = isNull ? mustBe(nameOf(declared), one, type) : this.#misfits(required(declared))(one)
+      const misfits = isChecked ? this.#misfits : this.#uncheckedMisfits
+      const problem = isNull ? mustBe(nameOf(declared), one, type) : misfits(required(declared))(one)
       if (problem !== undefined) return problem
     }
     return undefined
   }
 
-  #caseMisfit(one: Case, type: Type): string | undefined {
+  #misfitFinder(isChecked: boolean) {
+    return memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type, isChecked)))
+  }
+
+  #caseMisfit(one: Case, type: Type, isChecked: boolean): string | undefined {
+    if (one.variants) return this.misfit(one.variants, type, isChecked)
     if (one.kind === 'int' && type.kind === 'float') return one.hazard === undefined ? undefined : ` ${INT_DIVISION}`
-    if (one.kind === 'map' && type.kind === 'record') return this.#recordMisfit(one, type)
+    if (one.kind === 'map' && type.kind === 'record')
+      return type.variants
+        ? this.#unionMisfit(one, type, type.variants, isChecked)
+        : this.#recordMisfit(one, type, isChecked)
     if (one.kind === 'string' && type.kind === 'union' && one.values !== undefined) {
       this.spend(one.values.size)
       const other = [...one.values].find((value) => !fromDeclared(type)[0]?.values?.has(value))
@@ -212,13 +274,58 @@ export class Relations {
     if (one.kind !== type.kind) return mustBe(nameOf(type), one, [one])
     if (!('of' in type)) return undefined
     for (const part of [one.of ?? NEVER, ...(one.fields?.values() ?? [])]) {
-      const problem = this.misfit(without(part, 'absent'), type.of)
+      const problem = this.misfit(without(part, 'absent'), type.of, isChecked)
       if (problem !== undefined) return `[…]${problem}`
     }
     return undefined
   }
 
-  #recordMisfit(one: Case, record: Type & { kind: 'record' }): string | undefined {
+  #unionMisfit(
+    one: Case,
+    union: RecordType,
+    { tag, members }: NonNullable<RecordType['variants']>,
+    isChecked: boolean,
+  ) {
+    if (this.#storedField(one, tag) === ANY) {
+      const problems = members.map((member) => this.#recordMisfit(one, member, isChecked))
+      return problems.includes(undefined) ? undefined : problems[0]
+    }
+    return (
+      this.#fieldMisfit(one, fieldNamed(union, tag) as Field, isChecked) ??
+      this.#byVariant(one, union)
+        .map(([map, member]) => this.#recordMisfit(map, member, isChecked))
+        .find(Boolean)
+    )
+  }
+
+  /** Splits a map by the variants of `type` that its tag can select. */
+  #byVariant(one: Case, type: RecordType): readonly (readonly [Case, RecordType])[] {
+    if (type.variants === undefined) return [[one, type]]
+    const { tag } = type.variants
+    const given = this.read(this.#storedField(one, tag))
+    const values = [...(caseOf(given, 'string')?.values ?? []), ...(caseOf(given, 'null') ? [null] : [])]
+    this.spend(values.length * (one.fields?.size ?? 1))
+    return [...new Set(values.flatMap((value) => variantFor(type, value) ?? []))].map((member) => {
+      const fields = new Map(one.fields).set(tag, fromDeclared(partType(member, tag)))
+      return [{ ...one, fields }, member]
+    })
+  }
+
+  /** Like `field`, but a declared record is assumed to lack the fields that it does not declare. */
+  #storedField(one: Case, name: string): Inferred {
+    return one.declared === undefined ? this.field(one, name) : (one.fields?.get(name) ?? ABSENT)
+  }
+
+  #fieldMisfit(one: Case, field: Field, isChecked: boolean): string | undefined {
+    const problem = this.misfit(
+      this.#storedField(one, field.name),
+      isChecked ? acceptedBy(field) : field.type,
+      isChecked,
+    )
+    return problem && formatStep(field.name) + problem
+  }
+
+  #recordMisfit(one: Case, record: RecordType, isChecked: boolean): string | undefined {
     const [expected = one] = fromDeclared(record)
     if (one.fields === expected.fields) return undefined
     if (one.hazard !== undefined && record.fields.length > 0)
@@ -231,12 +338,9 @@ export class Relations {
         if (advice !== '') return ` has the unknown field ${quote(name)}${advice}`
       }
     }
-    for (const { name, type } of record.fields) {
-      const problem = this.misfit(
-        one.declared === undefined ? this.field(one, name) : (one.fields?.get(name) ?? ABSENT),
-        type,
-      )
-      if (problem !== undefined) return formatStep(name) + problem
+    for (const field of record.fields) {
+      const problem = this.#fieldMisfit(one, field, isChecked)
+      if (problem !== undefined) return problem
     }
     return undefined
   }
@@ -252,17 +356,23 @@ export class Relations {
     ({ origin }, type) => origin?.kind === 'record' && origin.fields === type.fields,
   )
 
-  #extraFieldFinder(
-    isSearched: (type: Type) => boolean,
-    isCounted = (_one: Case, _type: Type & { kind: 'record' }) => true,
-  ) {
+  #extraFieldFinder(isSearched: (type: Type) => boolean, isCounted = (_one: Case, _type: RecordType) => true) {
     const find = (value: Inferred, type: Type): string | undefined =>
-      isSearched(type) ? value.map(inCase(required(type))).find(Boolean) : undefined
+      isSearched(type)
+        ? value
+            .flatMap(variantsOf)
+            .map(inCase(required(type)))
+            .find(Boolean)
+        : undefined
     const inCase = memoize((type: Type) =>
       memoize((one: Case): string | undefined => {
         this.spend(1 + (one.fields?.size ?? 0))
         if ('of' in type) return find(this.parts(one), type.of)?.replace(/^/, '[…]')
         if (type.kind !== 'record' || type.fields.length === 0) return undefined
+        if (type.variants)
+          return this.#byVariant(one, type)
+            .map(([map, member]) => find([map], member))
+            .find(Boolean)
         for (const [name, field] of one.fields ?? []) {
           const isDeclared = fromDeclared(type)[0]?.fields?.has(name)
           const rest = isDeclared ? find(field, partType(type, name)) : isCounted(one, type) ? '' : undefined
@@ -281,6 +391,10 @@ export class Relations {
     const nearest = nearestName(text, candidates, editsMax)
     return nearest === undefined ? '' : `; did you mean ${quote(nearest)}?`
   }
+}
+
+function variantsOf(one: Case): readonly Case[] {
+  return one.variants ?? [one]
 }
 
 /** Continues a value's name in a message. `one` is the case of `type` that is not `expected`. */

@@ -1,3 +1,4 @@
+import { LEVEL } from '../../proto/wire/features.ts'
 import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
 import { type CompleteRestore, latestCompleteRestore } from '../codec/lineage.ts'
@@ -68,6 +69,13 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
   }
 }
 
+function levelOf(request: ModuleRequest): number | undefined {
+  if (request.type === 'deploy') return request.leveledModule?.level
+  return request.type === 'index' && request.action === 'add' && request.definition.includes('"defaults":')
+    ? LEVEL
+    : undefined
+}
+
 /** Creates a task that lists, reads or changes stored modules by calling the executor's `manageModules`. */
 export function modulesTask(
   request: ModuleRequest,
@@ -80,7 +88,7 @@ export function modulesTask(
     session: sessionOfChange(request),
     // A scan looks one row ahead.
     pageRows: request.type === 'index' && request.limit > 0 ? request.limit + 1 : undefined,
-    level: request.type === 'deploy' ? request.leveledModule?.level : undefined,
+    level: levelOf(request),
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, {
         ...contextOf(leaderState, outdated),

@@ -29,6 +29,7 @@ const FEATURE_PREFIXES: Readonly<Record<string, string>> = {
   counts: 'counted ',
   calendars: 'dated ',
   savepoints: 'saved ',
+  indexDefaults: 'defaulted ',
 }
 
 /** Names our connections, so that `findOutdated` can recognize their release. */

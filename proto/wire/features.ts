@@ -17,7 +17,7 @@ export const TOO_OLD = `runs a release before ${PREVIOUS_RELEASE.version}; upgra
  * - `entries`: the format of a patch, snapshot chunk or backup that uses the feature.
  * - `disk`: the format of a node's store from the feature's first use onwards.
  * - `postgres`: the same for the tables in PostgreSQL, or null if the feature is not available there.
- * - `marker`: a hidden key that raises these formats. Stored data can contain any marker, but only `MODULE_MARKER` is
+ * - `marker`: a hidden key that raises these formats. Stored data can contain any marker, but only the last two are
  *   still written. A marker sorts before the modules in a backup, and backups keep format 5.
  */
 export const FEATURES = {
@@ -53,12 +53,14 @@ export const FEATURES = {
     postgres: 8,
     marker: '\0module savepoints',
   },
+  // Disk format 16 is `STUB_FORMAT`.
+  indexDefaults: { entries: 12, disk: 17, postgres: 9, marker: '\0module defaults' },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** The newest formats that this build reads. */
-export const LATEST = FEATURES.savepoints
+export const LATEST = FEATURES.indexDefaults
 
 /** Written with every module and index, so that a release that might not run them rejects the data. */
 export const MODULE_MARKER = FEATURES.savepoints.marker

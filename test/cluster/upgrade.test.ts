@@ -1,13 +1,10 @@
 import { expect, it } from 'vitest'
-import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { administer } from '../../client/admin.ts'
 import type { Database } from '../../client/index.ts'
 import { DEFAULT_OPTIONS } from '../../node/core/options.ts'
-import { storedModule as compiled, deploymentOf } from '../../node/exec/testing/stored-module.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
-import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
-import { LEVEL, TOO_OLD } from '../../proto/wire/features.ts'
+import { TOO_OLD } from '../../proto/wire/features.ts'
 import { importPreviousLibrary, unpackPreviousServer, unpackTooOldServer } from '../released/released.ts'
 import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { SERVER } from '../support/commands.ts'
@@ -319,10 +316,19 @@ it('a module that needs the latest level waits for the last node of the previous
   await using cluster = new ProcessCluster(servers, () => ({ prefix: [], options: STABLE_LEADER_OPTIONS }))
   cluster.start(upgraded)
   cluster.start(old, { server: unpackPreviousServer(cluster.directory) })
-  const request = deploymentOf(compiled('module m; export program f() {}'), [], LEVEL)
-  const deploy = () => sendToLeader({ servers, credentials: PLAIN_CREDENTIALS }, { type: 'deploy', ...request })
-  await waitFor(`${upgraded} to lead`, () => administer(servers).handOff({ to: upgraded }))
-  await expect(deploy()).rejects.toThrow(`${old} is too old for this module; upgrade all nodes first`)
+  const { modules, handOff } = administer(servers)
+  const sources = [
+    'module m; export program f(n: int = 1) {}',
+    'module m; export program f(r: {k: "a"} | {k: "b"}) {}',
+    'module m; key k("k", id: int): {n: int = 0}; index byN of k(n);',
+  ]
+  const deploy = () => modules.deploy(sources[2]!)
+  for (const leader of [old, upgraded]) {
+    await waitFor(`${leader} to lead`, () => handOff({ to: leader }))
+    const rejection = `${leader === old ? 'the leader' : old} is too old for this module; upgrade all nodes first`
+    for (const source of sources) await expect(modules.deploy(source)).rejects.toThrow(rejection)
+  }
+  expect(await modules.listIndexes()).toEqual([])
   await cluster.kill(old, 'SIGTERM')
   cluster.start(old)
   await waitFor('the deployment', deploy)

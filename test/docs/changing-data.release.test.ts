@@ -11,7 +11,7 @@ import { exampleFile, fileIn, readPage } from './blocks.ts'
 const { path, blocks } = readPage('docs/changing-data.md')
 const PLANS = ['solo', 'team', 'site']
 /** The first version that reads `quantity`. */
-const RENAMED = 5
+const RENAMED = 4
 
 const billing = (version: number) => exampleFile(`billing/billing-${version}.decree`)
 
@@ -33,7 +33,7 @@ function applyDifferences(source: string, differences: string): string {
 it('the printed module and its differences match the example files', () => {
   expect(fileIn(path, 'billing-1.decree')).toBe(billing(1))
   const differences = blocks.filter(({ language }) => language === 'diff')
-  expect(differences.map(({ note }) => note)).toEqual([2, 3, 4, 5, 6, 7].map((version) => `billing-${version}.decree`))
+  expect(differences.map(({ note }) => note)).toEqual([2, 3, 4, 5, 6].map((version) => `billing-${version}.decree`))
   for (const [n, { note, text }] of differences.entries())
     expect(applyDifferences(billing(n + 1), text), note).toBe(billing(n + 2))
 })
@@ -94,7 +94,7 @@ it('every step of "Changing stored data" keeps all records and totals right whil
     const size = version < RENAMED ? 'seats' : 'quantity'
     expect(found, command).toMatchObject([...expected.values()].map(({ plan, seats }) => ({ plan, [size]: seats })))
   }
-  expect(version).toBe(7)
-  const late = await run('decree-client --server-ip 127.0.0.1 deploy billing-4.decree --allow-breaking')
+  expect(version).toBe(6)
+  const late = await run('decree-client --server-ip 127.0.0.1 deploy billing-3.decree --allow-breaking')
   expect(late.stderr).toContain(`${expected.size} unreadable`)
 }, 180_000)

@@ -56,6 +56,7 @@ export class NaiveTypes {
     const type = this.defined(written)
     if (type.kind === 'any') return value
     if (type.kind === 'optional') return value === null ? null : this.convert(value, type.of, at)
+    if (type.kind === 'variants') return this.convert(value, this.#variantOf(value, type.members, at), at)
     if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
     if (type.kind === 'union' && type.members.some(({ slot }) => this.#literals[slot] === value)) return value
     if (kindOf(value) !== (type.kind === 'record' ? 'map' : type.kind)) throw new NaiveFault('type_error', at)
@@ -67,18 +68,34 @@ export class NaiveTypes {
     const record = new Map(value as Mapping)
     for (const field of type.fields) {
       const name = this.nameOf(field)
-      const item = this.convert(record.get(name) ?? null, field.type, at)
-      if (record.has(name)) record.set(name, item)
+      const item = this.convert(record.get(name) ?? this.defaultOf(field), field.type, at)
+      if (record.has(name) || field.default) record.set(name, item)
     }
     const hasUnknown = [...record.keys()].some((key) => type.fields.every((field) => this.nameOf(field) !== key))
     if (at === null && hasUnknown) throw new NaiveFault('type_error', at)
-    return record
+    return mapOf([...record])
+  }
+
+  /** Only literals and empty maps occur as defaults. */
+  defaultOf({ default: node }: FieldNode): Value {
+    return node?.type === 'literal' ? (this.#literals[node.slot] as Value) : node?.type === 'map' ? new Map() : null
+  }
+
+  /** The first field of each record is the tag. */
+  #variantOf(value: Value, members: readonly TypeNode[], at: number | null): TypeNode {
+    const found = members.find((member) => {
+      const [tag] = (this.defined(member) as { fields: readonly FieldNode[] }).fields as [FieldNode]
+      return kindOf(value) === 'map' && this.fitsPart((value as Mapping).get(tag.name) ?? this.defaultOf(tag), tag)
+    })
+    if (found === undefined) throw new NaiveFault('type_error', at)
+    return found
   }
 
   /** Returns a valid result as the client receives it: without the undeclared fields inside named types. */
   forClient(value: Value, type: TypeNode, isNamed = false): Value {
     if (value === null) return null
     if (type.kind === 'named') return this.forClient(value, this.defined(type), true)
+    if (type.kind === 'variants') return this.forClient(value, this.#variantOf(value, type.members, null), isNamed)
     if (type.kind === 'optional') return this.forClient(value, type.of, isNamed)
     if (type.kind === 'list') return (value as List).map((item) => this.forClient(item, type.of, isNamed))
     if (type.kind !== 'map' && type.kind !== 'record') return value

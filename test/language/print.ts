@@ -130,11 +130,14 @@ class Layout {
     return this.#items(fields, (field) => this.#field(field), close)
   }
 
-  #field({ name, quoted, type }: FieldNode): FieldNode {
+  #field({ name, quoted, type, default: value }: FieldNode): FieldNode {
     const literal = quoted && this.#string(quoted)
     const at = literal?.at ?? this.#emit(name)
     this.#emit(':')
-    return { at, name, ...(literal && { quoted: literal }), type: this.#type(type) }
+    const field = { at, name, ...(literal && { quoted: literal }), type: this.#type(type) }
+    if (value === undefined) return field
+    this.#emit('=')
+    return { ...field, default: this.#expression(value, 0) }
   }
 
   #string(literal: Literal): Literal {
@@ -149,6 +152,14 @@ class Layout {
         return this.#string(member)
       })
       return { kind: 'union', members }
+    }
+    if (type.kind === 'variants') {
+      const at = this.tokens.length
+      const members = type.members.map((member, index) => {
+        if (index > 0) this.#emit('|')
+        return this.#type(member)
+      })
+      return { kind: 'variants', members, at }
     }
     if (type.kind === 'record') {
       this.#emit('{')

@@ -90,8 +90,9 @@ function randomArguments(random: Random) {
   const record = () =>
     new Map(Object.entries({ l: maybe([1.5]) ?? [], n: 2n, o: maybe('c'), s: random.pick(['a', 'b']) }))
   const simple = { e: 'a', n: 1n, o: maybe(0n), s: random.pick(['a', 'n']), t: maybe('b'), c: random.chance(0.5) }
+  const z = new Map(Object.entries(random.pick<object>([{ k: 'x', n: 1n }, { k: 'z', n: 'a' }, { n: 2n }])))
   const m = new Map(Object.entries(maybe({ a: 1n, c: 2n }) ?? {}))
-  return new Map(Object.entries({ ...simple, r: record(), q: maybe(record()), l: maybe([3n, 1n, 2n]) ?? [], m }))
+  return new Map(Object.entries({ ...simple, r: record(), q: maybe(record()), l: maybe([3n, 1n, 2n]) ?? [], m, z }))
 }
 
 test('a program without any that passes the checker has no type errors, and its results and abort codes fit the generated types', () => {
@@ -111,7 +112,7 @@ test('a program without any that passes the checker has no type errors, and its 
     const abort = `if c && q == null && o == null { ${expand('A', random, 2)} }`
     const ends = Array.from({ length: 4 }, () => `return ${expand(symbol, random, 2)};`).join(' ')
     const laidOut = accepted(
-      `${TYPES} ${KEYS} ${HELPERS} export program main(${PARAMETERS}): ${type} { _a = o; _b = s; _r: R = r; _l: [float] = l; _q: R? = q; put row("a") r ttl 1h; ${body} ${abort} ${ends} abort 0; }`,
+      `${TYPES} ${KEYS} ${HELPERS} export program main(${PARAMETERS}): ${type} { _a = o; _b = s; _r: R = r; _l: [float] = l; _q: R? = q; _z: Z = z; put row("a") r ttl 1h; ${body} ${abort} ${ends} abort 0; }`,
     )
     const program = compileTree(laidOut)
     const state = randomState(new Choices((bound) => random.below(bound)))

@@ -26,6 +26,21 @@ function book(module: string, from: number, to: number) {
 
 const countLive = (module: string) => site.db.count(`${module}/`)
 
+test('archived records have the default of a new field, which can then not be changed', async () => {
+  const { postgres, cluster, mirrors, deploy } = site
+  const version = (fields: string) => entryOf('defaults', `cents: int, ${fields}`)
+  await deploy('defaults', version('at: int'))
+  await book('defaults', 0, 3)
+  expect(await mirrors.once('defaults', ...RULE)).toMatchObject({ status: 0 })
+  await deploy('defaults', version('at: int, fee: int = 7'))
+  expect(await mirrors.once('defaults', ...RULE)).toMatchObject({ status: 0 })
+  expect([await countLive('defaults'), postgres.query('SELECT sum(fee) FROM defaults.entry')]).toEqual([0, '21'])
+  const changed = `module defaults; ${version('at: int, fee: int = 8')} export program nothing() {}`
+  await expect(administer(cluster.addresses).modules.deploy(changed)).rejects.toThrow('may rely on the default 7')
+  await deploy('defaults', version('at: int = 0, fee: int = 7'))
+  expect(await mirrors.once('defaults', ...RULE)).toMatchObject(failure('at has a default'))
+})
+
 test('old records move with all their fields, and those that the archive cannot replace stay', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('moves', entryOf('moves'))

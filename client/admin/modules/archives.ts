@@ -3,6 +3,7 @@
 import type { DeclaredIndex, DeclaredKey, Type } from '../../../lang/ast.ts'
 import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
+import { findChangedDefault } from '../../../lang/module/changed-defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { programOf, type Request } from '../../program/requests.ts'
@@ -128,7 +129,7 @@ export interface DataModel {
   readonly indexes: readonly DeclaredIndex[]
 }
 
-/** Describes the archived layouts that the version `next` of a module changes, and its new indexes that would miss records. */
+/** Describes the archived layouts and defaults that the version `next` of a module changes, and its new indexes that would miss records. */
 export function findArchiveChanges(
   archives: readonly ArchiveRecord[],
   module: string,
@@ -137,6 +138,7 @@ export function findArchiveChanges(
 ) {
   const layouts: string[] = []
   const indexes: string[] = []
+  const defaults: string[] = []
   const affected: ArchiveRecord[] = []
   const added = next.indexes.filter((index) => !previous.indexes.map(definitionOf).includes(definitionOf(index)))
   for (const archive of archives) {
@@ -157,7 +159,11 @@ export function findArchiveChanges(
     const hasReturned = archive.newLayouts?.length === 0 && related.length > 0
     if (changed.length > 0 || (isOwn && (isGone || hasReturned)))
       affected.push({ ...archive, newLayouts: (changed.length > 0 ? changed : related).map(layoutOf) })
+    const lost = related
+      .map((key) => old && archive.records > 0 && findChangedDefault(old.value, key.value))
+      .find(Boolean)
+    if (lost) defaults.push(`records in ${subject} may rely on ${lost.before} for the value${lost.path}`)
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
   }
-  return { layouts, indexes, affected }
+  return { layouts, indexes, defaults, affected }
 }

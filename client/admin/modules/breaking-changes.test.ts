@@ -12,11 +12,22 @@ test.each([
   ['f()', 'f(): int'],
   ['f(a: "x" | "y"): string', 'f(a: "z" | "y" | "x"): "x" | "y"'],
   ['f(a: "x" | "y"): "x" | "y" | "z"', 'f(a: string): "x" | "y"'],
+  ['f(a: int?, b: {x: int})', 'f(a: int = 1, b: {x: int = 0, y: int = 0}, c: int = 2)'],
+  ['f(): {x: int = 0}', 'f(): {x: int, y: int = 1}'],
+  ['f(a: {k: "a"})', 'f(a: {k: "b", n: int} | {k: "a"})'],
+  ['f(a: {n: int})', 'f(a: {k: "b"} | {k: "a" = "a", n: int})'],
+  ['f(): {k: "a"} | {k: "b"} | {k: "c"}', 'f(): {k: "b", n: int} | {k: "a"}'],
 ])('%s can become %s', (before, after) => {
   expect(breakingChanges(exported(before), exported(after))).toEqual([])
 })
 
 test.each([
+  ['f(a: int = 1)', 'f(a: int)', 'the parameter a changes'],
+  ['f(a: {x: int = 1})', 'f(a: {x: int})', 'the parameter a changes'],
+  ['f(): {x: int}', 'f(): {y: int = 1}', 'the result changes'],
+  ['f(): {k: "a"} | {k: "b"}', 'f(): {k: "a"} | {k: "b"} | {k: "c"}', 'the result changes'],
+  ['f(): {k: "a", n: int} | {k: "b"}', 'f(): {k: "a"} | {k: "b", n: int}', 'the result changes'],
+  ['f(a: {k: "a"} | {k: "b"})', 'f(a: {k: "a"})', 'the parameter a changes'],
   ['f()', 'g()', 'the program is removed'],
   ['f(a: int?)', 'f()', 'the parameter a is removed'],
   ['f()', 'f(a: int)', 'the new parameter a is required'],

@@ -1,6 +1,8 @@
-import type { Field, Type } from '../../../lang/ast.ts'
+import type { Field, RecordType, Type } from '../../../lang/ast.ts'
 import { memoize } from '../../../lang/lru.ts'
+import { acceptedBy } from '../../../lang/module/defaults.ts'
 import { formatDefinition, type Signature } from '../../../lang/module/signature.ts'
+import { pairVariants } from '../../../lang/module/variants.ts'
 
 /** Compares two versions of a module, and returns a message for each change that could break existing callers. */
 export function breakingChanges(before: readonly Signature[], after: readonly Signature[]): readonly string[] {
@@ -12,12 +14,13 @@ export function breakingChanges(before: readonly Signature[], after: readonly Si
 }
 
 function* signatureChanges(before: Signature, after: Signature): Generator<string> {
-  for (const { name, type } of before.parameters) {
-    const next = find(after.parameters, name)?.type
+  for (const parameter of before.parameters) {
+    const { name } = parameter
+    const next = find(after.parameters, name)
     if (next === undefined) yield `the parameter ${name} is removed`
-    else yield* describe(`the parameter ${name}`, conflictOf.argument(type)(next))
+    else yield* describe(`the parameter ${name}`, conflictOf.argument(acceptedBy(parameter))(acceptedBy(next)))
   }
-  for (const { name } of missingFields(before.parameters, after.parameters)) {
+  for (const { name } of missingFields(before.parameters, after.parameters, 'argument')) {
     yield `the new parameter ${name} is required`
   }
   if (before.result === null) return
@@ -65,16 +68,25 @@ function partsToCompare(sent: Type, expected: Type, use: Use): readonly (readonl
   if ((sent.kind === 'union' ? 'string' : sent.kind) !== expected.kind) return null
   if ('of' in sent && 'of' in expected) return [[sent.of, expected.of]]
   if (sent.kind !== 'record' || expected.kind !== 'record') return []
-  const pairs = sent.fields.flatMap(({ name, type }) => {
-    const field = find(expected.fields, name)
-    return field === undefined ? [] : [[type, field.type] as const]
+  if (sent.variants || expected.variants) {
+    const variants = pairVariants(sent, expected)
+    return variants.every((pair): pair is readonly [RecordType, RecordType] => pair[1] !== undefined) ? variants : null
+  }
+  const pairs = sent.fields.flatMap((field) => {
+    const other = find(expected.fields, field.name)
+    return other === undefined ? [] : [[typeIn(use, field), typeIn(use, other)] as const]
   })
   const keepsFields = pairs.length === (use === 'result' ? expected : sent).fields.length
-  return keepsFields && missingFields(sent.fields, expected.fields).length === 0 ? pairs : null
+  return keepsFields && missingFields(sent.fields, expected.fields, use).length === 0 ? pairs : null
 }
 
-function missingFields(sent: readonly Field[], expected: readonly Field[]): readonly Field[] {
-  return expected.filter(({ name, type }) => type.kind !== 'optional' && find(sent, name) === undefined)
+/** A field with a default is optional in an argument, but present in every result. */
+function typeIn(use: Use, field: Field): Type {
+  return use === 'argument' ? acceptedBy(field) : field.type
+}
+
+function missingFields(sent: readonly Field[], expected: readonly Field[], use: Use): readonly Field[] {
+  return expected.filter((field) => typeIn(use, field).kind !== 'optional' && find(sent, field.name) === undefined)
 }
 
 function find<T extends { readonly name: string }>(items: readonly T[], name: string): T | undefined {

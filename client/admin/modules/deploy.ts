@@ -1,3 +1,4 @@
+import { INVALID_DEFINITION } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
@@ -133,14 +134,16 @@ export async function deployModule(context: ModuleContext, text: string, options
   const built =
     module.indexes.length === 0
       ? []
-      : await withIndexes(send, withSession, withRecordCounts(options, counter), (indexes) => indexes.build(module))
+      : await withIndexes(send, withSession, withRecordCounts(options, counter), (indexes) =>
+          indexes.build(module),
+        ).catch((error: unknown) => Promise.reject(blameOldLeader(error)))
   // The conditions make the deployment fail if the stored module has changed since the checks above.
   const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
   const contents = storedFormOf(module, source).request
   const request = { type: 'deploy', ...contents, ...conditions, requestId: newRequestId() } as const
   const explain = async (error: unknown) => {
     if (!(error instanceof DecreeError)) throw error
-    const explained = error.message === NO_MODULE ? invalid(OLD_LEADER) : error
+    const explained = blameOldLeader(error)
     if (!(error instanceof AdminRejection) || built.length === 0) throw explained
     throw invalid([explained.message, ...(await findUnused()).map(describeUnused)].join('\n'))
   }
@@ -192,4 +195,8 @@ function listNotes(notes: readonly Note[]): string {
   return escapeInvisible(notes.map(({ message }) => `\n  ${message}`).join(''))
 }
 
-const OLD_LEADER = 'the leader is too old for this module; upgrade all nodes first'
+/** The leader of the previous release calls a module or an index invalid if it does not know the syntax. */
+function blameOldLeader<T>(error: T): T | DecreeError {
+  const isUnknown = error instanceof DecreeError && [NO_MODULE, `${INVALID_DEFINITION}.`].includes(error.message)
+  return isUnknown ? invalid('the leader is too old for this module; upgrade all nodes first') : error
+}

@@ -79,6 +79,7 @@ export async function checkArchives(
   options: CallOptions & {
     readonly force?: boolean | undefined
     readonly allowLayoutChange?: boolean | undefined
+    readonly allowUnreadable?: boolean | undefined
     readonly allowPartialIndexes?: boolean | undefined
   },
 ): Promise<(() => Promise<unknown>) | undefined> {
@@ -87,7 +88,7 @@ export async function checkArchives(
   const request: Request = (program) => withSession(waiting, (session) => createRequester(session)(program, waiting))
   const { archives } = await readArchives(request)
   if (archives.length === 0) return undefined
-  const { layouts, indexes, affected } = findArchiveChanges(
+  const { layouts, indexes, defaults, affected } = findArchiveChanges(
     archives,
     next.name,
     await deployedModel(current?.source ?? ''),
@@ -100,6 +101,7 @@ export async function checkArchives(
   const lines = [
     ...unless(options.allowLayoutChange, layouts, '--allow-layout-change', 'allowLayoutChange'),
     ...unless(options.allowPartialIndexes, indexes, '--allow-partial-indexes', 'allowPartialIndexes'),
+    ...unless(options.allowUnreadable, defaults, '--allow-unreadable', 'allowUnreadable'),
   ]
   if (lines.length > 0)
     throw invalid(escapeInvisible([`${next.name} was not deployed (see docs/archive.md):`, ...lines].join('\n')))

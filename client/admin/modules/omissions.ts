@@ -1,12 +1,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredIndex, DeclaredKey } from '../../../lang/ast.ts'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
-import { definitionOf, hasLayout, type IndexDefinition, parseDefinition } from '../../../lang/indexes/definition.ts'
+import {
+  definitionOf,
+  hasLayout,
+  type IndexDefinition,
+  indexedField,
+  parseDefinition,
+} from '../../../lang/indexes/definition.ts'
 import { encodeColumn } from '../../../lang/indexes/entries.ts'
 import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
-import { fieldOf, opened, type Value } from '../../../lang/value.ts'
+import { opened, type Value } from '../../../lang/value.ts'
 import { isList } from '../../../lang/value-operations.ts'
 import { countText } from '../words.ts'
 import type { IndexOptions } from './indexes.ts'
@@ -95,7 +101,7 @@ export class OmissionCounter {
         [
           describeOmission(omission),
           `${omission.surprise}. Programs would miss these records without an error.`,
-          'First deploy a version that writes the field, then migrate the records, and only then index the field. See docs/changing-data.md#changing-an-index.',
+          'Give the field a default, or migrate the records before you index it. See docs/changing-data.md#changing-an-index.',
           'If the index is meant to leave them out, write // decree-ignore(optional-column) above it.',
         ].join('\n  '),
       )
@@ -115,15 +121,16 @@ function hasSameTotals(old: IndexDefinition, index: DeclaredIndex): boolean {
 }
 
 /** Explains why `deriveEntries` returns no entry for a record, or why `entryValue` ignores the summed field. */
-function findCause({ columns, sum }: IndexDefinition, record: Value): Cause | undefined {
+function findCause(definition: IndexDefinition, record: Value): Cause | undefined {
+  const { columns, sum } = definition
   for (const column of columns) {
     if (typeof column === 'number') continue
     const field = String(column)
-    const reason = columnProblem(fieldOf(record, field) ?? null, typeof column === 'object')
+    const reason = columnProblem(indexedField(definition, record, field) ?? null, typeof column === 'object')
     if (reason !== undefined) return { from: 'index', field, reason }
   }
   if (sum === undefined) return undefined
-  const addend = fieldOf(record, sum) ?? null
+  const addend = indexedField(definition, record, sum) ?? null
   if (typeof addend === 'bigint') return undefined
   return { from: 'sum', field: sum, reason: addend === null ? 'absent' : 'invalid' }
 }

@@ -1,7 +1,7 @@
 import { definitionOf } from '../../../lang/indexes/definition.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { type DeployModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { PREVIOUS_RELEASE } from '../../../proto/wire/features.ts'
+import { LEVEL, PREVIOUS_RELEASE } from '../../../proto/wire/features.ts'
 import { packModule } from '../../../proto/wire/packed-module.ts'
 import { descriptionOf } from './description.ts'
 
@@ -13,7 +13,7 @@ export function storedFormOf(module: Module, source: string): { request: DeployM
   // The limits include the fields that the leader sets. An index's id takes at most two bytes, as 128 does.
   const added = { hash: '0'.repeat(64), deployedMs: Date.now(), indexes: module.indexes.map(() => 128) }
   const bytes = StoredModule.encode({ ...stored, ...added }).finish().byteLength
-  // The previous release compiles all of today's syntax. A module with newer syntax must ask for `LEVEL` instead.
-  const leveledModule = { module: stored, level: PREVIOUS_RELEASE.level, indexes: module.indexes.map(definitionOf) }
+  const level = module.needsLatestRelease ? LEVEL : PREVIOUS_RELEASE.level
+  const leveledModule = { module: stored, level, indexes: module.indexes.map(definitionOf) }
   return { request: { module: undefined, leveledModule }, bytes }
 }

@@ -1,7 +1,8 @@
 import { hash } from 'node:crypto'
-import type { DeclaredKey, Type } from '../../../lang/ast.ts'
+import type { DeclaredKey, Field, Type } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
 import { memoize } from '../../../lang/lru.ts'
+import { findLostDefault } from '../../../lang/module/changed-defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { type Match, matchRecord } from '../../../lang/module/stored-records.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
@@ -128,6 +129,8 @@ function judge(
       ...before,
       problem: `the key matches ${formatKey(before.declared)}, but no declaration of the new version`,
     }
+  const lost = now.problem === undefined && findLostDefault(read(), before.declared.value, now.declared.value)
+  if (lost) return { ...now, problem: `the value${lost.path} relies on ${lost.before}, but would have ${lost.after}` }
   // Two parts of the same type can be swapped without any effect on the stored keys' validity.
   const names = before.declared.parts.map((part) => typeof part !== 'string' && part.name)
   const moved = now.declared.parts.find(
@@ -173,7 +176,9 @@ export function keyFingerprint({ parts, value }: DeclaredKey): string {
 
 /** Hashes each type once, because named types are shared. The order of fields and strings does not count. */
 const typeFingerprint: (type: Type) => string = memoize((type: Type) => {
-  const fields = type.kind === 'record' ? type.fields.map((field) => typeFingerprint(field.type) + field.name) : []
+  const textOf = ({ name, type, defaultText }: Field) =>
+    typeFingerprint(type) + name + (defaultText ? `=${defaultText}` : '')
+  const fields = type.kind === 'record' ? (type.variants?.members.map(typeFingerprint) ?? type.fields.map(textOf)) : []
   const members = type.kind === 'union' ? type.values : fields
   return hash('sha256', JSON.stringify([type.kind, 'of' in type && typeFingerprint(type.of), members.toSorted()]))
 })

@@ -1,5 +1,6 @@
 import { isWord } from '../../../lang/module/signature.ts'
-import { caseOf, describe, type Inferred } from '../../../lang/types/inferred.ts'
+import { fieldNamed } from '../../../lang/module/variants.ts'
+import { caseOf, describe, type Inferred, recordOf } from '../../../lang/types/inferred.ts'
 import { inferExpected, statementStart } from './infer.ts'
 import { itemsOf, openBrackets, type Place, Source } from './source.ts'
 import type { Suggestion } from './suggestion.ts'
@@ -18,14 +19,19 @@ export function completeLabel(source: Source, { section, index, token }: Place):
     tokens[open]?.start ?? 0,
     token.end,
   )
-  const fields = caseOf(expected, 'map')?.fields
   const present = new Set(itemsOf(tokens, open).map((item) => item.find((each) => each !== token)?.text))
-  return (
-    fields &&
-    [...fields]
-      .filter(([label]) => isWord(label) && !present.has(label))
-      .map(([label, type]) => ({ label, kind: 'field', detail: describe(type) }))
-  )
+  return caseOf(expected, 'map')?.fields && fieldSuggestions(expected).filter(({ label }) => !present.has(label))
+}
+
+/** Suggests the fields of a map, with their `///` comments. */
+export function fieldSuggestions(type: Inferred): readonly Suggestion[] {
+  const map = caseOf(type, 'map')
+  const record = recordOf(type)
+  const { fields = [] } = (map?.variants?.length === 1 ? map.variants[0] : map) ?? {}
+  return Array.from(fields, ([label, field]): Suggestion => {
+    const doc = record && fieldNamed(record, label)?.doc
+    return { label, kind: 'field', detail: describe(field), ...(doc && { documentation: doc }) }
+  }).filter(({ label }) => isWord(label))
 }
 
 /** Suggests the strings of a union: without quotes inside a string, and with quotes in the place of a missing value. */

@@ -1,4 +1,4 @@
-import type { Field, ModuleNode, TypeNode } from '../../../lang/ast.ts'
+import type { Field, FieldNode, ModuleNode, TypeNode } from '../../../lang/ast.ts'
 import { compile, compileModule, LanguageError } from '../../../lang/index.ts'
 import { columnsType, groupType } from '../../../lang/indexes/columns.ts'
 import { isWord } from '../../../lang/module/signature.ts'
@@ -7,7 +7,7 @@ import { parseIncrementally } from '../../../lang/parse/incremental.ts'
 import { treeOf } from '../../../lang/parse/parse.ts'
 import { scan } from '../../../lang/parse/scan.ts'
 import { depthChange } from '../../../lang/tools/highlight.ts'
-import { caseOf } from '../../../lang/types/inferred.ts'
+import { recordOf } from '../../../lang/types/inferred.ts'
 import { assignedNames, flatten } from '../../../lang/walk.ts'
 import { Source, type Token } from './source.ts'
 
@@ -62,10 +62,9 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
   const compiled =
     isModule(text) &&
     compileModule(text, (at, type, isExpected) => {
-      const map = caseOf(type, 'map')
-      const record = map?.declared ?? map?.origin
+      const record = recordOf(type)
       const found = isExpected ? literals : records
-      found.set(at, record?.kind === 'record' ? record.fields : [])
+      found.set(at, record?.fields ?? [])
     })
   const tree = treeOf(parseIncrementally(scan(text).shape))
   const module: Pick<ModuleNode, 'constants' | 'types' | 'keys' | 'programs'> =
@@ -79,12 +78,18 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
     if (type?.kind === 'named') meanings.set(type.at, `type ${type.name}`)
     if (type?.kind === 'record' && type.base) addType({ ...type.base, kind: 'named' })
     if (type && 'of' in type) addType(type.of)
+    if (type?.kind === 'variants') for (const member of type.members) addType(member)
     if (type?.kind === 'record') {
       for (const field of type.fields) {
         meanings.set(field.at, `field ${field.at}`)
-        addType(field.type)
+        addFieldType(field)
       }
     }
+  }
+  const addFieldType = (field: FieldNode): void => {
+    addType(field.type)
+    for (const node of flatten([field.default ?? null]))
+      if (node.type === 'variable') meanings.set(node.at, `constant ${node.name}`)
   }
   const constants = new Set(module.constants?.map(({ name }) => name))
   for (const { at, name } of module.constants ?? []) meanings.set(at + 1, `constant ${name}`)
@@ -129,7 +134,8 @@ function meaningsOf({ text, tokens }: Source, short: Set<Token | undefined>): Re
       else if (constants.has(tokens[at]?.text ?? '')) meanings.set(at, `constant ${tokens[at]?.text}`)
     }
     for (const { at } of parameters) addVariable(at)
-    for (const type of [result, ...parameters.map((parameter) => parameter.type)]) addType(type)
+    for (const parameter of parameters) addFieldType(parameter)
+    addType(result)
     for (const node of nodes) {
       if (node.type === 'variable' || node.type === 'assignment') addVariable(node.at)
       if (node.type === 'try') addVariable(node.nameAt)

@@ -80,9 +80,9 @@ export class Source {
 
 function sectionOf(kind: Section['kind'], name: Token | undefined, tokens: readonly Token[]): Section {
   const words = tokens.map(({ text }) => text)
-  // In a signature, a brace begins a type, so it follows `:` or `[`.
+  // In a signature, a brace begins a type, so it follows a sign such as `:`.
   const body =
-    kind === 'program' ? words.findIndex((word, at) => word === '{' && !':['.includes(words[at - 1] ?? '')) : -1
+    kind === 'program' ? words.findIndex((word, at) => word === '{' && !':[|&=,'.includes(words[at - 1] ?? '')) : -1
   return {
     kind,
     name,

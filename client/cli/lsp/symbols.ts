@@ -1,10 +1,10 @@
 import { builtins } from '../../../lang/builtins/index.ts'
 import { REPEATED_HEADER } from '../../../lang/module/files.ts'
-import { formatDefinition, isWord } from '../../../lang/module/signature.ts'
+import { formatDefinition } from '../../../lang/module/signature.ts'
 import { completionOf } from '../../../lang/tools/completion.ts'
-import { caseOf, describe } from '../../../lang/types/inferred.ts'
+import { caseOf, describe, recordOf } from '../../../lang/types/inferred.ts'
 import { infer, statementStart } from './infer.ts'
-import { completeLabel, completeString } from './literals.ts'
+import { completeLabel, completeString, fieldSuggestions } from './literals.ts'
 import { isDot, isName, itemsOf, openBrackets, type Place, type Section, Source, type Token } from './source.ts'
 import type { Description, Suggestion } from './suggestion.ts'
 
@@ -21,9 +21,12 @@ export function complete(source: Source, cursor: number): { from: number; sugges
   if (isField(place)) {
     const totals = totalsAt(filled, place).map((label): Suggestion => ({ label, kind: 'field', detail: 'int' }))
     if (totals.length > 0) return { from: place.token.start, suggestions: totals }
-    const fields = [...(caseOf(inferReceiver(filled, place)?.type ?? [], 'map')?.fields ?? [])]
-    const suggestions = fields.map(([label, type]): Suggestion => ({ label, kind: 'field', detail: describe(type) }))
-    return { from: place.token.start, suggestions: suggestions.filter(({ label }) => isWord(label)) }
+    const receiver = inferReceiver(filled, place)?.type ?? []
+    const { variants = [] } = caseOf(receiver, 'map') ?? {}
+    const suggestions = fieldSuggestions(receiver).filter(({ label }) =>
+      variants.every(({ fields }) => fields?.has(label)),
+    )
+    return { from: place.token.start, suggestions }
   }
   const columns = columnsAt(filled, place)
   if (columns !== undefined) {
@@ -65,7 +68,8 @@ export function describeName(source: Source, place: Place): Description | undefi
   const named = type.flatMap(({ declared }) =>
     declared?.name ? [`type ${declared.name} = ${formatDefinition(declared)};`] : [],
   )
-  return { detail: [`${text}: ${describe(type)}`, ...named].join('\n') }
+  const doc = isField(place) ? fieldAt(source, place)?.field.doc : undefined
+  return { detail: [`${text}: ${describe(type)}`, ...named].join('\n'), ...(doc && { documentation: doc }) }
 }
 
 /** Finds the name that declares a program, key, index, type, field or variable. */
@@ -73,10 +77,15 @@ export function findDefinition(source: Source, place: Place): Token | undefined 
   const columns = columnsAt(source, place)
   if (columns !== undefined) return columns.find(({ name }) => name.text === place.token.text)?.name
   if (!isField(place)) return declarationOf(source, place)?.name ?? bindingOf(place)
+  const found = fieldAt(source, place)
+  return found && source.placeAt(found.offset)?.token
+}
+
+/** Finds the declaration of `b`, given its place in `a.b`. */
+function fieldAt(source: Source, place: Place) {
   const receiver = inferReceiver(source, place)
-  const record = caseOf(receiver?.type ?? [], 'map')?.declared
-  const field = record?.kind === 'record' ? record.fields.find(({ name }) => name === place.token.text) : undefined
-  return receiver && field && source.placeAt(receiver.offsetOf(field.at))?.token
+  const field = recordOf(receiver?.type ?? [])?.fields.find(({ name }) => name === place.token.text)
+  return receiver && field && { field, offset: receiver.offsetOf(field.at) }
 }
 
 /** If the place is in a list of an index declaration, returns the parts of its key, and then the fields of the key's value. */
@@ -128,10 +137,14 @@ function declarationOf(source: Source, place: Place): Section | undefined {
   if (token === section.name) return section
   if (isCall(place)) return findCallable(source, token.text)
   const constant = source.sections.find(({ kind, name }) => kind === 'const' && name?.text === token.text)
+  const isType = /^[:[=|]$/.test(section.tokens[index - 1]?.text ?? '') && (index < section.body || !bindingOf(place))
+  const type = isType
+    ? source.sections.find(({ kind, name }) => kind === 'type' && name?.text === token.text)
+    : undefined
   const isLabel = section.tokens[index + 1]?.text === ':' && /^[{,]$/.test(section.tokens[index - 1]?.text ?? '')
-  if (constant !== undefined && index > section.body && !isField(place) && !isLabel) return constant
-  const isType = /^[:[=]$/.test(section.tokens[index - 1]?.text ?? '') && (index < section.body || !bindingOf(place))
-  return isType ? source.sections.find(({ kind, name }) => kind === 'type' && name?.text === token.text) : undefined
+  if (constant !== undefined && !isField(place) && !isLabel && (index > section.body || type === undefined))
+    return constant
+  return type
 }
 
 function findCallable({ sections }: Source, called: string): Section | undefined {
@@ -169,7 +182,7 @@ function bindingOf({ section: { tokens, body }, index, token }: Place): Token | 
     return at === index || around.includes(scope)
   })
   const introduces = (at: number) => {
-    if (word(at + 1) !== ':') return word(at + 1) === '=' && word(at - 1) !== ':'
+    if (word(at + 1) !== ':') return word(at + 1) === '=' && !':|'.includes(word(at - 1))
     return at < body ? openBrackets(tokens, at).length === 1 : statementStart(tokens, at) === at
   }
   return tokens[loop ?? uses.find(introduces) ?? -1]

@@ -2,6 +2,7 @@ import type { DeclaredKey } from '../../../lang/ast.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { fieldNamed, membersOf } from '../../../lang/module/variants.ts'
 import { covers, describePartialIndexes, hasSameLayout, namedDefinition } from '../../admin/modules/archives.ts'
 import { invalid } from '../../arguments.ts'
 import type { Value } from '../../value.ts'
@@ -58,6 +59,8 @@ export async function selectRules(source: Source, module: Source['module'], opti
       problems.set(key, `the deployed module has another layout of ${key}; update the module's file, or deploy it`)
     else if (time === undefined || required(time.type).kind !== 'int')
       problems.set(key, `${key} has no part or field ${by} of the type int`)
+    else if (value.kind === 'record' && membersOf(value).some((each) => fieldNamed(each, by)?.defaultText))
+      problems.set(key, `${by} has a default, which does not show how old a record is`)
     else if (partial !== undefined) problems.set(key, `${partial}; to accept that, add --accept-partial-indexes`)
     else rules.push({ key, declared, kind: field ? 'field' : 'part', by, ageMs })
   }

@@ -1,8 +1,11 @@
 // Maps key declarations to SQL columns. `statements.ts` describes the tables that contain them.
-import type { DeclaredKey, Type } from '../../../lang/ast.ts'
+import type { DeclaredKey, Field, RecordType, Type } from '../../../lang/ast.ts'
+import { writeJson } from '../../../lang/json/write.ts'
 import { required } from '../../../lang/module/conform.ts'
+import { acceptedBy } from '../../../lang/module/defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
-import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { canBeSameKey, withDefaults } from '../../../lang/module/stored-records.ts'
+import { fieldNamed, membersOf, tagsOf } from '../../../lang/module/variants.ts'
 import { hasSameLayout, type KeyLayout, layoutOf } from '../../admin/modules/archives.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import type { Fault } from './refusal.ts'
@@ -46,7 +49,7 @@ export interface Column {
   readonly type: keyof typeof CONVERSIONS
   /** An SQL expression for the column's JSON value. */
   readonly json: string
-  /** Like `json`, but without the undeclared fields of nested records. Absent if the type contains no record. */
+  /** Like `json`, but nested records have their defaults, and no undeclared fields. Absent if the type contains no record. */
   readonly filtered?: string
   /** Absent for a column that only earlier versions of the module declare, which is NULL. */
   readonly isDeclared?: true
@@ -183,8 +186,13 @@ function assignNames(columns: readonly Column[], earlier: readonly Column[]): Ma
 
 /** The columns still have their declared names. */
 function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] {
-  const column = (kind: 'part' | 'field', name: string, type: Type, json: string): Column => {
-    const filtered = withoutUndeclared(json, type)
+  const column = (
+    kind: 'part' | 'field',
+    name: string,
+    type: Type,
+    json: string,
+    filtered = withoutUndeclared(json, type),
+  ): Column => {
     const origin = `${kind} ${name}`
     return { name, origin, type: sqlType(type), json, isDeclared: true, ...(filtered !== json && { filtered }) }
   }
@@ -197,10 +205,42 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
     return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value) }]
   const fields = record.fields.map(({ name, type }) => {
-    const json = `value -> ${literal(name)}`
-    return { ...column('field', name, type, json), fits: `jsonb_typeof(value) = 'object' AND ${fits(json, type)}` }
+    const forField = (sqlOf: (field: Field) => string, absent: string) => {
+      const own = (variant: RecordType) => {
+        const field = fieldNamed(variant, name)
+        return field === undefined ? absent : sqlOf(field)
+      }
+      return name === record.variants?.tag ? own(record) : byVariant('value', record, own)
+    }
+    const json = forField((field) => fieldJson('value', field), 'NULL::jsonb')
+    const filtered = forField((field) => withoutUndeclared(fieldJson('value', field), field.type), 'NULL::jsonb')
+    const fitting = forField((field) => fits(`value -> ${literal(name)}`, acceptedBy(field)), 'true')
+    return { ...column('field', name, type, json, filtered), fits: `jsonb_typeof(value) = 'object' AND ${fitting}` }
   })
   return [...parts, ...fields]
+}
+
+/** Returns an SQL expression for a field of the record `json`, with the default in place of null. */
+function fieldJson(json: string, field: Field): string {
+  const stored = `${json} -> ${literal(field.name)}`
+  if (field.defaultText === undefined) return stored
+  return `CASE WHEN jsonb_typeof(${json}) = 'object' THEN coalesce(_jsonb(${stored}), ${jsonb(field.defaultText)}) END`
+}
+
+function jsonb(text: string): string {
+  return `${literal(text.replace(/\\(?:u0000|.)/g, (each) => (each.length > 2 ? storable('\0') : each)))}::jsonb`
+}
+
+/** Chooses the expression for the variant that the record `json` has. If they differ, an unknown variant gives NULL. */
+function byVariant(json: string, record: RecordType, sqlOf: (variant: RecordType) => string): string {
+  const results = membersOf(record).map(sqlOf)
+  const tag = fieldNamed(record, record.variants?.tag ?? '')
+  if (tag === undefined || new Set(results).size === 1) return results[0] ?? ''
+  const cases = membersOf(record).map(
+    (member, at) =>
+      `WHEN _text(${fieldJson(json, tag)}) IN (${tagsOf(member, tag.name).map(literal).join(', ')}) THEN ${results[at]}`,
+  )
+  return `CASE ${cases.join(' ')} END`
 }
 
 function sqlType(type: Type): Column['type'] {
@@ -226,7 +266,8 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
     case 'map':
       return each('object', 'jsonb_each', type.of)
     case 'record': {
-      const fields = type.fields.map((field) => fits(`${json} -> ${literal(field.name)}`, field.type, budget))
+      if (type.variants) return byVariant(json, type, (variant) => fits(json, variant, budget))
+      const fields = type.fields.map((field) => fits(`${json} -> ${literal(field.name)}`, acceptedBy(field), budget))
       return [`jsonb_typeof(${json}) = 'object'`, ...fields.filter((field) => field !== 'true')].join(' AND ')
     }
     default:
@@ -234,7 +275,7 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
   }
 }
 
-/** Returns an SQL expression that removes the undeclared fields from `json`, or `json` itself if it cannot have any. It is NULL where it cannot tell. */
+/** Returns an SQL expression that removes undeclared fields from `json` and adds defaults, or `json` itself if it has no records. It is NULL where it cannot tell. */
 function withoutUndeclared(json: string, declared: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
   const type = required(declared)
   if (type.kind !== 'record' && type.kind !== 'list' && type.kind !== 'map') return json
@@ -246,13 +287,18 @@ function withoutUndeclared(json: string, declared: Type, budget = { checks: NEST
   const object = (value: string, filter = '') =>
     rebuilt('object', `jsonb_object_agg(${alias}.key, ${value})`, '{}', `jsonb_each(${json}) ${alias} ${filter}`)
   if (type.kind === 'record') {
+    if (type.variants) return byVariant(json, type, (variant) => withoutUndeclared(json, variant, budget))
     const cases = type.fields.flatMap(({ name, type }) => {
       const value = withoutUndeclared(element, type, budget)
       return value === element ? [] : `WHEN ${literal(name)} THEN ${value}`
     })
     const names = type.fields.map(({ name }) => literal(name))
     const value = cases.length === 0 ? element : `CASE ${alias}.key ${cases.join(' ')} ELSE ${element} END`
-    return object(value, `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`)
+    const filter = `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`
+    const defaults = type.fields.filter(({ defaultText }) => defaultText !== undefined)
+    if (defaults.length === 0) return object(value, filter)
+    const filled = writeJson(withDefaults(new Map(), { kind: 'record', fields: defaults }))
+    return `(${jsonb(filled)} || ${object(value, `${filter} AND NOT (${element} = 'null' AND ${jsonb(filled)} ? ${alias}.key)`)})`
   }
   const value = withoutUndeclared(element, type.of, budget)
   if (value === element) return json

@@ -29,3 +29,26 @@ test('the document contains only the types that exported programs accept or retu
   const names = ['Aborted', 'Cents', 'Id', 'In', 'Line', 'Out', 'Problem', 'fCommitted', 'fRequest']
   expect(Object.keys(schemas).sort()).toEqual(names)
 })
+
+test('a default is optional only in a request, a union has a discriminator, and fields have their comments', () => {
+  const schemas = schemasOf(`type Grant = {
+      /// What it pays for.
+      scope: string = "*",
+    };
+    export program f(grant: Grant, size: int = 5): {status: "ok", grant: Grant} | {status: "no_credit" | "closed"} { abort 1; }`)
+  const to = (name: string) => `#/components/schemas/${name}`
+  const scope = { type: 'string', description: 'What it pays for.' }
+  expect(schemas.Grant).toEqual({ type: 'object', required: ['scope'], properties: { scope } })
+  expect(schemas.GrantInput).toEqual({
+    type: 'object',
+    required: [],
+    properties: { scope: { ...scope, default: '*' } },
+  })
+  expect(schemas.fRequest).toMatchObject({ required: ['grant'], properties: { grant: { $ref: to('GrantInput') } } })
+  const mapping = { ok: to('fResultOk'), no_credit: to('fResultNoCredit'), closed: to('fResultNoCredit') }
+  const oneOf = [{ $ref: mapping.ok }, { $ref: mapping.closed }]
+  expect(schemas.fCommitted).toMatchObject({
+    properties: { value: { anyOf: [{ oneOf, discriminator: { propertyName: 'status', mapping } }, { type: 'null' }] } },
+  })
+  expect(schemas.fResultOk).toMatchObject({ properties: { grant: { $ref: to('Grant') } } })
+})

@@ -1,8 +1,10 @@
-import type { Field, Type } from '../../../lang/ast.ts'
+import type { Field, RecordType, Type } from '../../../lang/ast.ts'
+import { hasDefaults, isOmittable } from '../../../lang/module/defaults.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
+import { tagsOf } from '../../../lang/module/variants.ts'
 import { IDEMPOTENCY, json, object, PROBLEM, RESULT, TIMEOUT } from '../../frontends/http/schemas.ts'
-import { renaming } from './names.ts'
+import { typeNames } from './names.ts'
 
 /** Generates an OpenAPI 3.1 document that describes how to call a module's exported programs over HTTP. */
 export function openApiOf({ name, doc, types, indexes, programs, parts }: Module): object {
@@ -10,25 +12,33 @@ export function openApiOf({ name, doc, types, indexes, programs, parts }: Module
   const { $id, ...problem } = PROBLEM
   const aborts = abortSchemas(parts)
   const ownNames = [...Object.keys(aborts), $id, ...programs.map(committedName), ...programs.map(requestName)]
-  const renamed = renaming(types, ownNames)
-  const mentioned = new Set<string>()
-  const schemaName = (typeName: string) => {
-    mentioned.add(typeName)
-    return renamed(typeName)
+  const typeName = typeNames(types, ownNames)
+  const schemas = new Map<string, object>()
+  const taken = new Set([...ownNames, ...types.flatMap((each) => [typeName(each.name), typeName(each.name, true)])])
+  const declarations = new Map<string | undefined, (typeof types)[number]>(types.map((each) => [each.name, each]))
+  const refer: Use['refer'] = (used, use) => {
+    const declared = used.name
+    const { type, doc } = declarations.get(declared) ?? { type: used }
+    const isInput = use.isInput && hasDefaults(type)
+    let name = declared === undefined ? use.name : typeName(declared, isInput)
+    if (declared === undefined) while (taken.has(name)) name += '_'
+    taken.add(name)
+    // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
+    // has added a field.
+    const inner = declared === undefined ? use : { refer, name, isInput, isClosed: false }
+    if (!schemas.has(name)) schemas.set(name, described(schemaOf(type, inner), doc))
+    return reference(name)
   }
-  // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
-  // has added a field.
-  const open = { schemaName, isClosed: false }
-  const closed = { schemaName, isClosed: true }
   const programSchemas = programs.flatMap((program) => [
-    [requestName(program), recordSchema(program.parameters, closed, true)],
-    [committedName(program), committedSchema(program, open)],
+    [
+      requestName(program),
+      recordSchema(program.parameters, { refer, name: program.name, isInput: true, isClosed: true }, true),
+    ],
+    [
+      committedName(program),
+      committedSchema(program, { refer, name: `${program.name}Result`, isInput: false, isClosed: false }),
+    ],
   ])
-  // A type comes after the types that it mentions, so one backward pass finds all that the programs expose.
-  const typeSchemas = types.toReversed().flatMap((each) => {
-    if (!mentioned.has(each.name)) return []
-    return [[renamed(each.name), { ...schemaOf(each.type, open), ...(each.doc !== '' && { description: each.doc }) }]]
-  })
   return {
     openapi: '3.1.0',
     info: { title: name, version: '1', ...(doc !== '' && { description: doc }) },
@@ -39,7 +49,7 @@ export function openApiOf({ name, doc, types, indexes, programs, parts }: Module
     ),
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
-      schemas: { ...Object.fromEntries([...typeSchemas.toReversed(), ...programSchemas]), ...aborts, [$id]: problem },
+      schemas: { ...Object.fromEntries([...schemas, ...programSchemas]), ...aborts, [$id]: problem },
     },
   }
 }
@@ -78,7 +88,7 @@ function operationOf(moduleName: string, program: ExportedProgram, uniqueIndexes
       { name: 'timeoutMs', in: 'query', schema: TIMEOUT.timeoutMs },
     ],
     requestBody: {
-      required: program.parameters.some(isRequired),
+      required: !program.parameters.every(isOmittable),
       content: json({ $ref: reference(requestName(program)) }),
     },
     responses: {
@@ -110,11 +120,16 @@ function committedSchema({ result }: ExportedProgram, use: Use): object {
 interface Use {
   /** Whether records reject undeclared fields. */
   readonly isClosed: boolean
-  readonly schemaName: (typeName: string) => string
+  /** Whether the fields with a default are optional. */
+  readonly isInput: boolean
+  /** The name that a schema at this place would get. */
+  readonly name: string
+  /** Adds a type to the document's schemas, and returns the reference. */
+  readonly refer: (type: Type, use: Use) => string
 }
 
 function schemaOf(type: Type, use: Use): object {
-  if (type.name !== undefined) return { $ref: reference(use.schemaName(type.name)) }
+  if (type.name !== undefined) return { $ref: use.refer(type, use) }
   switch (type.kind) {
     case 'union':
       return { type: 'string', enum: type.values }
@@ -135,29 +150,49 @@ function schemaOf(type: Type, use: Use): object {
     case 'map':
       return { type: 'object', additionalProperties: schemaOf(type.of, use) }
     case 'record':
-      return recordSchema(type.fields, use)
+      return type.variants ? unionSchema(type.variants, use) : recordSchema(type.fields, use)
     case 'optional': {
       const schema = schemaOf(type.of, use)
-      if ('$ref' in schema || 'enum' in schema) return { anyOf: [schema, { type: 'null' }] }
+      if ('$ref' in schema || 'enum' in schema || 'oneOf' in schema) return { anyOf: [schema, { type: 'null' }] }
       return 'type' in schema && typeof schema.type === 'string' ? { ...schema, type: [schema.type, 'null'] } : schema
     }
   }
 }
 
+/** A discriminator can only refer to schemas that have a name. */
+function unionSchema({ tag, members }: NonNullable<RecordType['variants']>, use: Use): object {
+  const variants = members.map((member) => {
+    const values = tagsOf(member, tag)
+    return { values, $ref: use.refer(member, inside(use, values[0] ?? '')) }
+  })
+  const mapping = Object.fromEntries(variants.flatMap(({ values, $ref }) => values.map((value) => [value, $ref])))
+  return { oneOf: variants.map(({ $ref }) => ({ $ref })), discriminator: { propertyName: tag, mapping } }
+}
+
+function inside(use: Use, part: string): Use {
+  const words = part.match(/[A-Za-z0-9]+/g) ?? []
+  return { ...use, name: use.name + words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join('') }
+}
+
 /** A record's field of type `any` may be absent, but a parameter of that type must be passed. */
 function recordSchema(fields: readonly Field[], use: Use, areParameters = false): object {
+  const propertyOf = ({ name, type, defaultText, doc }: Field) => ({
+    ...described(schemaOf(type, inside(use, name)), doc),
+    ...(use.isInput && defaultText && { default: JSON.parse(defaultText) }),
+  })
   return {
     type: 'object',
     required: fields
-      .filter((field) => isRequired(field) && (field.type.kind !== 'any' || areParameters))
+      .filter((field) => (use.isInput ? !isOmittable(field) : field.type.kind !== 'optional'))
+      .filter(({ type }) => type.kind !== 'any' || areParameters)
       .map(({ name }) => name),
-    properties: Object.fromEntries(fields.map(({ name, type }) => [name, schemaOf(type, use)])),
+    properties: Object.fromEntries(fields.map((field) => [field.name, propertyOf(field)])),
     ...(use.isClosed && { additionalProperties: false }),
   }
 }
 
-function isRequired({ type }: Field): boolean {
-  return type.kind !== 'optional'
+function described(schema: object, doc = ''): object {
+  return doc === '' ? schema : { ...schema, description: doc }
 }
 
 function literal(value: string): object {

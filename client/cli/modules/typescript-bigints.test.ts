@@ -10,11 +10,12 @@ type Cents = int;
 type Line = {cents: Cents, rate: float, tip: int?, "__proto__": int, extra: any, photo: bytes};
 export program echo(lines: {[string]: [Line?]}): {[string]: [Line?]} { return lines; }
 export program fee(): int { return FEE; }
+export program one(r: {k: "int", n: int} | {k: "float", n: float}): {k: "int", n: int} | {k: "float", n: float} { return r; }
 export program fail(): int { abort 7; }`
 
 interface Generated {
   bankConstants: object
-  bankClient(db: object): Record<'echo' | 'fee' | 'fail', (args?: object) => Promise<unknown>>
+  bankClient(db: object): Record<'echo' | 'one' | 'fee' | 'fail', (args?: object) => Promise<unknown>>
   bankLive(db: object): { fee(): AsyncIterable<unknown> }
 }
 
@@ -35,6 +36,8 @@ test('with --int bigint, every declared int is a bigint, and nothing else is', a
     b: [{ ...line, photo, cents: 2n ** 63n - 1n, tip: 0n }],
   })
   expect(await bank.echo({ lines: lines(new Uint8Array(1)) })).toEqual(lines(line.photo))
+  expect(await bank.one({ r: { k: 'int', n: 1 } })).toEqual({ k: 'int', n: 1n })
+  expect(await bank.one({ r: { k: 'float', n: 1 } })).toEqual({ k: 'float', n: 1 })
   expect(await bank.fee()).toBe(5n)
   await expect(bank.fail()).rejects.toMatchObject({ value: 7 })
   const live = generated.bankLive(db).fee()[Symbol.asyncIterator]()

@@ -1,5 +1,7 @@
 import type { Type } from '../../../lang/ast.ts'
 import type { Module } from '../../../lang/module/module.ts'
+import { tagsOf } from '../../../lang/module/variants.ts'
+import { quote } from './names.ts'
 
 // The generated code for `--int bigint`. The library returns both a safe int and a float as a number, so only the
 // declared type shows which numbers to convert.
@@ -16,18 +18,20 @@ export function shapeOf(type: Type | null): string {
     case 'map':
       return `{ each: ${shapeOf(type.of)} }`
     case 'record': {
-      const fields = type.fields.map((field) => [JSON.stringify(field.name), shapeOf(field.type)])
+      if (type.variants) {
+        const { tag, members } = type.variants
+        const cases = members.flatMap((member) =>
+          tagsOf(member, tag).map((value) => `[${quote(value)}, ${shapeOf(member)}]`),
+        )
+        return `{ tag: ${quote(tag)}, variants: [${cases.join(', ')}] }`
+      }
+      const fields = type.fields.map((field) => [quote(field.name), shapeOf(field.type)])
       const withInts = fields.filter(([, shape]) => shape !== 'null').map((pair) => `[${pair.join(', ')}]`)
-      return `{ fields: [${withInts.join(', ').replace(/[\u2028\u2029]/g, escapeSeparator)}] }`
+      return `{ fields: [${withInts.join(', ')}] }`
     }
     default:
       return 'null'
   }
-}
-
-/** Indenting the generated code would insert spaces after a Unicode line separator. */
-function escapeSeparator(separator: string): string {
-  return `\\u${separator.charCodeAt(0).toString(16)}`
 }
 
 /** The type of a declared key's value, which the library reads without the generated conversion. */
@@ -47,6 +51,7 @@ export function bigintsCode(types: Module['types']): string {
   | { readonly named: string }
   | { readonly each: $Shape }
   | { readonly fields: ReadonlyArray<readonly [string, $Shape]> }
+  | { readonly tag: string; readonly variants: ReadonlyArray<readonly [string, $Shape]> }
 
 const $shapes = new globalThis.Map<string, $Shape>([
 ${types.map(({ name, type }) => `  // type ${name}\n  ['${name}', ${shapeOf(type)}],\n`).join('')}])
@@ -56,6 +61,7 @@ function $convert(value: unknown, shape: $Shape = null): unknown {
   if (shape === 'int') return globalThis.Number.isInteger(value) ? globalThis.BigInt(value as number) : value
   if ('named' in shape) return $convert(value, $shapes.get(shape.named))
   if (typeof value !== 'object') return value
+  if ('tag' in shape) return $convert(value, new globalThis.Map<unknown, $Shape>(shape.variants).get((value as { [key: string]: unknown })[shape.tag]))
   const shapeAt = (key: string) => ('each' in shape ? shape.each : shape.fields.find(([name]) => name === key)?.[1])
   if (globalThis.Array.isArray(value)) return value.map((item) => $convert(item, shapeAt('')))
   return Object.fromEntries(Object.entries(value as object).map(([key, item]) => [key, $convert(item, shapeAt(key))]))

@@ -317,6 +317,28 @@ export const loadAll = (entries: LoadEntries) => db.load(entries)
 export const reset = <K extends string>(key: K) => [db.change(key, () => 0), db.transact(async (tx) => tx.put(key, 0))]
 `
 
+const GRANTS = `module grants;
+type Grant = {
+  /// What it pays for.
+  scope: string = "*",
+};
+type GrantInput = int;
+type Outcome = {status: "ok", grants: [Grant]} | {status: "no_credit", missing: int};
+key grant("grant", id: string): Grant;
+export program add(grants: [Grant] = []): Outcome { return {status: "ok", grants}; }`
+
+const DEFAULTS_AND_UNIONS = `import { connect } from 'decree'
+import { type Grant, grantKey, grantsClient } from './grants.mjs'
+const db = await connect()
+await grantsClient(db).add()
+const outcome = await grantsClient(db).add({ grants: [{}] })
+export const scopes: string[] = outcome.status === 'ok' ? outcome.grants.map(({ scope }) => scope) : [\`\${outcome.missing}\`]
+// @ts-expect-error The status was not tested.
+outcome.missing
+// @ts-expect-error Only programs add the default.
+export const stored: Grant | null = await db.get(grantKey('a'))
+`
+
 test('the compiler accepts generated code and correct calls, and rejects wrong ones', () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-types-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
@@ -333,7 +355,11 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     APPLICATION,
     TYPED_KEYS,
     GENERIC_KEYS,
+    grants: typeScriptOf(compileModule(GRANTS)),
+    bigGrants: typeScriptOf(compileModule(GRANTS), { int: 'bigint' }),
+    DEFAULTS_AND_UNIONS,
   }
+  expect(texts.grants).toContain('/** What it pays for. */\n  readonly scope: string\n')
   const files = Object.entries(texts).map(([name, text]) => {
     const file = join(directory, `${name}.mts`)
     writeFileSync(file, text)

@@ -1,10 +1,11 @@
 import type { Field, Type } from '../../../lang/ast.ts'
+import { hasDefaults, isOmittable } from '../../../lang/module/defaults.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import type { ModulePart } from '../../../lang/module/outline.ts'
 import { isWord, shortestPrefix } from '../../../lang/module/signature.ts'
 import { keysUnder } from '../../../lang/module/stored-records.ts'
 import { VERSION } from '../../../node/shared/version.ts'
-import { renaming } from './names.ts'
+import { quote, renaming, typeNames } from './names.ts'
 import { bigintsCode, STORED_CODE, shapeOf } from './typescript-bigints.ts'
 import { liveCode } from './typescript-live.ts'
 import { duplicateCode, errorsCode, KEYS_CODE, OPTIONS_CHECK, programCode, safeIntsCode } from './typescript-support.ts'
@@ -50,9 +51,11 @@ export interface TypeScriptOptions {
 }
 
 interface Context extends TypeScriptOptions {
-  readonly typeName: (name: string) => string
+  readonly typeName: (name: string, isInput?: boolean) => string
   /** The type of the fields that a record does not declare. Only results outside of named types can have any. */
   readonly undeclared: 'never' | 'decree.Value'
+  /** Whether the value has not been checked, and so may lack the fields that have a default. */
+  readonly isUnchecked?: boolean
 }
 
 /** Returns the module's name and the options of a generated file, or undefined if the text was not generated. */
@@ -90,7 +93,7 @@ export function typeScriptOf(
   const ownTypes = ['Abort', 'AbortCode', 'ResultError', ...(unique.length > 0 ? ['UniqueIndex'] : [])].map(
     (suffix) => prefix + suffix,
   )
-  const typeName = renaming(types, [...RESERVED_EXPORTS, ...RESERVED_TYPES, ...ownTypes])
+  const typeName = typeNames(types, [...RESERVED_EXPORTS, ...RESERVED_TYPES, ...ownTypes])
   const context: Context = { int, typeName, undeclared: 'never' }
   const methodName = renaming(programs, RESERVED_METHODS)
   const methods = programs.map((program) => methodsOf(name, methodName(program.name), program, context))
@@ -103,7 +106,12 @@ export function typeScriptOf(
     ...(keys.length > 0 ? [KEYS_CODE, ...(int === 'bigint' ? [STORED_CODE] : [])] : []),
     ...types
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-      .map((each) => `${docComment(each.doc)}export type ${typeName(each.name)} = ${typeOf(each.type, context)}`),
+      .flatMap((each) =>
+        (hasDefaults(each.type) ? [false, true] : [false]).map(
+          (isUnchecked) =>
+            `${docComment(each.doc)}export type ${typeName(each.name, isUnchecked)} = ${typeOf(each.type, { ...context, isUnchecked })}`,
+        ),
+      ),
     ...(constants.length > 0
       ? [
           `export const ${name}Constants = {\n${indent(constants.map((each) => constantProperty(each, context)).join('\n\n'))}\n} as const`,
@@ -145,7 +153,7 @@ function keyFunctions(declared: Module['keys'][number], keys: Module['keys'], mo
   const typed = parameters.map((part) => `${nameOf(part.name)}: ${typeOf(part.type, context)}`)
   const args = parts.map((part) => (typeof part === 'string' ? quote(part) : nameOf(part.name)))
   const valueType = ({ value }: typeof declared) => {
-    const type = typeOf(value, { ...context, undeclared: 'decree.Value' })
+    const type = typeOf(value, { ...context, undeclared: 'decree.Value', isUnchecked: true })
     return context.int === 'bigint' ? `$Stored<${type}>` : type
   }
   /** The values of all keys that can begin with the first `count` parts. */
@@ -176,9 +184,8 @@ function keyFunctions(declared: Module['keys'][number], keys: Module['keys'], mo
 
 function methodsOf(module: string, method: string, program: ExportedProgram, context: Context) {
   const { name, doc, parameters, result } = program
-  const isOptional = ({ type }: Field) => type.kind === 'optional'
   const head = `${docComment(doc)}${method}(
-${indent(`args${parameters.every(isOptional) ? '?' : ''}: ${objectType(parameters, isOptional, context)},`)}
+${indent(`args${parameters.every(isOmittable) ? '?' : ''}: ${objectType(parameters, isOmittable, { ...context, isUnchecked: true })},`)}
   options?: decree.CallOptions,
 )`
   const value = result === null ? 'null' : typeOf(result, { ...context, undeclared: 'decree.Value' })
@@ -213,7 +220,7 @@ function partProperty({ id, uses, marker, text }: ModulePart): string {
 }
 
 function typeOf(type: Type, context: Context): string {
-  if (type.name !== undefined) return context.typeName(type.name)
+  if (type.name !== undefined) return context.typeName(type.name, context.isUnchecked && hasDefaults(type))
   switch (type.kind) {
     case 'int':
       return context.int ?? 'number | bigint'
@@ -226,8 +233,14 @@ function typeOf(type: Type, context: Context): string {
     case 'optional':
       return `${typeOf(type.of, context)} | null`
     case 'record':
+      if (type.variants) return type.variants.members.map((member) => typeOf(member, context)).join(' | ')
       // Fields of type `any` may also be omitted, because a missing field counts as null and `any` accepts null.
-      return objectType(type.fields, ({ type: { kind } }) => kind === 'optional' || kind === 'any', context)
+      return objectType(
+        type.fields,
+        (field) =>
+          field.type.kind === 'any' || (context.isUnchecked ? isOmittable(field) : field.type.kind === 'optional'),
+        context,
+      )
     default:
       return SCALARS[type.kind]
   }
@@ -239,14 +252,10 @@ function objectType(fields: readonly Field[], mayBeAbsent: (field: Field) => boo
   const members = fields.map((field) => {
     const name = isWord(field.name) ? field.name : quote(field.name)
     const type = typeOf(field.type, context)
-    return mayBeAbsent(field) ? `readonly ${name}?: ${type} | undefined` : `readonly ${name}: ${type}`
+    const doc = [field.doc, context.isUnchecked && field.defaultText && `@default ${field.defaultText}`].filter(Boolean)
+    return `${docComment(doc.join('\n'))}readonly ${name}${mayBeAbsent(field) ? `?: ${type} | undefined` : `: ${type}`}`
   })
   return `{\n${indent(members.join('\n'))}\n}`
-}
-
-/** Also escapes the two Unicode line separators, after which `indent` would insert spaces. */
-function quote(text: string): string {
-  return JSON.stringify(text).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029')
 }
 
 function docComment(doc: string): string {

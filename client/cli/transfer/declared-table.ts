@@ -1,13 +1,17 @@
 import type { Type } from '../../../lang/ast.ts'
 import { namedZone, zoneProblem } from '../../../lang/builtins/time-zones.ts'
 import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
+import { writeJson } from '../../../lang/json/write.ts'
 import { declaredPrefix, parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
-import { matchRecord } from '../../../lang/module/stored-records.ts'
+import { hasDefaults } from '../../../lang/module/defaults.ts'
+import { matchRecord, withDefaults } from '../../../lang/module/stored-records.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { compile } from '../../admin/modules/compile.ts'
 import { toLanguageValue } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
+import { parseValue } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 import { asPairs, NULL_VALUE } from '../../wire/parts.ts'
 import { readSource } from '../modules/check-file.ts'
@@ -62,9 +66,10 @@ export async function declaredTable(file: string, options: ExportCommandOptions)
     names: columns.map(({ name }) => (similarTo(name).length > 1 ? name : snakeCase(name))),
     includes: (key: string) => matchRecord(patterns, key, () => null)?.declared.name === declared.name,
     /** Throws `invalid_argument` if the entry does not fit the declaration or PostgreSQL. */
-    cellsOf({ key, value = NULL_VALUE }: ExportedEntry) {
-      const problem = matchRecord([declared], key, () => toLanguageValue(value))?.problem
+    cellsOf({ key, value: stored = NULL_VALUE }: ExportedEntry) {
+      const problem = matchRecord([declared], key, () => toLanguageValue(stored))?.problem
       if (problem !== undefined) throw invalid(`${problem}; the command verify finds all such records`)
+      const value = hasDefaults(declared.value) ? filled(stored, declared.value) : stored
       const fields = new Map(isRecord ? asPairs(value)?.map((pair) => [pair.key, pair.value]) : [[VALUE, value]])
       for (const name of fields.keys())
         if (!types.has(name) && options.columns === undefined)
@@ -84,6 +89,10 @@ export async function declaredTable(file: string, options: ExportCommandOptions)
       )
     },
   }
+}
+
+function filled(value: WireValue, type: Type): WireValue {
+  return encodeValue(parseValue(writeJson(withDefaults(toLanguageValue(value), type))), 'the value')
 }
 
 function innermostKind(type: Type = { kind: 'any' }): Type['kind'] {

@@ -2,6 +2,7 @@ import type { DeclaredKey, Field } from '../../../lang/ast.ts'
 import { abbreviate, formatNames } from '../../../lang/diagnostics/abbreviate.ts'
 import { fillParts, joinKey, type KeyPart, keyPartProblem } from '../../../lang/key-parts.ts'
 import { partType, required } from '../../../lang/module/conform.ts'
+import { isOmittable } from '../../../lang/module/defaults.ts'
 import { matchRecord, typeProblem } from '../../../lang/module/stored-records.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { Value } from '../../../lang/value.ts'
@@ -45,7 +46,7 @@ export async function importByModule(
   const texts = fields.filter(isText)
   const textColumns = [
     ...columns.map((column) => ({ name: column, isOptional: false })),
-    ...texts.map((field) => ({ name: field.name, isOptional: field.type.kind === 'optional' })),
+    ...texts.map((field) => ({ name: field.name, isOptional: isOmittable(field) })),
   ]
   const reading = { key: columns[0], textColumns, declarations: [keyFingerprint(declared)] }
   const convert: Convert = (entry, warn, found) => {
@@ -67,7 +68,7 @@ export function declarationNamed(keys: readonly DeclaredKey[], name: string | un
 }
 
 /** Returns a record's fields. Any other value counts as one field, named `value`. */
-export function fieldsOf({ value }: DeclaredKey): readonly Pick<Field, 'name' | 'type'>[] {
+export function fieldsOf({ value }: DeclaredKey): readonly Pick<Field, 'name' | 'type' | 'defaultText'>[] {
   const type = required(value)
   return type.kind === 'record' ? type.fields : [{ name: VALUE, type }]
 }

@@ -98,11 +98,11 @@ function matchColumns(
     return at >= 0 ? { name, type, at } : fail(`there is no column ${column} for the key; name another one with --key`)
   })
   const fieldNames = typed.map(({ name }) => name)
-  const fields = typed.map(({ name, type }) => {
+  const fields = typed.map(({ name, type, defaultText }) => {
     const own = find(name, fieldNames)
     // A record often repeats the parts of its key.
     const at = own >= 0 ? own : (parts.find((part) => part.name === name)?.at ?? -1)
-    if (at < 0 && type.kind !== 'optional' && type.kind !== 'any')
+    if (at < 0 && defaultText === undefined && type.kind !== 'optional' && type.kind !== 'any')
       fail(`there is no column for ${name}; add one, as in COPY (SELECT … AS ${snakeCase(name)} …)`)
     return { name, type, at }
   })

@@ -1,10 +1,12 @@
 import type { ComponentChildren } from 'preact'
+import type { Field, Type } from '../../../lang/ast.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
+import { fieldNamed, variantFor } from '../../../lang/module/variants.ts'
 import type { TableRow } from '../../frontends/http/folders.ts'
 import { navigate } from '../route.ts'
 import { bytesText, timeText } from '../ui/format.ts'
 import { Table } from '../ui/table.tsx'
-import { cellText, cellType, columnsOf, repeatsKeyPart, timestampText } from './cells.ts'
+import { CELL_LENGTH, cellText, cellType, columnsOf, repeatsKeyPart, timestampText } from './cells.ts'
 import type { Group } from './groups.ts'
 import { type Choice, isHidden } from './hidden-columns.tsx'
 import { abbreviateAll, keyLabels } from './key-text.ts'
@@ -66,8 +68,12 @@ export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page:
     const look = `code${isNumeric ? ' number' : ''}${layout?.fields.length && !declared ? ' undeclared' : ''}`
     return column('field', name, look, (row) => {
       const json = row.fields.find((field) => field[0] === name)?.[1]
-      if (json !== undefined) return <ValueCell name={name} json={json} row={row} isNumeric={isNumeric} />
-      return <td class={`misfit${isNumeric ? ' number' : ''}`}>{declared?.isRequired && 'missing'}</td>
+      const own = layout && fieldOfRow(layout.value, row, name)
+      const isDefault = own?.defaultText !== undefined && (json ?? 'null') === 'null'
+      const shown = isDefault ? own.defaultText?.slice(0, CELL_LENGTH) : json
+      if (shown !== undefined) return <ValueCell {...{ name, row, isNumeric, isDefault }} json={shown} />
+      const isRequired = own !== undefined && own.type.kind !== 'optional' && own.type.kind !== 'any'
+      return <td class={`misfit${isNumeric ? ' number' : ''}`}>{isRequired && 'missing'}</td>
     })
   })
   const valueName = layout?.name.split('.')[1] ?? ''
@@ -91,6 +97,13 @@ export function tableOf({ layout, rows }: Group<TableRow>, folder: string, page:
   const columns = [...parts, ...(fields.length > 0 ? distinct : [value]), size, expires]
   const name = layout?.name ?? (rows.length < page.length ? 'Undeclared keys' : 'Entries')
   return { layout, rows, name, link, columns }
+}
+
+/** Returns the declaration of a row's field, which in a union depends on the row's tag. */
+function fieldOfRow(type: Type, { fields }: TableRow, name: string): Field | undefined {
+  if (type.kind !== 'record') return undefined
+  const tag = fields.find(([each]) => each === type.variants?.tag)?.[1] ?? 'null'
+  return fieldNamed(variantFor(type, tag === 'null' ? null : cellText(tag)) ?? type, name)
 }
 
 export function EntryRows({ table, folder }: { readonly table: EntryTable; readonly folder: string }) {
@@ -132,17 +145,20 @@ interface ValueCellProps {
   /** The name of the field or the declared key, which may suggest a time. */
   readonly name?: string
   readonly isNumeric?: boolean
+  /** Whether the record lacks the field, so that `json` is its default. */
+  readonly isDefault?: boolean
   readonly needsRecord?: boolean
   readonly span?: number
 }
 
-function ValueCell({ row, json, name = '', isNumeric, needsRecord, span }: ValueCellProps) {
+function ValueCell({ row, json, name = '', isNumeric, isDefault, needsRecord, span }: ValueCellProps) {
   const [text, type] = row.size === null ? ['too large to preview or filter', 'null'] : [cellText(json), cellType(json)]
   const time = timestampText(name, json)
   return (
     <td colSpan={span} class={isNumeric ? 'number' : ''} data-type={time ? 'time' : type} title={text}>
       {needsRecord && type !== 'map' && type !== 'null' && <span class="misfit">not a record: </span>}
       {time ?? text}
+      {isDefault && <span class="muted"> (default)</span>}
     </td>
   )
 }

@@ -1,4 +1,5 @@
-import type { DeclaredIndex, IndexColumn, Type } from '../../../lang/ast.ts'
+import type { DeclaredIndex, Field, IndexColumn, Type } from '../../../lang/ast.ts'
+import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { formatDefinition, formatIndex, formatKey } from '../../../lang/module/signature.ts'
 
@@ -9,8 +10,9 @@ export interface KeyLayout {
   /** The name and parts as declared: `bank.account("account", name: string)`. */
   readonly signature: string
   readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
+  readonly value: Type
   /** The fields in the declared order. Empty if the value is not a record. */
-  readonly fields: readonly { readonly name: string; readonly isRequired: boolean }[]
+  readonly fields: readonly Field[]
   readonly indexes: readonly IndexLayout[]
 }
 
@@ -31,10 +33,8 @@ export function declaredKeys(source: string): readonly KeyLayout[] {
     name: `${model.name}.${key.name}`,
     signature: `${model.name}.${formatKey(key)}`,
     parts: key.parts,
-    fields: (key.value.kind === 'record' ? key.value.fields : []).map(({ name, type }) => ({
-      name,
-      isRequired: type.kind !== 'optional' && type.kind !== 'any',
-    })),
+    value: key.value,
+    fields: key.value.kind === 'record' ? key.value.fields : [],
     indexes: [...indexes.values()]
       .filter((index) => index.key === key)
       .map((index) => ({
@@ -50,13 +50,16 @@ function declarationsOf(index: DeclaredIndex): string {
   const parts = index.key.parts.map((part) =>
     typeof part === 'string' ? JSON.stringify(part) : `${part.name}: ${formatDefinition(part.type)}`,
   )
+  const defaults = new Map(parseDefinition(definitionOf(index)).defaults?.map(([name, text]) => [name, ` = ${text}`]))
   const fields = index.columns.flatMap(({ name, type: { kind }, part, isList }) => {
     const type = kind === 'union' ? 'string' : kind
-    return part === undefined ? `${JSON.stringify(name)}: ${isList ? `[${type}?]` : type}` : []
+    return part === undefined
+      ? `${JSON.stringify(name)}: ${isList ? `[${type}?]` : type}${defaults.get(name) ?? ''}`
+      : []
   })
   const { columns, count, sum } = index
   if (sum && !columns.some(({ name, part }) => name === sum.name && part === undefined))
-    fields.push(`${JSON.stringify(sum.name)}: int?`)
+    fields.push(`${JSON.stringify(sum.name)}: int${defaults.get(sum.name) ?? '?'}`)
   const counted = count ? ` count(${count.map(({ name }) => JSON.stringify(name))})` : ''
   const summed = sum ? ` sum(${JSON.stringify(sum.name)})` : ''
   const key = `key record(${parts}): ${fields.length > 0 ? `{${fields}}` : 'any'};`

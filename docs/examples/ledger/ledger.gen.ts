@@ -25,6 +25,14 @@ export type Account = {
   readonly postings: bigint
 }
 
+export type Attempt = {
+  readonly outcome: "recorded"
+  readonly payment: Payment
+} | {
+  readonly outcome: "rejected"
+  readonly reason: string
+}
+
 export type Payment = {
   readonly id: string
   readonly at: bigint
@@ -180,10 +188,7 @@ export function ledgerClient($db: Pick<decree.Database, 'call'>, $options?: decr
         readonly requests: ReadonlyArray<Request>
       },
       options?: decree.CallOptions,
-    ): Promise<ReadonlyArray<{
-      readonly payment?: Payment | null | undefined
-      readonly rejected?: string | null | undefined
-    }>> {
+    ): Promise<ReadonlyArray<Attempt>> {
       return $calls.transferAll(args, options).then((result) => $value('ledger.transferAll', result))
     },
 
@@ -300,11 +305,8 @@ export function ledger(db: Pick<decree.Database, 'call'>, { stored, ...$other }:
         readonly requests: ReadonlyArray<Request>
       },
       options?: decree.CallOptions,
-    ): Promise<decree.CallResult<ReadonlyArray<{
-      readonly payment?: Payment | null | undefined
-      readonly rejected?: string | null | undefined
-    }>>> {
-      return $bigints({ each: { fields: [["payment", { named: 'Payment' }]] } }, db.call(stored ? 'ledger.transferAll' : $program('program transferAll'), args, options))
+    ): Promise<decree.CallResult<ReadonlyArray<Attempt>>> {
+      return $bigints({ each: { named: 'Attempt' } }, db.call(stored ? 'ledger.transferAll' : $program('program transferAll'), args, options))
     },
 
     /** Reserves the amount until it is captured or released, or until `holdMs` have passed. */
@@ -533,6 +535,7 @@ type $Shape =
   | { readonly named: string }
   | { readonly each: $Shape }
   | { readonly fields: ReadonlyArray<readonly [string, $Shape]> }
+  | { readonly tag: string; readonly variants: ReadonlyArray<readonly [string, $Shape]> }
 
 const $shapes = new globalThis.Map<string, $Shape>([
   // type Terms
@@ -547,6 +550,8 @@ const $shapes = new globalThis.Map<string, $Shape>([
   ['Settlement', { fields: [["debited", 'int'], ["fee", 'int'], ["credited", 'int']] }],
   // type Payment
   ['Payment', { fields: [["at", 'int'], ["amount", 'int'], ["holdMs", 'int'], ["status", { named: 'Status' }], ["settlement", { named: 'Settlement' }]] }],
+  // type Attempt
+  ['Attempt', { tag: "outcome", variants: [["recorded", { fields: [["payment", { named: 'Payment' }]] }], ["rejected", { fields: [] }]] }],
   // type Posting
   ['Posting', { fields: [["at", 'int'], ["amount", 'int'], ["balance", 'int']] }],
 ])
@@ -556,6 +561,7 @@ function $convert(value: unknown, shape: $Shape = null): unknown {
   if (shape === 'int') return globalThis.Number.isInteger(value) ? globalThis.BigInt(value as number) : value
   if ('named' in shape) return $convert(value, $shapes.get(shape.named))
   if (typeof value !== 'object') return value
+  if ('tag' in shape) return $convert(value, new globalThis.Map<unknown, $Shape>(shape.variants).get((value as { [key: string]: unknown })[shape.tag]))
   const shapeAt = (key: string) => ('each' in shape ? shape.each : shape.fields.find(([name]) => name === key)?.[1])
   if (globalThis.Array.isArray(value)) return value.map((item) => $convert(item, shapeAt('')))
   return Object.fromEntries(Object.entries(value as object).map(([key, item]) => [key, $convert(item, shapeAt(key))]))
@@ -670,6 +676,11 @@ type Settlement = {debited: int, fee: int, credited: int};`,
     text: `
 type Payment = Request & {holdMs: int?, status: Status, reason: string?, settlement: Settlement?};`,
   },
+  'type Attempt': {
+    uses: ['type Payment'],
+    text: `
+type Attempt = {outcome: "recorded", payment: Payment} | {outcome: "rejected", reason: string};`,
+  },
   'type Posting': {
     uses: [],
     text: `
@@ -745,20 +756,20 @@ export program transfer(request: Request): Payment {
 }`,
   },
   'program transferAll': {
-    uses: ['type Request', 'type Payment', 'const BATCH_MAX', 'program submit'],
+    uses: ['type Request', 'type Attempt', 'const BATCH_MAX', 'program submit'],
     text: `
 
 
-export program transferAll(requests: [Request]): [{payment: Payment?, rejected: string?}] {
+export program transferAll(requests: [Request]): [Attempt] {
   if len(requests) > BATCH_MAX {
     abort "batch_too_large";
   }
   results = [];
   for request in requests {
     try {
-      results += [{payment: submit(request)}];
-    } catch rejected {
-      results += [{rejected}];
+      results += [{outcome: "recorded", payment: submit(request)}];
+    } catch reason {
+      results += [{outcome: "rejected", reason}];
     }
   }
   return results;

@@ -95,7 +95,11 @@ test(`random operations match the model, and neither create nor lose money (seed
   const transferAll = async () => {
     const requests = Array.from({ length: below(8) }, nextRequest)
     const expected = requests.map((request) => model.submit(request))
-    expect((await ledger.transferAll({ requests })).map((item) => item.payment ?? item.rejected)).toEqual(expected)
+    expect(
+      (await ledger.transferAll({ requests })).map((item) =>
+        item.outcome === 'recorded' ? item.payment : item.reason,
+      ),
+    ).toEqual(expected)
   }
   const hold = async () => {
     const request = nextRequest()

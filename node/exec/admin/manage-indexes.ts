@@ -6,10 +6,11 @@ import { ENTRY_KEY_BYTES_MAX, type Index } from '../../../lang/indexes/entries.t
 import { valueBytes } from '../../../lang/size.ts'
 import { IndexReport, type IndexRequest } from '../../../proto/gen/decree/v1/store.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
-import { MODULE_MARKER } from '../../../proto/wire/features.ts'
+import { FEATURES, LEVEL, MODULE_MARKER } from '../../../proto/wire/features.ts'
 import { isName } from '../../access/index.ts'
 import { decodeModule, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
+import { checkLevel } from '../admission/features.ts'
 import type { ChangeContext } from '../host.ts'
 import { compareEntries, compareRecords, type Step, scanEntries } from '../indexes/index-steps.ts'
 import { IndexWrites } from '../indexes/index-writes.ts'
@@ -70,7 +71,7 @@ function add(
   layers: Layers,
   known: Index | undefined,
   request: IndexRequest,
-  _context: ChangeContext,
+  context: ChangeContext,
 ): Change | Failure {
   const { name, definition: text } = request
   const { all } = layers.indexes
@@ -85,6 +86,8 @@ function add(
   } catch (error) {
     return invalid(`${reasonOf(error)}.`)
   }
+  const outdated = definition.defaults && checkLevel(LEVEL, context.memberBelow)
+  if (outdated) return outdated
   if (all.length >= limits.indexesMax)
     return failed('limit_exceeded', `the store has ${all.length} indexes, which is the limit; remove an unused one.`)
   if (valueBytes(Catalog.encode(all)) > CATALOG_BYTES_MAX)
@@ -99,7 +102,7 @@ function add(
     definition.count !== undefined &&
     Object.values(prefixesOf(id)).some((prefix) => !scanEntries(layers, prefix, '', 1).isLast)
   const writes: Writes = [
-    [MODULE_MARKER, true],
+    [definition.defaults ? FEATURES.indexDefaults.marker : MODULE_MARKER, true],
     catalogWith(layers, { id, name, text, state: hasLeftovers ? 'removing' : 'building' }),
     [progressKey(id), ''],
   ]

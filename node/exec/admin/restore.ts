@@ -5,12 +5,13 @@ import type { Value } from '../../../lang/value.ts'
 import { reasonOf } from '../../../proto/util/reason.ts'
 import { isIndexKey, isModuleKey, SYNTAX_MARKERS } from '../../../proto/wire/entries-format.ts'
 import { BACKUP_ENTRY_SUBJECT } from '../../../proto/wire/error-codes.ts'
+import { FEATURES, LEVEL } from '../../../proto/wire/features.ts'
 import { ACCESS_KEY, Tokens } from '../../access/index.ts'
 import { readUntrusted } from '../../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../../codec/modules.ts'
 import { withSubject } from '../../codec/result.ts'
 import { decodePatch, type Patch } from '../../store/index.ts'
-import { checkOwners } from '../admission/features.ts'
+import { checkLevel, checkOwners } from '../admission/features.ts'
 import { overloadedFailure } from '../admission/rejections.ts'
 import type { ChangeContext } from '../host.ts'
 import type { LeaderState } from '../leader-state.ts'
@@ -103,7 +104,10 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
   if (isLast && cluster) bytes += RECORD_BYTES + Buffer.byteLength(cluster)
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
-  const rejection = checkOwners(patch.entries.values(), limits.storesOwners)
+  const isNewFormat = patch.entries.has(FEATURES.indexDefaults.marker)
+  const rejection =
+    checkOwners(patch.entries.values(), limits.storesOwners) ??
+    (isNewFormat ? checkLevel(LEVEL, limits.memberBelow) : null)
   if (rejection !== null) return respondWhenChosen(rejection)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
