@@ -110,7 +110,7 @@ export class Indexes {
 
   async list(): Promise<readonly (StoredIndex & { readonly definition: string })[]> {
     return (await this.#request({ action: 'list', knowsCounts: true })).indexes.map((index) => {
-      const { layout, columns, isUnique, count, sum } = parseDefinition(index.definition)
+      const { layout, columns, isUnique, count, sum, defaults = [] } = parseDefinition(index.definition)
       const keys = layout.map((part) => (typeof part === 'string' ? '*' : part.join('|'))).join('/')
       const names = columns.map((column) => (typeof column === 'number' ? `part ${column + 1}` : String(column)))
       const counted = count === undefined ? '' : ` count(${names.slice(0, count).join(', ')})`
@@ -118,7 +118,7 @@ export class Indexes {
         ...index,
         state: index.state as StoredIndex['state'],
         isUnique,
-        description: `${keys}: ${names.join(', ')}${counted}${sum === undefined ? '' : ` sum(${sum})`}`,
+        description: `${keys}: ${names.join(', ')}${counted}${sum === undefined ? '' : ` sum(${sum})`}${defaults.map(([field, text]) => `; ${field} = ${text}`).join('')}`,
       }
     })
   }

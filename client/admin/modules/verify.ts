@@ -130,7 +130,11 @@ function judge(
       problem: `the key matches ${formatKey(before.declared)}, but no declaration of the new version`,
     }
   const lost = now.problem === undefined && findLostDefault(read(), before.declared.value, now.declared.value)
-  if (lost) return { ...now, problem: `the value${lost.path} relies on ${lost.before}, but would have ${lost.after}` }
+  if (lost)
+    return {
+      ...now,
+      problem: `the value${lost.path} relies on ${lost.before}, but would have ${lost.after}; store it first`,
+    }
   // Two parts of the same type can be swapped without any effect on the stored keys' validity.
   const names = before.declared.parts.map((part) => typeof part !== 'string' && part.name)
   const moved = now.declared.parts.find(
