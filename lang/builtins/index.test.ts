@@ -10,7 +10,7 @@ const all = [...builtins.values()]
 
 test('defines exactly the expected built-in functions', () => {
   const names =
-    'log key keyPrefix sha256 type unique addDays addMonths mulDiv allocate ' +
+    'log key keyPrefix sha256 type unique addDays addMonths mulDiv allocate weekday daysBetween monthsBetween ' +
     'entry owned len str int float bytes floor ceil round abs min max sum upper lower trim split join contains starts ends slice ' +
     'replace range keys values first append set unset remove merge sort reverse avg json text now date time uuid caller'
   expect([...builtins.keys()].sort()).toEqual(names.split(' ').sort())

@@ -17,6 +17,7 @@ function compare(local: Temporal.PlainDateTime, zone: string, count: number): vo
   expect(call('time', [`${local.toPlainDate()}`, zone])).toBe(msOf(local.toPlainDate().toZonedDateTime(zone)))
   const later = local.toZonedDateTime(zone, { disambiguation: 'later' })
   expect(call('date', [msOf(later), zone])).toBe(later.toString({ timeZoneName: 'never', smallestUnit: 'second' }))
+  expect(call('weekday', [msOf(later), zone])).toBe(BigInt(later.dayOfWeek))
   for (const [name, unit] of Object.entries({ addDays: 'days', addMonths: 'months' })) {
     for (const start of [later, local.subtract({ [unit]: count }).toZonedDateTime(zone)])
       expect(call(name, [msOf(start), BigInt(count), zone])).toBe(msOf(start.add({ [unit]: count })))
@@ -33,6 +34,61 @@ test('agrees with Temporal around random clock changes', () => {
     }),
     { seed: 1, numRuns: rounds(2_000, 150) },
   )
+})
+
+/** Checks that the difference is the last count with which the addition does not pass `to`. */
+function checkDifferences(from: bigint, to: bigint, zone: string): void {
+  const sign = to < from ? -1n : 1n
+  for (const [name, add] of Object.entries({ daysBetween: 'addDays', monthsBetween: 'addMonths' })) {
+    const count = call(name, [from, to, zone]) as bigint
+    const passes = (units: bigint) => sign * ((call(add, [from, units, zone]) as bigint) - to) > 0n
+    const found = [sign * count >= 0n, passes(count), passes(count + sign)]
+    expect(found, `${name}(${from}, ${to}, "${zone}") = ${count}`).toEqual([true, false, true])
+  }
+}
+
+/** Checks times around `ms` against times that are whole days or months away, in both directions. */
+function checkDifferencesNear(ms: number, zone: string, count: number, quarters: number): void {
+  const near = BigInt(ms + quarters * 900_000)
+  for (const add of ['addDays', 'addMonths']) {
+    const far = call(add, [near, BigInt(count), zone]) as bigint
+    for (const other of [near - 1n, near, near + 1n, BigInt(ms)]) {
+      checkDifferences(far, other, zone)
+      checkDifferences(other, far, zone)
+    }
+  }
+}
+
+test('differences agree with additions around random clock changes and ends of months', () => {
+  const anyMs = fc.noBias(fc.integer({ min: Date.UTC(1900, 0), max: Date.UTC(2040, 0) }))
+  const small = fc.integer({ min: -14, max: 14 })
+  fc.assert(
+    fc.property(fc.constantFrom(...ZONES), anyMs, small, small, (zone, ms, quarters, count) => {
+      const start = zoned(ms, zone)
+      for (const time of [start.getTimeZoneTransition('next') ?? start, start.with({ day: 31 })])
+        checkDifferencesNear(time.epochMilliseconds, zone, count, quarters)
+    }),
+    { seed: 1, numRuns: rounds(1_000, 40) },
+  )
+})
+
+test.each([
+  ['go back across midnight', '2006-10-29T02:31Z', 'America/St_Johns'],
+  ['go forward across midnight', '1919-03-31T04:30Z', 'America/Toronto'],
+  ['skip a day', '2011-12-30T10:00Z', 'Pacific/Apia'],
+  ['repeat a day', '1892-07-04T11:26:56Z', 'Pacific/Apia'],
+])('differences agree with additions when the clocks %s', (_, change, zone) => {
+  for (const count of [-2, -1, 0, 1, 2])
+    for (const quarters of [-5, -1, -1 / 15, 0, 1, 3]) checkDifferencesNear(Date.parse(change), zone, count, quarters)
+})
+
+test('differences cover the years 0 to 9999, and no more', () => {
+  const first = -62167219200000n
+  const last = 253402300799999n
+  expect(call('monthsBetween', [first, last])).toBe(119_999n)
+  expect(call('daysBetween', [last, first, 'Etc/GMT-9'])).toBe(-3_652_424n)
+  expect(faultOf('daysBetween', [first, last + 1n]).code).toBe('invalid_argument')
+  expect(faultOf('weekday', [first - 1n]).code).toBe('invalid_argument')
 })
 
 test.each([
@@ -85,8 +141,13 @@ test('100 renewals in 100 zones leave half of the budget for the records', () =>
   expect(cost).toBeLessThan(limits.costMax / 2)
 })
 
-test("explain's estimate includes the real cost", () => {
-  const text = 'return time("2011-12-30", "Pacific/Apia");'
+test.each([
+  'time("2011-12-30", "Pacific/Apia")',
+  'daysBetween(0, 1325239200000, "Pacific/Apia")',
+  'monthsBetween(0, 1325239200000, "Pacific/Apia")',
+  'weekday(0, "Pacific/Apia")',
+])("explain's estimate includes the real cost of %s", (expression) => {
+  const text = `return ${expression};`
   const { least, most } = explain(text).cost
   expect(run(text).cost).toBeGreaterThanOrEqual(least)
   expect(run(text).cost).toBeLessThanOrEqual(most ?? Number.POSITIVE_INFINITY)
@@ -100,6 +161,10 @@ test.each([
   ['addMonths(0, 0)', '', 0n],
   ['addMonths(1, 2)', 'program addMonths(a: int, b: int): int { return a + b; }', 3n],
   ['date(1, 2)', 'program date(a: int, b: int): int { return a + b; }', 3n],
+  ['weekday(1) == "Mon" ? 1 : 2', 'program weekday(n: int): string { return n == 1 ? "Mon" : "?"; }', 1n],
+  ['daysBetween(1, 2, "x")', 'program daysBetween(a: int, b: int, c: string): int { return a + b + len(c); }', 4n],
+  ['get monthsBetween(1) ?? 4', 'key monthsBetween("a", id: int): int;', 4n],
+  ['g("k")', 'program g(weekday: string): int { put weekday(1) - 1; return 5; }', 5n],
   ['get addDays(1) ?? 4', 'key addDays("a", id: int): int;', 4n],
   ['g("k")', 'program g(addDays: string): int { put addDays(1) - 1; return 5; }', 5n],
 ])('a module that returns %s and declares "%s" is valid', (expression, more, value) => {
@@ -120,6 +185,9 @@ test.each([
   ['addDays(n, 1 + n * 1d)', 'not a duration'],
   ['addMonths(n, -1m)', 'not a duration'],
   ['addDays(n, 30, "Europe/Berlim")', 'no time zone'],
+  ['weekday(n, "Berlin")', 'no time zone'],
+  ['daysBetween(n, n, "Berlin")', 'no time zone'],
+  ['monthsBetween(n, n, "Berlin")', 'no time zone'],
   ['date(n, zone ?? "PST")', 'no time zone'],
   ['time("2026-02-30")', 'not a valid time'],
   ['time("2026-02-03 10:00")', 'not in a format'],

@@ -61,8 +61,11 @@ export const weights = {
 
 /** Whether a call of a built-in function with `args` arguments names a time zone. */
 export function hasZone(name: string, args: number): boolean {
-  return args === 2 ? name === 'date' || name === 'time' : args === 3 && (name === 'addDays' || name === 'addMonths')
+  return args === 2 ? ZONE_IS_SECOND.includes(name) : args === 3 && ZONE_IS_THIRD.includes(name)
 }
+
+const ZONE_IS_SECOND = ['date', 'time', 'weekday']
+const ZONE_IS_THIRD = ['addDays', 'addMonths', 'daysBetween', 'monthsBetween']
 
 /** The greatest weight of such a call. Finding the start of a day without a midnight takes up to 32 lookups. */
 export const ZONED_WEIGHT_MAX = weights.date + weights.zone + 32 * weights.zoneOffset

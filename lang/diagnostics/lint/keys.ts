@@ -31,6 +31,9 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
   })
 }
 
+/** A note prevents a deployment, so `ambiguousCall` leaves out the functions whose names older modules may use for variables. */
+const LIKELY_VARIABLES = 'log first addDays addMonths mulDiv allocate weekday daysBetween monthsBetween'.split(' ')
+
 /**
  * Warns about `put f(id) -1` and `put f(id) [1]`. The user probably meant to call `f`, but the parser takes the
  * variable `f` as the key and the rest as the value. A space before the parenthesis suppresses the warning.
@@ -38,9 +41,7 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
-  // This note prevents a deployment, so it leaves out the functions whose names are common as variables.
-  const isFunction =
-    builtins.has(name) && !['log', 'first', 'addDays', 'addMonths', 'mulDiv', 'allocate'].includes(name)
+  const isFunction = builtins.has(name) && !LIKELY_VARIABLES.includes(name)
   if (!isFunction && !context.scope?.programs.has(name) && !context.scope?.keys.has(name)) return
   const call = `${name}(`
   context.suspect(at, (_, source) => {
