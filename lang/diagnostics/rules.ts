@@ -37,6 +37,9 @@ export const RULES = {
   'calendar-argument': { severity: 'error', since: '0.8.0' },
   'unused-result': { severity: 'warning', since: '0.9.0' },
   'nothing-to-catch': { severity: 'warning', since: '0.9.0' },
+  'unused-change': { severity: 'warning', since: '0.10.0' },
+  'time-as-ttl': { severity: 'warning', since: '0.10.0' },
+  'early-division': { severity: 'warning', since: '0.10.0' },
 } as const
 
 export type Rule = keyof typeof RULES

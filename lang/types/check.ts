@@ -30,6 +30,7 @@ import {
 } from './inferred.ts'
 import { Layouts } from './key-layouts.ts'
 import { checkKeyUses } from './key-uses.ts'
+import { checkLikelyMistakes } from './likely-mistakes.ts'
 import { Operations, type TypeObserver } from './operations.ts'
 import { PartOrder } from './part-order.ts'
 import { Relations, TOO_COMPLEX } from './relations.ts'
@@ -64,6 +65,7 @@ export function checkTypes(
       identifiers.collect(program, expressions, operations)
     }
     checkSimilarFields(program, expressions, operations)
+    checkLikelyMistakes({ program, callees, literals, expressions, operations })
     findings.push(...operations.findings.values())
     for (const name of operations.writtenKeys) writtenKeys.add(name)
     return summary
