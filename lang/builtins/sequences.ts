@@ -1,6 +1,7 @@
 import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../value-operations.ts'
-import { type BuiltinCall, define } from './call.ts'
+import type { CallContext } from './builtin.ts'
+import { BuiltinCall, define } from './call.ts'
 import { characterCount, unitFromEnd, unitFromStart } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
@@ -59,14 +60,29 @@ const range = define(
   'range(from?, to)',
   'int -> [int]',
   'the ints from a start, which defaults to 0, up to but excluding an end',
-  ([first = null, second], call) => {
-    const [from, to] =
-      second === undefined ? [0n, call.int(first, 'to')] : [call.int(first, 'from'), call.int(second, 'to')]
-    const length = to > from ? Number(to - from) : 0
-    call.buildElements(length, weights.piece)
+  (args, call) => {
+    const { from, length } = chargeRange(args, call)
     return Array.from({ length }, (_, index) => from + BigInt(index))
   },
 )
+
+function chargeRange([first = null, second]: readonly Value[], call: BuiltinCall) {
+  const [from, to] =
+    second === undefined ? [0n, call.int(first, 'to')] : [call.int(first, 'from'), call.int(second, 'to')]
+  const length = to > from ? Number(to - from) : 0
+  call.buildElements(length, weights.piece)
+  return { from, to, length }
+}
+
+/** Like `range`, at the same price and with the same errors, but for a loop, which needs no list. */
+export function countRange(args: readonly Value[], context: CallContext, at: number): Iterable<bigint> {
+  const { from, to } = chargeRange(args, new BuiltinCall(range.signature, context, at))
+  return count(from, to)
+}
+
+function* count(from: bigint, to: bigint): Iterable<bigint> {
+  for (let value = from; value < to; value += 1n) yield value
+}
 
 export const sequences = [len, contains, slice, range]
 

@@ -12,7 +12,7 @@ import type { Scope } from './evaluate.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
 import { isInPlaceUpdate } from './in-place.ts'
 import { compileIndexRange } from './index-reads.ts'
-import { compileLoopNames, itemsOf } from './loops.ts'
+import { compileItems, compileLoopNames } from './loops.ts'
 import { compileIndexDeletion } from './page.ts'
 import { compileRange } from './scan.ts'
 
@@ -244,14 +244,14 @@ function compileTry({ body, name, handler, at }: Try, scope: Scope): Perform {
 }
 
 function compileFor({ names, each, body, at }: For, scope: Scope): Perform {
-  const items = compileExpression(each, scope)
+  const items = compileItems({ names, each }, (part) => compileExpression(part, scope), scope)
   const perform = compileBlock(body, scope)
   const slots = names.map((name) => slotOf(name, scope))
   const assign = compileLoopNames(slots, each.at)
   return (frame) => {
     frame.step(at)
     const joins = frame.nullJoins?.begin()
-    const all = itemsOf(items(frame), names.length, each.at)
+    const all = items(frame)
     const isAffected = joins?.isAffected === true
     let index = 0
     for (const item of all) {

@@ -43,7 +43,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
       return compileTemplate(expression, compile)
     case 'comprehension': {
       const condition = expression.condition && compileBool(expression.condition, scope, 'the condition of if')
-      return compileComprehension(expression, localSlot(at, scope), condition, compile)
+      return compileComprehension(expression, localSlot(at, scope), condition, compile, scope)
     }
     case 'conditional': {
       const choices = expression.choices.map(({ condition, value, at }) => ({

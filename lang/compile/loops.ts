@@ -1,10 +1,11 @@
-import type { Comprehension } from '../ast.ts'
+import type { Comprehension, For } from '../ast.ts'
+import { countRange } from '../builtins/sequences.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { limits } from '../limits.ts'
+import { costs, limits } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
 import { isList, isMap, typeName } from '../value-operations.ts'
-import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
+import type { Compile, Evaluate, EvaluateBool, Scope } from './evaluate.ts'
 
 /** Compiles `[item for names in each if condition]`. The variables use consecutive slots, starting at `firstSlot`. */
 export function compileComprehension(
@@ -12,8 +13,9 @@ export function compileComprehension(
   firstSlot: number,
   condition: EvaluateBool | null,
   compile: Compile,
+  scope: Scope,
 ): Evaluate {
-  const source = compile(each)
+  const items = compileItems({ names, each }, compile, scope)
   const element = compile(item)
   const slots = names.map((_, index) => firstSlot + index)
   const assign = compileLoopNames(slots, each.at)
@@ -21,7 +23,7 @@ export function compileComprehension(
     frame.step(at)
     const list: Value[] = []
     let index = 0
-    for (const value of itemsOf(source(frame), names.length, each.at)) {
+    for (const value of items(frame)) {
       frame.step(at)
       assign(frame, value, index++)
       if (condition !== null && !condition(frame)) continue
@@ -33,11 +35,30 @@ export function compileComprehension(
   }
 }
 
+/** Compiles the expression after `in`. */
+export function compileItems(
+  { names, each }: Pick<For, 'names' | 'each'>,
+  compile: Compile,
+  scope: Scope,
+): (frame: Frame) => Iterable<Value> {
+  const { at } = each
+  if (each.type !== 'call' || each.name !== 'range' || scope.routines?.has('range') || scope.keys?.has('range')) {
+    const source = compile(each)
+    return (frame) => itemsOf(source(frame), names.length, at)
+  }
+  const args = each.args.map(compile)
+  return (frame) => {
+    const values = args.map((arg) => arg(frame))
+    frame.step(at, costs.call)
+    return countRange(values, frame, at)
+  }
+}
+
 /**
  * Returns the items that a loop iterates over. `names` is the number of loop variables. Values are immutable, so the
  * loop body cannot change the items.
  */
-export function itemsOf(source: Value, names: number, at: number): Iterable<Value> {
+function itemsOf(source: Value, names: number, at: number): Iterable<Value> {
   const value = opened(source)
   if (isList(value)) return value
   if (isMap(value)) return names === 1 ? value.keys() : value
