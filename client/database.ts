@@ -586,12 +586,20 @@ export class Database implements AsyncDisposable {
     parameters?: Parameters,
     options?: RunOptions & Partial<DryRunOption>,
   ): Promise<Result | DryRunResult> {
-    return options?.dryRun ? this.#dryRun(text, parameters, options) : this.#run(text, parameters, options)
+    if (options?.dryRun) return this.#dryRun(text, parameters, options)
+    return options?.profile
+      ? Promise.reject(invalid('profile needs dryRun: true'))
+      : this.#run(text, parameters, options)
   }
 
-  async #dryRun(text: string, parameters: Parameters | undefined, options: RunOptions): Promise<DryRunResult> {
+  async #dryRun(
+    text: string,
+    parameters: Parameters | undefined,
+    options: RunOptions & Partial<DryRunOption>,
+  ): Promise<DryRunResult> {
+    checkFlag(options.profile, 'profile')
     try {
-      const program = encodeProgram(requestText(text, true), parameters, options.reads === false)
+      const program = encodeProgram(requestText(text, true, options.profile), parameters, options.reads === false)
       return decodeDryRun(await this.#session.execute(program, false, options))
     } catch (error) {
       throw withProgramName(explainUnused(error, text), text)

@@ -1,5 +1,6 @@
 import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
+import type { Profile } from '../lang/runtime/profiler.ts'
 import { type LogLine, type Position, withOptionalFile } from '../lang/source.ts'
 import { escapeInvisible } from '../lang/tools/visible.ts'
 import { brand } from '../proto/util/brand.ts'
@@ -50,6 +51,7 @@ export interface DecreeErrorDetails {
   readonly retryAfterMs?: number | undefined
   readonly notes?: readonly Note[] | undefined
   readonly logs?: readonly LogLine[] | undefined
+  readonly profile?: Profile | undefined
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
   readonly indexHash?: string | undefined
@@ -90,6 +92,8 @@ export class DecreeError extends Error {
   declare readonly notes?: readonly Note[]
   /** What the program printed with `log` before it failed. Absent if it printed nothing. */
   declare readonly logs?: readonly LogLine[]
+  /** Present if a dry run with `profile: true` has exceeded its budget. */
+  declare readonly profile?: Profile
   /**
    * For a `not_allowed` error, the key prefixes that the access token may read. Absent if the error is not about a key.
    */
@@ -122,6 +126,7 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.logs !== undefined) this.logs = details.logs.map(withOptionalFile)
+    if (details.profile !== undefined) this.profile = decodeProfile(details.profile)
     if (details.readable !== undefined) this.readable = details.readable
     if (details.partial !== undefined) this.partial = details.partial
     // If the cause has the same code, this error only adds context. In that case, default to the cause's details.
@@ -152,6 +157,10 @@ brand(DecreeError, 'DecreeError')
 /** Returns a copy of the error with a new stack trace, and with `changes` applied. */
 export function copyError(error: DecreeError, changes: DecreeErrorDetails = {}): DecreeError {
   return new DecreeError(error.code, error.message, { ...error, cause: error.cause, ...changes })
+}
+
+export function decodeProfile({ lines, helpers }: Profile): Profile {
+  return { lines: lines.map(withOptionalFile), helpers }
 }
 
 /** Parses the error code in a server's response. Unrecognized codes become `internal`. */

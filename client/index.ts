@@ -2,6 +2,7 @@
 
 import '../proto/transport/load-grpc.ts'
 
+export type { Profile } from '../lang/runtime/profiler.ts'
 export type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 export type { TokenSource } from './access.ts'
 export type { Change, ChangeOf } from './change/queue.ts'

@@ -10,6 +10,7 @@ import type { ChangeOptions, PutOptions } from './program/ttl.ts'
 export const RUN_OPTIONS: OptionNames<RunOptions & DryRunOption> = {
   ...CALL_OPTIONS,
   dryRun: true,
+  profile: true,
   reads: true,
   noteWarnings: true,
 }

@@ -151,7 +151,8 @@ describe('a run-time error', () => {
 
   test('names the exceeded limit, its value and the requested amount', () => {
     const error = errorOf(() => new Memory().run('get "a"; get "b";', {}, { costMax: 30 }))
-    const advice = 'the program does too much; split it into several transactions; see docs/recipes.md#pagination'
+    const advice =
+      'the program does too much (--profile shows where); split it into several transactions; see docs/recipes.md#pagination'
     expect(error.message).toBe(`a cost of 52 exceeds costMax, which is 30: ${advice} (line 1, column 10)`)
     expect(error.limit).toEqual({ name: 'costMax', bound: 30, asked: 52 })
   })

@@ -13,6 +13,7 @@ export { withoutLiterals } from './parse/without-literals.ts'
 export { reservedWords } from './parse/words.ts'
 export { compile, type Program } from './program.ts'
 export { LOST, orLost } from './runtime/lost.ts'
+export type { Profile } from './runtime/profiler.ts'
 export type {
   Guard,
   ProgramView,

@@ -79,6 +79,8 @@ export const limits = {
   logLinesMax: 100,
   /** The length of a line of `log` in UTF-16 code units. Exceeding this limit or the previous one is not an error. */
   logLengthMax: 1_000,
+  /** The number of lines, and of helpers, that a profile lists. The cheapest are left out. */
+  profileEntriesMax: 100,
   /**
    * Maximum number of entries per `scan`. A scan holds all its entries in memory. To read more, continue with `after`.
    */

@@ -11,6 +11,7 @@ import { scanProgram } from './parse/scan.ts'
 import { Frame } from './runtime/frame.ts'
 import { checkKnownKeys, fixedKeys } from './runtime/guard.ts'
 import { checkNames, checkParameters } from './runtime/parameters.ts'
+import type { Profile, Profiler } from './runtime/profiler.ts'
 import type { ProgramView, RunOptions, RunOutcome, RunReport, RunResult } from './runtime/run.ts'
 import { valueBytes } from './size.ts'
 import { comparePositions, type Line } from './source.ts'
@@ -217,8 +218,14 @@ export class BoundProgram implements Program {
     return {
       usage: frame,
       logs: frame.logs?.map(({ at, text }) => ({ ...this.#lineOf(at), text })),
+      profile: frame.profiler && this.#profileOf(frame.profiler),
       findAbort: frame.hasAborted ? () => tokenPosition(this.text, frame.at) : undefined,
     }
+  }
+
+  #profileOf(profiler: Profiler): Profile {
+    const [firstParameter = 0] = this.#compiled.facts.parameters.values()
+    return profiler.finish((at) => this.#lineOf(at ?? firstParameter))
   }
 
   #perform(frame: Frame): void {

@@ -113,6 +113,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     .option('--text <name=value>', 'a parameter that is always a string; repeatable', collect)
     .option('--module <name>', 'let the program use the types, keys and indexes of this deployed module, or path')
     .option('--dry-run', 'show the writes that the program would make, and commit nothing')
+    .option('--profile', 'like --dry-run, and also show the cost of each line and helper')
     .option('--json', 'print the result as one line of JSON')
     .option(
       '--timeout <time>',
@@ -240,8 +241,10 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   if (isInteractive && (given.json || given.encoding !== undefined)) {
     throw new UsageError('--json and --encoding need a program: pass it with -e, --file or standard input.')
   }
-  if (isInteractive && given.dryRun)
-    throw new UsageError('--dry-run needs a program: pass it with -e, --file or standard input.')
+  if (isInteractive && (given.dryRun || given.profile))
+    throw new UsageError(
+      `--${given.dryRun ? 'dry-run' : 'profile'} needs a program: pass it with -e, --file or standard input.`,
+    )
   const text = isInteractive ? undefined : await programText(given, streams)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
   // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
@@ -256,7 +259,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
       return 0
     }
     const { response, sent } = await runTyped(text, module, parameters, async (prepared, values) => {
-      const program = encodeProgram(requestText(prepared, given.dryRun), values, false, true)
+      const program = encodeProgram(requestText(prepared, given.dryRun, given.profile), values, false, true)
       const willWrite = mayWrite(program.text)
       return withConnection(await connect(willWrite), (session) => session.execute(program, willWrite, { timeoutMs }))
     })

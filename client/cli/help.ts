@@ -116,6 +116,7 @@ function appliesTo(command: Command, option: Option): boolean {
     case 'file':
       return isOneOf('explain')
     case 'param':
+    case 'profile':
     case 'text':
       return isOneOf('call')
     case 'dry-run':

@@ -55,10 +55,13 @@ export function describeWrites(changes: readonly KeyChange[], count = changes.le
 }
 
 /** Formats an error, followed by any notes attached to it. `text` is the source of the program that failed. */
-export function describeError({ message, position, notes = [], logs }: DecreeError, text?: string): string {
-  return [...describeLogs(logs), `error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join(
-    '\n',
-  )
+export function describeError({ message, position, notes = [], logs, profile }: DecreeError, text?: string): string {
+  return [
+    ...describeLogs(logs),
+    ...describeProfile(profile),
+    `error: ${withExcerpt(message, position, text)}`,
+    ...describeNotes(notes, text),
+  ].join('\n')
 }
 
 /**
@@ -81,7 +84,7 @@ export function reportCommandFailure(
 
 /** Formats what accompanies a result: its logs and notes, a dry run's `abort` and cost, and a limit's warning. */
 export function describeRemarks({ value }: ProgramResult, text?: string): readonly string[] {
-  const { cost, warning, abortedAt } = value.usage ?? {}
+  const { cost, warning, abortedAt, profile } = value.usage ?? {}
   return [
     ...describeLogs(value.logs?.lines),
     ...describeNotes(notesIn(value), text),
@@ -91,8 +94,17 @@ export function describeRemarks({ value }: ProgramResult, text?: string): readon
         : [],
       text,
     ),
+    ...describeProfile(profile),
     ...(cost === undefined ? [] : [`cost: ${cost} of ${limits.costMax}`]),
     ...(warning === undefined ? [] : [`warning: ${warning}`]),
+  ]
+}
+
+function describeProfile(profile: DecreeError['profile']): readonly string[] {
+  const row = (cost: number, what: string) => escapeInvisible(`${String(cost).padStart(7)}  ${what}`)
+  return [
+    ...(profile?.lines ?? []).map((line) => row(line.cost, formatLine(line))),
+    ...(profile?.helpers ?? []).map(({ name, calls, cost }) => row(cost, `in ${countText(calls, 'call')} of ${name}`)),
   ]
 }
 

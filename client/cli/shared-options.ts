@@ -23,6 +23,7 @@ export interface SharedOptions {
   readonly repl?: boolean
   readonly module?: string
   readonly dryRun?: boolean
+  readonly profile?: boolean
   readonly ca?: string
   readonly cert?: string
   readonly key?: string | undefined
@@ -87,6 +88,7 @@ export function createCommandDefiner(
         const name = before + command.name()
         if (given.dryRun && !DRY_RUN_COMMANDS.includes(name))
           throw new UsageError(`--dry-run cannot be used with ${name}.`)
+        if (given.profile && name !== 'call') throw new UsageError(`--profile cannot be used with ${name}.`)
         rejectOptions(name, given, rejected)
         if (command.options.every(({ long }) => long !== '--module')) rejectOptions(name, given, ['module'])
         end(await run(command.optsWithGlobals(), command.args))

@@ -50,11 +50,12 @@ export function responseJson(response: ProgramResult): string {
   const { value } = response.value
   const reads = formatEntries(response.value.reads, 'compact')
   const found = notesIn(response.value)
-  const { cost, warning, abortedAt } = response.value.usage ?? {}
+  const { cost, warning, abortedAt, profile } = response.value.usage ?? {}
   const remarks =
     member('notes', found.length === 0 ? undefined : found) +
     member('abortedAt', abortedAt) +
     member('cost', cost) +
+    member('profile', profile) +
     member('warning', warning) +
     member('logs', response.value.logs?.lines)
   if (response.$case === 'aborted') {
@@ -81,8 +82,10 @@ function entryJson(change: KeyChange | undefined): string {
   return `{"value":${valueJson(change)}${lifetime.join('')}}`
 }
 
-export function errorJson({ code, message, outcome, notes, logs, readable, partial }: DecreeError): string {
-  return escapeInvisible(JSON.stringify({ status: 'error', code, message, outcome, notes, logs, readable, ...partial }))
+export function errorJson({ code, message, outcome, notes, logs, profile, readable, partial }: DecreeError): string {
+  return escapeInvisible(
+    JSON.stringify({ status: 'error', code, message, outcome, notes, logs, profile, readable, ...partial }),
+  )
 }
 
 /** The chunk size for large output, in characters. */

@@ -1,7 +1,8 @@
+import type { Profile } from '../../lang/runtime/profiler.ts'
 import { withOptionalFile } from '../../lang/source.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
-import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
-import type { LogLine, Note, Position } from '../errors.ts'
+import { DRY_RUN_PREFIX, PROFILE_PREFIX } from '../../proto/wire/modules.ts'
+import { decodeProfile, type LogLine, type Note, type Position } from '../errors.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
 import { decodeResponse, withJson } from './result.ts'
@@ -9,6 +10,8 @@ import { decodeResponse, withJson } from './result.ts'
 /** Makes `run` or `call` return the program's writes instead of committing them. */
 export interface DryRunOption {
   readonly dryRun: true
+  /** Adds `profile` to the result, or to the error if the program exceeds its budget. Default: false. */
+  readonly profile?: boolean | undefined
 }
 
 /** A key's value and lifetime. */
@@ -38,12 +41,14 @@ export interface DryRunResult {
   readonly cost?: number
   /** The `abort` that stopped the program. Not enumerable either. */
   readonly abortedAt?: Position
+  readonly profile?: Profile
   readonly notes?: readonly Note[]
   readonly logs?: readonly LogLine[]
 }
 
-/** Returns the text to send for a program or call. */
-export function requestText(text: string, isDryRun: boolean | undefined): string {
+/** Returns the text to send for a program or call. A profile implies a dry run. */
+export function requestText(text: string, isDryRun: boolean | undefined, isProfiled?: boolean): string {
+  if (isProfiled) return DRY_RUN_PREFIX + PROFILE_PREFIX + text
   return isDryRun ? DRY_RUN_PREFIX + text : text
 }
 
@@ -56,7 +61,8 @@ export function decodeDryRun(response: ProgramResult): DryRunResult {
   const result = decodeResponse(response)
   const writes = (writesIn(response) ?? []).map(decodeWrite)
   const tried: DryRunResult = { ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes }
-  const { cost, abortedAt } = response.value.usage ?? {}
+  const { cost, abortedAt, profile } = response.value.usage ?? {}
+  if (profile) Object.assign(tried, { profile: decodeProfile(profile) })
   if (abortedAt) Object.defineProperty(tried, 'abortedAt', { value: withOptionalFile(abortedAt) })
   return withJson(Object.defineProperty(tried, 'cost', { value: cost }))
 }

@@ -1,4 +1,5 @@
 import type { Aborted, Committed, Failed, Program, Request, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { DRY_RUN_PREFIX, PROFILE_PREFIX } from '../../proto/wire/modules.ts'
 import { upkeepOf } from '../../proto/wire/upkeep.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isCompileError, isProgramError, type Outcome } from '../errors.ts'
@@ -232,8 +233,13 @@ export function isRetryableRejection({ kind }: SessionCall, code: ErrorCode, { u
 export function convertFailure(
   call: SessionCall,
   code: ErrorCode,
-  { message, position, unknown, notes, logs, readable, indexHash, subject }: Failed,
+  { message, position, unknown, notes, logs, profile, readable, indexHash, subject }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
+  if (code === 'syntax_error' && isProfileUnknown(call, message))
+    return {
+      error: new DecreeError('version_mismatch', 'a profile needs Decree 0.10.0; upgrade the nodes'),
+      isRecord: true,
+    }
   // The cluster records a run-time error as the request's final result, so such an error proves that no earlier attempt
   // committed.
   //
@@ -253,6 +259,7 @@ export function convertFailure(
       position,
       notes: notesIn({ notes }),
       logs: logs?.lines,
+      profile,
       readable: readable?.prefixes,
       subject,
       indexHash,
@@ -273,4 +280,10 @@ export const GREETING: CallStart = {
   mayWrite: false,
   resolve: () => {},
   reject: () => {},
+}
+
+/** A leader of 0.9.0 takes the prefix for a part of the program, and quotes it in the excerpt. */
+function isProfileUnknown({ kind }: SessionCall, message: string): boolean {
+  if (kind.$case !== 'program' || !kind.value.text.startsWith(DRY_RUN_PREFIX + PROFILE_PREFIX)) return false
+  return message.includes(`\n${PROFILE_PREFIX.trimEnd()}`)
 }

@@ -33,7 +33,7 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
       checkArgument(values[index] ?? defaults[index] ?? null, expectation, frame),
     )
     try {
-      return routine.run(frame, checked)
+      return frame.profiler ? frame.profiler.call(routine, frame, checked) : routine.run(frame, checked)
     } catch (error) {
       if (error instanceof TokenError) error.calls.unshift({ name, at })
       throw error

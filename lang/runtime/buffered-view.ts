@@ -193,7 +193,7 @@ export class BufferedView {
   }
 }
 
-const READS_TOO_MUCH = `: the program reads too much; read fewer entries at a time, with scan prefix after key limit n; see ${PAGING_RECIPE}`
+const READS_TOO_MUCH = `: the program reads too much (--profile shows where); read fewer entries at a time, with scan prefix after key limit n; see ${PAGING_RECIPE}`
 
 /** Spreading is slow here, because entries have many shapes. */
 function withValue({ version, revision, expiresMs, owner, created }: ViewEntry, value: Value): ViewEntry {

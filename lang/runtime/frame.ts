@@ -8,6 +8,7 @@ import type { Value } from '../value.ts'
 import { type Spend, spendBytes, tooDeep } from '../value-operations.ts'
 import type { CostAccount } from './buffered-view.ts'
 import { NullJoins } from './null-joins.ts'
+import { Profiler } from './profiler.ts'
 import type { ProgramView, RunOptions } from './run.ts'
 import { RunNotes } from './run-notes.ts'
 import { Transaction } from './transaction.ts'
@@ -54,6 +55,7 @@ export class Frame implements CallContext, CostAccount {
   /** The output of `log`, with the token index of each statement. */
   logs: { readonly at: number; readonly text: string }[] | undefined = undefined
   zones: Set<string> | undefined = undefined
+  readonly profiler: Profiler | undefined
   /** The cost so far. */
   cost = 0
   /** See `RunUsage`. */
@@ -68,6 +70,8 @@ export class Frame implements CallContext, CostAccount {
   readonly #onProgress: (() => void) | undefined
   /** The cost at which we next check the cost limit and call `#onProgress`. */
   #checkAt: number
+  /** `#checkAt`, or -1 with a profiler. The profiler then sees every charge, and other runs need no second test. */
+  #slowAt: number
   /** The index of the token being executed, used as the position in error messages. */
   at: number | undefined = undefined
 
@@ -93,7 +97,9 @@ export class Frame implements CallContext, CostAccount {
     this.#uuid = options.uuid
     this.costMax = options.costMax ?? limits.costMax
     this.#onProgress = options.onProgress
+    this.profiler = options.isProfiled ? new Profiler() : undefined
     this.#checkAt = Math.min(this.costMax, PROGRESS_UNITS)
+    this.#slowAt = this.profiler ? -1 : this.#checkAt
     this.transaction = new Transaction(view, this, options, defers)
   }
 
@@ -136,6 +142,8 @@ export class Frame implements CallContext, CostAccount {
   /** `advice` is for bare statements. */
   charge(units: number, advice = DOES_TOO_MUCH): void {
     this.cost += units
+    if (this.cost <= this.#slowAt) return
+    this.profiler?.add(this.at, units)
     if (this.cost <= this.#checkAt) return
     const bound = this.costMax
     if (this.cost > bound)
@@ -144,6 +152,7 @@ export class Frame implements CallContext, CostAccount {
         advice: this.isStrict ? MODULE_DOES_TOO_MUCH : advice,
       })
     this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
+    if (this.profiler === undefined) this.#slowAt = this.#checkAt
     this.#onProgress?.()
   }
 
@@ -162,8 +171,8 @@ export class Frame implements CallContext, CostAccount {
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
-const MODULE_DOES_TOO_MUCH = `: the program does too much; split it up, ${GROWTH_ADVICE}`
-const DOES_TOO_MUCH = `: the program does too much; split it into several transactions; see ${PAGING_RECIPE}`
+const MODULE_DOES_TOO_MUCH = `: the program does too much (--profile shows where); split it up, ${GROWTH_ADVICE}`
+const DOES_TOO_MUCH = `: the program does too much (--profile shows where); split it into several transactions; see ${PAGING_RECIPE}`
 
 /** A shared, empty `Frame.owned`. It saves an allocation for programs that modify nothing in place. */
 const NONE_OWNED: (Value | undefined)[] = []

@@ -3,6 +3,7 @@ import type { Catalog } from '../indexes/catalog.ts'
 import type { IndexGap } from '../indexes/gaps.ts'
 import type { LogLine, Position } from '../source.ts'
 import type { Value } from '../value.ts'
+import type { Profile } from './profiler.ts'
 
 /** The state of a key. */
 export interface ViewEntry {
@@ -161,6 +162,8 @@ export interface RunOptions {
   readonly uuid?: (() => string) | undefined
   /** Whether to leave `RunResult.reads` empty, so that reads do not count towards the result size. Default: false. */
   readonly omitsReads?: boolean | undefined
+  /** Whether to collect `RunReport.profile`. Default: false. */
+  readonly isProfiled?: boolean | undefined
   /**
    * Lets the caller do periodic work, such as sending keepalives, while a long program runs. Called every few thousand
    * cost units.
@@ -178,6 +181,7 @@ export interface RunReport {
   readonly usage: RunUsage
   /** The output of `log`, if there was any. */
   readonly logs: readonly LogLine[] | undefined
+  readonly profile: Profile | undefined
   /** If an `abort` stopped the program, returns its position. Finding the position scans the source. */
   readonly findAbort: (() => Position) | undefined
 }

@@ -2,7 +2,7 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { LogLine, Note, Position, Value } from '../../lang/index.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { Logs, Notes, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { Logs, Notes, type Profile, Usage, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import type { CallErrorCode } from '../../proto/wire/error-codes.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
@@ -26,6 +26,8 @@ export interface Failure {
   readonly notes?: readonly Note[]
   /** The output of `log`. Not stored in session records. */
   readonly logs?: readonly LogLine[]
+  /** For a dry run that has exceeded its budget. */
+  readonly profile?: Profile
   /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */
   readonly readable?: readonly string[]
   /**
@@ -96,7 +98,12 @@ export function encodeFullResult(result: Result): Uint8Array {
   if (result.type === 'aborted') return encodeToSharedBuffer((writer) => writeAborted(writer, result))
   const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject, indexHash } = result
   const logs = result.logs && { lines: [...result.logs] }
-  const about = { logs, notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
+  const about = {
+    logs,
+    profile: result.profile,
+    notes: notes && { notes: [...notes] },
+    readable: readable && { prefixes: [...readable] },
+  }
   const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, indexHash, ...about }
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }

@@ -1,5 +1,5 @@
 import { calledName } from '../../lang/module/names.ts'
-import { DRY_RUN_PREFIX, READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
+import { DRY_RUN_PREFIX, PROFILE_PREFIX, READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import type { NamedCall, ProgramCall } from './requests.ts'
 
 const PREFIXES = { readonly: READ_ONLY_PREFIX, write: WRITE_PREFIX, undeclared: '' }
@@ -12,7 +12,13 @@ export function kindOfText(
   warnsOfLimits?: boolean,
 ): ProgramCall | NamedCall {
   if (!text.startsWith(DRY_RUN_PREFIX)) return plainKindOf(text, parameters, omitsReads, warnsOfLimits)
-  return { ...plainKindOf(text.slice(DRY_RUN_PREFIX.length), parameters, omitsReads, warnsOfLimits), isDryRun: true }
+  const isProfiled = text.startsWith(PROFILE_PREFIX, DRY_RUN_PREFIX.length)
+  const rest = text.slice(DRY_RUN_PREFIX.length + (isProfiled ? PROFILE_PREFIX.length : 0))
+  return {
+    ...plainKindOf(rest, parameters, omitsReads, warnsOfLimits),
+    isDryRun: true,
+    ...(isProfiled && { isProfiled }),
+  }
 }
 
 function plainKindOf(
@@ -30,5 +36,5 @@ function plainKindOf(
 
 export function textOfKind(kind: ProgramCall | NamedCall): string {
   const text = kind.type === 'program' ? kind.text : `${PREFIXES[kind.mode]}call ${kind.name}`
-  return kind.isDryRun ? DRY_RUN_PREFIX + text : text
+  return kind.isDryRun ? DRY_RUN_PREFIX + (kind.isProfiled ? PROFILE_PREFIX : '') + text : text
 }

@@ -68,6 +68,8 @@ export interface ProgramCall {
   readonly warnsOfLimits?: boolean | undefined
   /** If set, the result lists the writes, and nothing is committed. */
   readonly isDryRun?: true
+  /** Set only for a dry run. */
+  readonly isProfiled?: true
 }
 
 /** A request to run a stored program. */
@@ -86,6 +88,8 @@ export interface NamedCall {
   readonly warnsOfLimits?: boolean | undefined
   /** If set, the result lists the writes, and nothing is committed. */
   readonly isDryRun?: true
+  /** Set only for a dry run. */
+  readonly isProfiled?: true
 }
 
 /** Whether a client is trying a stored program as a read, which it does until it learns that the program writes. */

@@ -11,6 +11,7 @@ import type { ExecutionContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
 import { limitWarning, nearLimit } from './monitoring/heavy-programs.ts'
 import { ENTRY_FIELDS_BYTES } from './pending/patch-size.ts'
+import { PROFILE_NEEDS_ADMIN } from './programs/dry-run.ts'
 import { runRecorded } from './programs/record-read-set.ts'
 import { argumentFailure, type Execution, run, runWithoutWrites } from './programs/run-program.ts'
 import { failed, type NamedCall, type ProgramCall, type Request, type Result } from './requests.ts'
@@ -53,6 +54,8 @@ function runStored(
     context.stored.redactor.redact(result, name, context.timeMs(leaderState.layers.building.timeMs), context)
   if (guard?.mayCall(name) === false)
     return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
+  // A profile reveals the program's structure, like the errors that are redacted.
+  if (guard !== undefined && call.isProfiled) return runWithoutWrites(PROFILE_NEEDS_ADMIN)
   const program = context.stored.current(leaderState, call, work.program)
   if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
   if ('code' in program)
@@ -98,6 +101,9 @@ function runCompiled(
   const logs = ran.report?.logs
   const result = logs === undefined ? ran.result : { ...ran.result, logs }
   if (usage !== undefined && result.type !== 'failed') return { ...ran, result: { ...result, usage } }
+  // Other failures do not reveal their cost.
+  if (usage?.profile !== undefined && result.type === 'failed' && result.subject === 'costMax')
+    return { ...ran, result: { ...result, profile: usage.profile } }
   return result === ran.result ? ran : { ...ran, result }
 }
 
@@ -118,6 +124,7 @@ function runOptions(
     indexes: layers.indexes,
     caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
+    isProfiled: call.isProfiled,
     costMax: limits?.costMax ?? context.options.costMax,
     scanEntriesMax: limits?.scanEntriesMax,
     // Pass the real overhead per write, because the interpreter's default estimate is too low. Otherwise a
@@ -142,7 +149,7 @@ function observe(
 ): Usage | undefined {
   if (report === undefined) return undefined
   const { warnsOfLimits = call.type === 'call', isDryRun } = call
-  const { usage, findAbort } = report
+  const { usage, findAbort, profile } = report
   const near = warnsOfLimits ? nearLimit(usage) : undefined
   monitor.ran(program, usage.cost, isDryRun ? undefined : near)
   charge(request, usage.cost, program)
@@ -152,5 +159,6 @@ function observe(
     cost: isDryRun && usage.cost,
     warning: near && limitWarning(near, program),
     abortedAt: isDryRun && findAbort?.(),
+    profile: profile && { lines: [...profile.lines], helpers: [...profile.helpers] },
   }
 }

@@ -45,5 +45,8 @@ export const WRITE_PREFIX = 'write '
 /** The prefix that makes a program or call a dry run. No program can begin this way. */
 export const DRY_RUN_PREFIX = 'dry run '
 
+/** Follows `DRY_RUN_PREFIX` to ask for a profile. No program can begin this way, so 0.9.0 reports a syntax error. */
+export const PROFILE_PREFIX = 'with profile '
+
 /** The program that `migrate` adds to a module, to process one batch of keys. */
 export const MIGRATION_PROGRAM = 'migrationBatch'

@@ -69,6 +69,7 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
 const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   logLinesMax: true, // Excess output is dropped without an error.
   logLengthMax: true,
+  profileEntriesMax: true,
   keyBytesMax: true,
   moduleBytesMax: true,
   moduleTokensMax: true,

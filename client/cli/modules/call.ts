@@ -34,6 +34,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
       const connect = createConnector(given, streams)
       if (given.live) {
         if (given.dryRun) throw new UsageError('--live cannot be combined with --dry-run.')
+        if (given.profile) throw new UsageError('--live cannot be combined with --profile.')
         // Loaded lazily, so that other commands start faster.
         const { printLiveResults } = await import('./call-live.ts')
         return withConnection(await connect(false), (session) =>
@@ -44,7 +45,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
       }
       const timeoutMs = timeoutOf(given)
       const response = await withConnection(await connect(false), (session) =>
-        callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
+        callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun, profile: given.profile }),
       )
       streams.stdout.write(
         `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
@@ -90,10 +91,14 @@ export function callProgram(
   session: Session,
   name: string,
   args: Arguments,
-  options: CallOptions & { readonly dryRun?: boolean | undefined },
+  options: CallOptions & { readonly dryRun?: boolean | undefined; readonly profile?: boolean | undefined },
 ): Promise<ProgramResult> {
   return withArguments(args, (parameters) =>
-    session.execute(encodeProgram(requestText(callText(name), options.dryRun), parameters), true, options),
+    session.execute(
+      encodeProgram(requestText(callText(name), options.dryRun, options.profile), parameters),
+      true,
+      options,
+    ),
   )
 }
 

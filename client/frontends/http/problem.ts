@@ -29,6 +29,7 @@ export interface Problem {
   readonly position?: Position | undefined
   readonly notes?: readonly Note[] | undefined
   readonly logs?: readonly LogLine[] | undefined
+  readonly profile?: DecreeError['profile']
   readonly readable?: readonly string[] | undefined
   readonly subject?: string | undefined
   readonly indexHash?: string | undefined
@@ -91,7 +92,8 @@ export function problemOf(thrown: unknown): Problem {
   const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable, subject } = error
   const httpStatus = code === 'not_allowed' && isInvalidTokenError(error) ? 401 : STATUSES[code]
   const title = titleOf(httpStatus)
-  const optional = { retryAfterMs, position, notes, readable, subject, indexHash: error.indexHash, logs: error.logs }
+  const { indexHash, logs, profile } = error
+  const optional = { retryAfterMs, position, notes, readable, subject, indexHash, logs, profile }
   return { status: httpStatus, title, code, detail, outcome, retryable, ...optional }
 }
 

@@ -29,6 +29,7 @@ const WARNINGS = {
   type: 'boolean',
   description: 'With false, a run near a limit is not reported in `warning`, by `doctor` or in metrics. Default: true.',
 } as const
+const PROFILE = { type: 'boolean', description: 'Adds the cost of each line and helper. Default: false.' } as const
 export const BODY = {
   ...object({ program: PROGRAM }, { parameters: PARAMETERS, reads: READS }),
   additionalProperties: false,
@@ -71,7 +72,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
 
   // Dry runs have separate routes, so that a misplaced option cannot commit.
   const trying = {
-    querystring: schema.querystring,
+    querystring: optionalFields({ ...TIMEOUT, warnings: WARNINGS, profile: PROFILE }),
     response: responses({ 200: jsonResponse('The result, and the writes unless it aborted.', DRY_RUN_RESULT) }, [
       '409',
       '422',
@@ -80,7 +81,12 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   const dryRun = { ...trying, operationId: 'dryRun', summary: 'Run a program without committing', body: BODY }
   app.post('/v1/dry-run', { schema: dryRun, config: { valueDepth: 2 } }, async (request, reply) => {
     const { parameters = {}, reads = true } = request.body
-    const program = { text: requestText(request.body.program, true), parameters, reads, isOfClient: true }
+    const program = {
+      text: requestText(request.body.program, true, request.query.profile),
+      parameters,
+      reads,
+      isOfClient: true,
+    }
     return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 
@@ -92,7 +98,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/dry-run/:name', { schema: dryCall, config: { valueDepth: 1 } }, async (request, reply) => {
     const program = {
-      text: requestText(callText(request.params.name), true),
+      text: requestText(callText(request.params.name), true, request.query.profile),
       parameters: request.body ?? {},
       isOfClient: true,
     }

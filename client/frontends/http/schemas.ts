@@ -81,6 +81,11 @@ const LOGS = {
   items: object({ line: INTEGER, text: TEXT }, FILE),
 } as const
 
+const PROFILE = object({
+  lines: { type: 'array', items: object({ line: INTEGER, cost: INTEGER }, FILE) },
+  helpers: { type: 'array', items: object({ name: TEXT, calls: INTEGER, cost: INTEGER }) },
+})
+
 export const RESULT = {
   $id: 'Result',
   ...object(
@@ -116,6 +121,7 @@ export const DRY_RUN_RESULT = object(
     notes: NOTES,
     logs: LOGS,
     abortedAt: POSITION,
+    profile: PROFILE,
     cost: { ...INTEGER, description: 'The cost units that the program used.' },
     warning: RESULT.properties.warning,
   },
@@ -163,6 +169,7 @@ export const PROBLEM = {
       indexHash: text('For `duplicate`, identifies the unique index by its definition.'),
       position: POSITION,
       notes: NOTES,
+      profile: PROFILE,
       logs: LOGS,
       readable: {
         type: 'array',

@@ -28,6 +28,8 @@ export function dryRunGuard(guard: TokenGuard): TokenGuard {
 const NEEDS_READ_ACCESS =
   'a dry run also needs the right to read the keys that it writes, or all keys for a stored program.'
 
+export const PROFILE_NEEDS_ADMIN = failed('not_allowed', "a profile of a stored program needs an administrator's token")
+
 const TOO_LARGE = withSubject(
   failed(
     'limit_exceeded',
@@ -38,7 +40,7 @@ const TOO_LARGE = withSubject(
 
 /** Converts an execution to the result of a read, in which `rows` lists the writes and the entries that they replace. */
 export function dryRunResult({ result, writes }: Execution, layers: Layers, guard: Guard | undefined): Result {
-  if (result.type === 'failed' && result.code === 'not_allowed')
+  if (result.type === 'failed' && result.code === 'not_allowed' && result !== PROFILE_NEEDS_ADMIN)
     return { ...result, message: `${result.message}\n${NEEDS_READ_ACCESS}` }
   if (result.type !== 'committed') return result
   const entries: KeyChange[] = []
