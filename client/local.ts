@@ -48,6 +48,11 @@ export interface ClusterOptions {
    * require. Default false.
    */
   readonly history?: boolean
+  /**
+   * Starts with the clock stopped at this time, in the years 1970 to 9999. It must not be earlier than any stored data.
+   * Default: the clock follows `Date.now()`. See `Cluster.stopClock`.
+   */
+  readonly clock?: Date | number
   /** `startCluster` fails if no leader is elected within this many milliseconds. Default 10,000. */
   readonly timeoutMs?: number
   /** Receives the nodes' log messages. By default they are discarded. */
@@ -80,7 +85,7 @@ const NODE_OPTIONS = { directory: true, storage: true, history: true, timeoutMs:
  * - `internal` if the data is corrupt or a disk write fails.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  checkOptions(options, { ...NODE_OPTIONS, nodes: true, network: true, rotateMs: true })
+  checkOptions(options, { ...NODE_OPTIONS, nodes: true, network: true, rotateMs: true, clock: true })
   const { nodes = 3, directory, storage, rotateMs = ROTATE_MS, timeoutMs = START_MS, log = SILENT } = options
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw invalid(`nodes is ${describeArgument(nodes)}; it must be a whole number from 1 to ${NODES_MAX}`)
@@ -108,8 +113,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   // already includes those addresses. With custom storage, we have to check each new address for existing data.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
-  const { network = createMemoryNetwork(), history = false } = options
-  return LocalCluster.start({ addresses, network, placeOf, rotateMs, history, log, used, isUsed }, timeoutMs)
+  const { network = createMemoryNetwork(), history = false, clock } = options
+  return LocalCluster.start({ addresses, network, placeOf, rotateMs, history, log, clock, used, isUsed }, timeoutMs)
 }
 
 function placeIn({ storage, directory }: ClusterOptions, address: string): DataLocation {

@@ -81,10 +81,20 @@ export interface Cluster extends AsyncDisposable, Migrator {
    * Throws `DecreeError`:
    *
    * - `invalid_argument` if `ms` is negative, is not an integer, or exceeds ten years.
-   * - `timeout` if the expired keys are not deleted within ten seconds.
+   * - `timeout` if the expired keys are not deleted within 30 seconds.
    * - `closed` if the cluster is closed.
    */
   advance(ms: number): Promise<void>
+  /**
+   * Stops the cluster's clock, and returns its time in ms since 1970. Only `advance` and `setClock` move it afterwards.
+   * Throws `DecreeError` with the code `closed` if the cluster is closed.
+   */
+  stopClock(): number
+  /**
+   * Like `advance`, but moves the clock to `time` and stops it there. Throws `invalid_argument` if `time` is earlier than
+   * the clock, or after the year 9999. To start in the past, pass the option `clock` to `startCluster`.
+   */
+  setClock(time: Date | number): Promise<void>
   /**
    * Starts a new node and makes it a member. Resolves when the change is complete. Membership changes run one at a
    * time.

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { isDate } from 'node:util/types'
 import {
   createMemoryNetwork,
   type DataLocation,
@@ -40,6 +41,7 @@ const CHANGE_TIMEOUT_MS = 10_000
 const ADVANCE_TIMEOUT_MS = 30_000
 /** How far one call to `advance` may move the clock: 3,650 days, just under the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
+const TIME_MS_MAX = Date.parse('9999-12-31T23:59:59.999Z')
 
 interface LocalClusterOptions {
   /** The addresses of the existing nodes, or of a new cluster's initial members. */
@@ -51,6 +53,8 @@ interface LocalClusterOptions {
   readonly rotateMs: number
   readonly history: boolean
   readonly log: Log
+  /** If set, the clock starts stopped at this time. */
+  readonly clock?: Date | number | undefined
   /** The addresses of former nodes. New nodes must not use these addresses, because the old data may still exist. */
   readonly used?: readonly string[]
   /** Whether the storage for this address still holds a former node's data. The `used` list can be incomplete. */
@@ -69,6 +73,8 @@ export class LocalCluster implements Cluster {
   #closing: Promise<void> | null = null
   /** How far the nodes' clocks are ahead of the system clock. */
   #aheadMs = 0
+  /** The time on the nodes' clocks, if they have been stopped. */
+  #stoppedMs: number | undefined
 
   /** Starts the nodes and waits until a leader is elected. Throws a `DecreeError` on failure. */
   static async start(options: LocalClusterOptions, timeoutMs: number): Promise<LocalCluster> {
@@ -76,6 +82,8 @@ export class LocalCluster implements Cluster {
     try {
       await Promise.all(cluster.nodes.map((node) => node.restart()))
       await cluster.leader({ timeoutMs })
+      // This fails if the stored data is newer.
+      if (options.clock !== undefined) await cluster.setClock(options.clock)
       return cluster
     } catch (error) {
       await cluster.close()
@@ -86,6 +94,7 @@ export class LocalCluster implements Cluster {
   private constructor(options: LocalClusterOptions) {
     const { addresses, network, used = [] } = options
     this.#options = options
+    this.#stoppedMs = options.clock === undefined ? undefined : checkTime(options.clock)
     this.#network = new DividedNetwork(network)
     this.#lastNodeNumber = Math.max(...[...used, ...addresses].map(numberOf))
     for (const address of addresses) this.#createNode(address)
@@ -145,10 +154,43 @@ export class LocalCluster implements Cluster {
       const given = `advance was called with ${describeArgument(ms)}`
       throw invalid(`${given}; it takes whole milliseconds, from 0 to ${ADVANCE_MS_MAX}`)
     }
+    await this.#moveClock(this.#readClock() + ms)
+  }
+
+  stopClock(): number {
+    const timeMs = this.#readClock()
+    this.#skipTo(timeMs)
+    this.#stoppedMs = timeMs
+    return timeMs
+  }
+
+  async setClock(time: Date | number): Promise<void> {
+    const timeMs = checkTime(time)
+    const currentMs = this.#readClock()
+    if (timeMs < currentMs) {
+      const current = new Date(currentMs).toISOString()
+      throw invalid(`the clock cannot go back from ${current}; start a new cluster with the option clock`)
+    }
+    // A running clock may have passed `timeMs` by now.
+    this.#stoppedMs ??= Math.min(this.#timeMs(), currentMs)
+    await this.#moveClock(timeMs)
+  }
+
+  /** Returns the cluster's time. The nodes can be ahead of their clock, if their data is newer or `Date` has gone back. */
+  #readClock(): number {
     if (this.#closing !== null) throw closedError()
-    this.#aheadMs += ms
-    for (const { running } of this.nodes) running?.engine.advance(ms)
-    const timeMs = this.#timeMs()
+    return Math.max(...this.nodes.map(({ running }) => running?.engine.readTime() ?? 0), this.#timeMs())
+  }
+
+  #skipTo(timeMs: number): void {
+    const ms = Math.max(0, timeMs - this.#timeMs())
+    if (this.#stoppedMs === undefined) this.#aheadMs += ms
+    else this.#stoppedMs += ms
+    for (const { running } of this.nodes) running?.engine.time.advance(ms)
+  }
+
+  async #moveClock(timeMs: number): Promise<void> {
+    this.#skipTo(timeMs)
     const state = 'some expired keys have not been deleted'
     await this.#pollUntil(deadlineOf({}, ADVANCE_TIMEOUT_MS), state, (leader) => leader.hasSettled(timeMs))
   }
@@ -261,7 +303,7 @@ export class LocalCluster implements Cluster {
   }
 
   /** The nodes' clock, in ms since 1970. */
-  readonly #timeMs = (): number => Date.now() + this.#aheadMs
+  readonly #timeMs = (): number => this.#stoppedMs ?? Date.now() + this.#aheadMs
 
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -347,6 +389,13 @@ function checkMajority(nodes: readonly ClusterNode[], problem: string): void {
   if (down.length * 2 < nodes.length) return
   const names = down.map(({ address }) => address).join(', ')
   throw invalid(`${problem}, because these nodes are down or isolated: ${names}`)
+}
+
+function checkTime(time: Date | number): number {
+  const timeMs = isDate(time) ? time.getTime() : time
+  if (Number.isInteger(timeMs) && timeMs > 0 && timeMs <= TIME_MS_MAX) return timeMs
+  const given = `the clock cannot be set to ${describeArgument(time)}`
+  throw invalid(`${given}; it takes a Date or whole milliseconds, after 1970 began and before the year 10000`)
 }
 
 function closedError(): DecreeError {

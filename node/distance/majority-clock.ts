@@ -36,11 +36,6 @@ export class MajorityClock {
   #aheadMs = 0
   /** The offset from monotonic time to wall-clock time, as measured by the first call to `readInitial`. */
   #firstMs: number | null = null
-  /**
-   * The monotonic time at which a test last moved the clocks forward. We ignore responses to pings sent before then,
-   * because their clock readings may be outdated.
-   */
-  #advancedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(id: NodeId, wallClockMs: () => number) {
     this.#id = id
@@ -49,7 +44,7 @@ export class MajorityClock {
 
   /** Records a peer's clock reading, taken from its ping response. */
   recordSample(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
-    if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
+    if (roundTripMs > ROUND_TRIP_MS_MAX) return
     this.#samples.set(from, { baseMs: clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
   }
 
@@ -90,16 +85,6 @@ export class MajorityClock {
   readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs
     return Math.floor(this.#firstMs + nowMs)
-  }
-
-  /** Call this when a test skips ahead in time, moving every node's clock forward by `ms`. */
-  advance(ms: number, nowMs: number): void {
-    this.#advancedAtMs = nowMs
-    for (const [id, { baseMs, atMs }] of this.#samples) {
-      this.#samples.set(id, { baseMs: baseMs + ms, atMs })
-    }
-    if (this.#baseMs !== null) this.#baseMs += ms
-    if (this.#firstMs !== null) this.#firstMs += ms
   }
 
   /** How far this node's clock is ahead of the majority's time, in ms; 0 if the difference is at most a second. */

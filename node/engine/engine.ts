@@ -32,7 +32,7 @@ import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
 import { Replica } from './replica.ts'
-import { Uptime } from './uptime.ts'
+import { sharedClock, Uptime } from './uptime.ts'
 import { Watching } from './watching.ts'
 
 export type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
@@ -123,7 +123,7 @@ export class Engine {
     }
     const wallClockMs = (): number => host.wallClockMs()
     this.#distances = new Distances(options.id, ping, wallClockMs, options.isPlacing ?? false)
-    this.time = new Uptime(this.#distances.clock, () => host.nowMs())
+    this.time = new Uptime(options.sharesClock ? sharedClock(wallClockMs) : this.#distances.clock, () => host.nowMs())
     const { id, log, merged, seed, comparisonTicks: restTicks } = options
     this.comparison = new Comparison(
       { id, log, merged, seed, restTicks },
@@ -346,12 +346,12 @@ export class Engine {
   }
 
   /**
-   * Lets an in-process cluster skip ahead in time. The caller must first advance every node's clock by `ms`, and then
-   * call this method on each node.
+   * Returns what `now()` would return. To skip time, an in-process cluster first calls this method on each node, which
+   * also delivers the deferred ticks. It then moves the shared clock, and calls `time.advance` on each node.
    */
-  advance(ms: number): void {
+  readTime(): number {
     this.#wake()
-    this.time.advance(ms)
+    return this.#executor.readTime(this.#host.nowMs())
   }
 
   #tickDistances({ core, config }: Replica): void {

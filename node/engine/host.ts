@@ -149,6 +149,8 @@ export interface EngineOptions {
   readonly comparisonTicks?: number | undefined
   /** Whether to move leadership to the member that would give clients the lowest mean latency. Default false. */
   readonly isPlacing?: boolean | undefined
+  /** Whether all members read the same `wallClockMs`, as in an in-process cluster. Default false. */
+  readonly sharesClock?: boolean | undefined
   /** The program compiler. Defaults to a new `ProgramCache`. */
   readonly programs?: Programs | undefined
   /** Seed for randomized timeouts. It should differ between nodes and between restarts. */

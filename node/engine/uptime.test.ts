@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from 'vitest'
-import type { Distances } from '../distance/index.ts'
 import { Uptime } from './uptime.ts'
 
 let nowMs: number
@@ -10,12 +9,7 @@ let time: Uptime
 beforeEach(() => {
   nowMs = 0
   clockMs = null
-  time = new Uptime(
-    { read: () => clockMs, readInitial: () => 7, advance: () => {} } satisfies Partial<
-      Distances['clock']
-    > as unknown as Distances['clock'],
-    () => nowMs,
-  )
+  time = new Uptime({ read: () => clockMs, readInitial: () => 7, aheadMs: 0 }, () => nowMs)
 })
 
 function ledAt(ms: number): void {

@@ -13,6 +13,13 @@ const CLOCK_JUMP_MS_MAX = 2_000
  */
 const JUMP_DETECTION_MS = 2_000
 
+type ClusterClock = Pick<Distances['clock'], 'read' | 'readInitial' | 'aheadMs'>
+
+/** The clock of nodes that share a process. They need not compare or extrapolate it, so a test can stop it. */
+export function sharedClock(wallClockMs: () => number): ClusterClock {
+  return { read: wallClockMs, readInitial: wallClockMs, aheadMs: 0 }
+}
+
 /**
  * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
  * been accepting writes, in ms on the monotonic clock.
@@ -24,7 +31,7 @@ const JUMP_DETECTION_MS = 2_000
  * peers.
  */
 export class Uptime {
-  readonly #clock: Distances['clock']
+  readonly #clock: ClusterClock
   /** Monotonic time. */
   readonly #nowMs: () => number
   #sinceMs: number
@@ -34,7 +41,7 @@ export class Uptime {
   #clockBaseMs: number | null = null
   #jumpedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Distances['clock'], nowMs: () => number) {
+  constructor(clock: ClusterClock, nowMs: () => number) {
     this.#clock = clock
     this.#nowMs = nowMs
     this.#sinceMs = nowMs()
@@ -56,10 +63,9 @@ export class Uptime {
 
   /**
    * Fast-forwards an in-process cluster's time by `ms`. The skipped time counts as uptime rather than as an outage. The
-   * caller must already have advanced all clocks.
+   * caller must already have advanced the shared clock.
    */
   advance(ms: number): void {
-    this.#clock.advance(ms, this.#nowMs())
     // End a current outage now. Otherwise the next tick would end it, and discard the skipped time.
     this.recordAvailable()
     this.#sinceMs -= ms

@@ -200,6 +200,7 @@ export class LocalNode {
         peers: connected.peers,
         log,
         wallClockMs,
+        sharesClock: true,
         core: { rotateTicks: Math.ceil(rotateMs / TICK_MS), extensionsMax: 0 },
         history: history ? {} : undefined,
         onFatal: (why, error, isRemoved) => {

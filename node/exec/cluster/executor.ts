@@ -156,6 +156,11 @@ export class Executor {
     return this.#leaderState?.layers.chosenRevision ?? this.#view.revision
   }
 
+  /** Returns the current decree time. `nowMs` is the monotonic time. */
+  readTime(nowMs: number): number {
+    return this.#time.next(this.#view.timeMs, this.#host.clockMs(), nowMs)
+  }
+
   /** Returns how far decree timestamps run ahead of the members' clocks. See `DecreeTime.aheadMs`. */
   timeAheadMs(clockMs: number | null, nowMs: number): number {
     return this.#time.aheadMs(clockMs, nowMs)
