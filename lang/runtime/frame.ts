@@ -171,7 +171,7 @@ export class Frame implements CallContext, CostAccount {
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
-const MODULE_DOES_TOO_MUCH = `: the program does too much (--profile shows where); split it up, ${GROWTH_ADVICE}`
+const MODULE_DOES_TOO_MUCH = `: --profile shows what costs most; split it up, ${GROWTH_ADVICE}`
 const DOES_TOO_MUCH = `: the program does too much (--profile shows where); split it into several transactions; see ${PAGING_RECIPE}`
 
 /** A shared, empty `Frame.owned`. It saves an allocation for programs that modify nothing in place. */
