@@ -1,8 +1,6 @@
-import type { Routine } from '../compile/evaluate.ts'
 import { limits } from '../limits.ts'
 import type { Line } from '../source.ts'
 import type { Value } from '../value.ts'
-import type { Frame } from './frame.ts'
 
 /** Where a run has spent its budget, in cost units. Each list has up to 100 entries, the most expensive first. */
 export interface Profile {
@@ -23,7 +21,11 @@ export class Profiler {
   }
 
   /** Runs a helper, and counts the call even if it aborts or exceeds the budget. */
-  call(routine: Routine, frame: Frame, args: Value[]): Value {
+  call<Frame extends { at: number | undefined; readonly cost: number }>(
+    routine: { readonly declaration: { readonly name: string }; run(frame: Frame, args: Value[]): Value },
+    frame: Frame,
+    args: Value[],
+  ): Value {
     const { name } = routine.declaration
     const { at, cost } = frame
     try {
