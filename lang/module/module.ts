@@ -89,9 +89,16 @@ export function compileModule(text: string, observe?: TypeObserver, isEditing = 
       indexes: Array.from(module.indexes.values(), (index) => ({ ...index, doc: source.docBefore(index.at) })),
       ...extractAll(exported, module, source),
       parts: outline(module, programs, source, literals),
-      needsLatestRelease: module.hasDefaults || module.tags.size > 0,
+      needsLatestRelease: module.hasDefaults || module.tags.size > 0 || programs.some(callsNewFunction),
     }
   })
+}
+
+const NEW_FUNCTIONS = ['weekday', 'daysBetween', 'monthsBetween']
+
+function callsNewFunction({ declaration, callees, keys, indexes }: CheckedProgram): boolean {
+  const isNew = (name: string) => NEW_FUNCTIONS.includes(name) && ![callees, keys, indexes].some((own) => own.has(name))
+  return flatten(declaration.body).some((node) => node.type === 'call' && isNew(node.name))
 }
 
 function extractAll(exported: readonly CheckedProgram[], module: ResolvedModule, source: ModuleSource) {

@@ -321,6 +321,7 @@ it('a module that needs the latest level waits for the last node of the previous
     'module m; export program f(n: int = 1) {}',
     'module m; export program f(r: {k: "a"} | {k: "b"}) {}',
     'module m; key k("k", id: int): {n: int = 0}; index byN of k(n);',
+    'module m; export program f() { return weekday(now()); }',
   ]
   const deploy = () => modules.deploy(sources[2]!)
   for (const leader of [old, upgraded]) {

@@ -45,7 +45,7 @@ describeStores((engine, filled) => {
   })
 
   it.each([
-    ['v = 2;', true],
+    ['return v + 1;', true],
     ['if v == 2 { put k 3; }', true],
     ['if k == "n/159" { put "index" k; }', undefined],
   ])('a migration reports whether %s wrote nothing', async (body, expected) => {
