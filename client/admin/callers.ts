@@ -17,8 +17,10 @@ export function mergeCallers(loads: readonly CallerTotals[]): readonly CallerTot
     for (const field of ['calls', 'cost', 'failed', 'rejected', 'rejectedRecently', 'connections'] as const)
       first[field] += load[field]
     if (first.problem === '') Object.assign(first, { problem: load.problem, expiresMs: load.expiresMs })
-    if (load.rejectedAgoMs !== undefined)
-      first.rejectedAgoMs = Math.min(load.rejectedAgoMs, first.rejectedAgoMs ?? load.rejectedAgoMs)
+    for (const field of ['calledAgoMs', 'rejectedAgoMs'] as const) {
+      const agoMs = load[field]
+      if (agoMs !== undefined) first[field] = Math.min(agoMs, first[field] ?? agoMs)
+    }
   }
   return [...merged.values()]
 }

@@ -4,9 +4,11 @@ import './console.css'
 import { render } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { SecretDialog, TokenDialog } from './access/dialogs.tsx'
+import { signOut, token } from './api/token.ts'
 import { followCluster } from './cluster/feed.ts'
 import { ClusterState, OutageMessage } from './cluster/state.tsx'
 import { lastUrlOf, route, urlOf } from './route.ts'
+import { Button } from './ui/button.tsx'
 import { lazy } from './ui/late.tsx'
 
 /** The console's pages. `name` identifies the page in URLs. */
@@ -45,6 +47,11 @@ function Console() {
           ))}
         </nav>
         <ClusterState />
+        {token.value !== '' && (
+          <Button kind="quiet" onClick={signOut}>
+            Sign out
+          </Button>
+        )}
       </header>
       <main ref={main} tabIndex={-1} aria-label={title}>
         <OutageMessage />

@@ -29,7 +29,7 @@ export function askBeforeClosing(isNeeded: () => boolean): () => void {
 }
 
 /** A form's fields and submission state. */
-export interface Form<Fields> extends Action {
+export interface Form<Fields> extends Omit<Action, 'dismiss'> {
   readonly fields: Fields
   readonly change: (changed: Partial<Fields>) => void
   /** Whether the form has unsaved changes. */
@@ -44,13 +44,17 @@ export interface Form<Fields> extends Action {
  */
 export function useForm<Fields extends object>(name: string, initial: Fields): Form<Fields> {
   const now = () => (unsavedForms.value.get(name) ?? { initial, fields: initial }) as UnsavedForm<Fields>
+  const { dismiss, ...action } = useAction()
   const end = () => {
+    dismiss()
     const others = new Map(unsavedForms.value)
     if (others.delete(name)) unsavedForms.value = others
   }
   return {
     fields: now().fields,
     change: (changed) => {
+      // The error was about the earlier input.
+      dismiss()
       const { initial: before, fields } = now()
       const next = { ...fields, ...changed }
       const isSame = Object.entries(next).every(([field, value]) => value === before[field as keyof Fields])
@@ -59,7 +63,7 @@ export function useForm<Fields extends object>(name: string, initial: Fields): F
     },
     hasWork: unsavedForms.value.has(name),
     end,
-    ...useAction(),
+    ...action,
   }
 }
 

@@ -6,13 +6,13 @@ import { memoize } from '../lru.ts'
 import type { Value } from '../value.ts'
 import { compareKeys } from '../value-operations.ts'
 
-/** The inverse of `writeJson`. Throws an Error if the text is not JSON. */
+/** The inverse of `writeJson`. Throws a SyntaxError if the text is not JSON. */
 export function parseDefault(text: string): Value {
   return readJson<Value>(text, {
     allowsHalfPairs: false,
     number: (digits, isFloat) => (isFloat ? Number(digits) : BigInt(digits)),
     map: (entries) => entries,
-    fault: (sentence) => new Error(sentence),
+    fault: (sentence) => new SyntaxError(sentence),
   })
 }
 

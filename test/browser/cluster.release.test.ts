@@ -66,13 +66,19 @@ describe('the web console', () => {
     await stage.leave(page)
   })
 
-  it('reports a lost connection when its own node is killed, and reconnects when the node restarts', async () => {
-    const [first = ''] = stage.cluster.addresses
+  it.each(['is killed', 'hangs'])('names its own node if that %s, and reconnects afterwards', async (fault) => {
+    const [first = '', ...others] = stage.cluster.addresses
     const page = await stage.visit('#/cluster/')
     await page.getByRole('heading', { name: /^3 of 3 nodes are up/ }).waitFor()
-    await stage.cluster.kill(first)
+    if (fault === 'hangs') stage.cluster.signal(first, 'SIGSTOP')
+    else await stage.cluster.kill(first)
     await page.getByText('no connection').waitFor()
-    stage.cluster.start(first)
+    const shown = await page.getByRole('main').textContent()
+    expect(shown).toContain(`node, ${first}, is not responding`)
+    expect(shown).toContain(`open the console of another node: ${others.join(', ')}`)
+    expect(shown).not.toContain('3 of 3')
+    if (fault === 'hangs') stage.cluster.signal(first, 'SIGCONT')
+    else stage.cluster.start(first)
     await page.getByRole('status').getByText('3 of 3 nodes up').waitFor()
     await stage.leave(page)
   })
@@ -95,6 +101,11 @@ describe('the web console', () => {
       await page.getByRole('main', { name }).waitFor()
       expect(await alert.isVisible(), name).toBe(true)
     }
+    const admin = await stage.visit('#/admin/')
+    const backup = admin.locator('section', { hasText: 'A consistent snapshot' })
+    await backup.getByRole('button').click()
+    await backup.getByRole('alert').waitFor({ timeout: 90_000 })
+    await stage.leave(admin)
     for (const address of others) stage.cluster.start(address)
     await page.getByRole('treeitem', { name: 'outage/' }).click()
     await page.getByText('still here').waitFor()

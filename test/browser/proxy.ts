@@ -1,4 +1,5 @@
-import { createServer, request, type Server } from 'node:http'
+import { createServer, type RequestListener, request, type Server } from 'node:http'
+import { request as requestOverTls } from 'node:https'
 import { posix } from 'node:path'
 
 /**
@@ -7,18 +8,23 @@ import { posix } from 'node:path'
  * again. `keepsHost` emulates `proxy_set_header Host $http_host`.
  */
 export function proxyTo(target: string, { keepsHost = true } = {}): Server {
-  return createServer((incoming, outgoing) => {
+  return createServer(forwardTo(target, keepsHost))
+}
+
+/** The request handler of `proxyTo`. `ca` is the authority of a target that uses TLS. */
+export function forwardTo(target: string, keepsHost: boolean, ca?: Buffer): RequestListener {
+  return (incoming, outgoing) => {
     const { pathname, search } = new URL(incoming.url ?? '', 'http://proxy')
     const path = posix.normalize(decodeURIComponent(pathname)).replace(/^\/decree/, '')
     const { method, headers } = incoming
     const host = keepsHost ? headers.host : new URL(target).host
-    const options = { method, headers: { ...headers, host } }
-    const upstream = request(new URL(encodeURI(path) + search, target), options, (response) => {
+    const options = { method, headers: { ...headers, host }, ca, servername: '' }
+    const upstream = (ca ? requestOverTls : request)(new URL(encodeURI(path) + search, target), options, (response) => {
       outgoing.writeHead(response.statusCode ?? 502, response.headers)
       response.pipe(outgoing)
     })
-    upstream.on('error', () => outgoing.destroy())
+    upstream.on('error', () => (outgoing.headersSent ? outgoing.destroy() : outgoing.writeHead(502).end()))
     outgoing.on('close', () => upstream.destroy())
     incoming.pipe(upstream)
-  })
+  }
 }

@@ -36,7 +36,10 @@ export async function fetchReaders(modules: AdminModules, options: CallOptions):
 }
 
 /** Checks one write of a dry run. A record that was already unreadable does not count. */
-export function findUnreadable(readers: Readers, { key, value, previous }: KeyChange): readonly UnreadableWrite[] {
+export function findUnreadable(
+  readers: Readers,
+  { key, value, previous }: Pick<KeyChange, 'key' | 'value'> & Partial<KeyChange>,
+): readonly UnreadableWrite[] {
   return [...readers].flatMap(([module, keys]) => {
     const problemOf = (wire: KeyChange['value']) => wire && matchRecord(keys, key, () => toLanguageValue(wire))?.problem
     const problem = problemOf(value)

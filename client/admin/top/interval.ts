@@ -7,7 +7,7 @@ export interface Interval extends Readonly<Pick<LoadStatus, 'committed' | 'abort
    * The activity per program, most expensive first. Programs that differ only in their literals are counted together.
    */
   readonly programs: readonly ProgramRate[]
-  /** The callers that were active or connected, most expensive first. `connections` is not a rate. */
+  /** The callers that are connected or were recently active, most expensive first. `connections` is not a rate. */
   readonly callers: readonly CallerTotals[]
 }
 
@@ -34,16 +34,23 @@ export function activityBetween(before: LoadStatus, now: LoadStatus): Interval |
     ),
     callers: now.callers.flatMap(({ id, ...caller }) => {
       for (const field of RATES) caller[field] = rate(caller[field] - (knownCallers.get(id)?.[field] ?? 0))
-      const isActive = caller.connections > 0 || RATES.some((field) => caller[field] > 0)
+      const isRecent = [caller.calledAgoMs, caller.rejectedAgoMs].some(
+        (agoMs) => agoMs !== undefined && agoMs < RECENT_MS,
+      )
+      const isActive = isRecent || caller.connections > 0 || RATES.some((field) => caller[field] > 0)
       return isActive && caller.kind !== 'certificate' ? caller : []
     }),
   }
 }
 
+const RECENT_MS = 5 * 60_000
 const RATES = ['calls', 'cost', 'failed', 'rejected'] as const
 
 const byCost = (a: CallerTotals, b: CallerTotals) =>
-  b.cost - a.cost || b.rejected - a.rejected || b.connections - a.connections
+  b.cost - a.cost ||
+  b.rejected - a.rejected ||
+  (a.calledAgoMs ?? RECENT_MS) - (b.calledAgoMs ?? RECENT_MS) ||
+  b.connections - a.connections
 
 /** Sums the activity of several nodes. */
 export function sumIntervals(intervals: readonly Interval[]): Interval {

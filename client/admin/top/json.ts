@@ -5,12 +5,13 @@ import { type Interval, percentile } from './interval.ts'
 import { clusterInterval, findingsAmong, type NodeSample } from './poll.ts'
 
 /** Formats the nodes' activity as one line of JSON. */
-export function topJson(nodes: readonly NodeSample[]): string {
+export function topJson(nodes: readonly NodeSample[], servedBy?: string): string {
   const servers = nodes.map(({ server }) => server)
   const { isHealthy, summary, leader, up, members } = assessHealth(servers)
   const highest = highestApplied(servers)
   const all = clusterInterval(nodes)
   return JSON.stringify({
+    servedBy,
     healthy: isHealthy,
     summary,
     leader,
@@ -36,7 +37,7 @@ export function topJson(nodes: readonly NodeSample[]): string {
     programs: all?.programs.map(({ text, runs, cost }) => ({ text, runs: rounded(runs), cost: rounded(cost) })) ?? null,
     failures: recentFailures(servers),
     callers:
-      all?.callers.map(({ kind, name, calls, cost, failed, rejected, connections, program, problem }) => ({
+      all?.callers.map(({ kind, name, calls, cost, failed, rejected, connections, program, problem, calledAgoMs }) => ({
         ...{
           kind,
           name,
@@ -45,7 +46,7 @@ export function topJson(nodes: readonly NodeSample[]): string {
           failed: rounded(failed),
           rejected: rounded(rejected),
         },
-        ...{ connections, program, problem },
+        ...{ connections, program, problem, calledAgoMs },
       })) ?? null,
     findings: findingsAmong(nodes),
   })

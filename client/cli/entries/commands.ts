@@ -1,7 +1,9 @@
 import { Option } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
+import { invalid } from '../../arguments.ts'
 import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { createRequester, programOf, type Request, readKey, type StoredValue, stateOf } from '../../program/requests.ts'
@@ -11,7 +13,7 @@ import { AT_OPTION, withBackup, YES_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
 import { displayOf, prettyJson } from '../pretty.ts'
-import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
+import { clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import { entryJson, printScan, type Scan, type ScanOptions, scanOfBackup, TERMINAL_ROWS } from './scan.ts'
@@ -37,6 +39,7 @@ interface PutOptions extends KeyOptions {
   readonly type?: ValueType
   readonly ttl?: number
   readonly owner?: string
+  readonly allowUnreadable?: true
 }
 
 /** Registers the `get`, `put` and `scan` commands. */
@@ -62,6 +65,7 @@ export function addEntryCommands(define: Define, streams: Streams): void {
       new Option('--string <text>', 'store exactly this text; in scripts, write --string="$text"').conflicts('type'),
     )
     .option(...QUOTED)
+    .option('--allow-unreadable', 'store the value even if a deployed module cannot read it')
     .option('--ttl <time>', 'delete the key after this time, such as 30s, 12h or 7d', parseTtl)
     .addOption(new Option('--owner <key>', 'delete the key together with this other key').conflicts('ttl'))
 
@@ -147,6 +151,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
   const ttl = owner === undefined ? given.ttl : unquote(owner, '--owner', given)
   return withRequests(given, streams, true, async (request) => {
     const entry = { key: encodeValue(key, 'the key'), value }
+    if (given.allowUnreadable !== true) await rejectUnreadable(key, value, given)
     const response = await (ttl === undefined
       ? request(programOf('put $key $value;', entry))
       : request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') })))
@@ -154,6 +159,21 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
     else if (streams.stdout.isTTY) streams.stdout.write('OK\n')
     return 0
   })
+}
+
+/** Throws if a deployed module cannot read the entry. Only an administrator may read the modules to check that. */
+async function rejectUnreadable(key: string, value: WireValue, given: SharedOptions): Promise<void> {
+  // Loaded lazily, so that other commands start faster.
+  const [{ fetchReaders, findUnreadable }, { modulesOf }] = await Promise.all([
+    import('../../admin/migration/readability.ts'),
+    import('../../admin/modules/transports.ts'),
+  ])
+  const readers = await fetchReaders(modulesOf(clusterOf(given)), { timeoutMs: timeoutOf(given) })
+  const [found] = readers instanceof Error ? [] : findUnreadable(readers, { key, value })
+  if (found !== undefined)
+    throw invalid(
+      `the deployed module ${found.module} cannot read this entry: ${found.problem}. To store it anyway, add --allow-unreadable`,
+    )
 }
 
 /** Connects to the cluster and runs `act`. Returns the command's exit status. */

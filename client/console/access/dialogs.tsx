@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { isTokenWanted, respondToTokenRequest, token } from '../api/token.ts'
+import { isTokenWanted, lossReason, respondToTokenRequest, token } from '../api/token.ts'
 import { askBeforeClosing } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
@@ -19,8 +19,8 @@ function TokenForm() {
       <form class="stack" onSubmit={onSubmitted(() => respondToTokenRequest(secret.trim()))}>
         <p>
           {token.value === ''
-            ? 'This cluster requires an access token.'
-            : 'The current token is invalid or does not permit this action.'}
+            ? lossReason.value || 'This cluster requires an access token.'
+            : 'The current token was suspended or revoked, has expired, or does not permit this action.'}
         </p>
         <Field
           label="Secret"

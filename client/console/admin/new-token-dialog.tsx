@@ -11,7 +11,6 @@ interface NewTokenDialogProps {
   readonly onClose: () => void
 }
 
-const DAY_MS = 24 * 60 * 60_000
 const LIFETIMES_DAYS = [1, 30, 90, 365]
 
 /** Props shared by the prefix fields. */
@@ -30,11 +29,10 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
   const { name, isAdmin, read, write, call, days } = form.fields
 
   const add = async () => {
-    const expires = days === '' ? null : new Date(Date.now() + Number(days) * DAY_MS).toISOString()
     const rights = isAdmin
       ? { admin: true }
       : { read: prefixesIn(read), write: prefixesIn(write), call: call.match(/\S+/g) ?? [] }
-    const body = JSON.stringify({ name, ...rights, ...(expires !== null && { expires }) })
+    const body = JSON.stringify({ name, ...rights, ...(days !== '' && { expires: `${days}d` }) })
     const response = await fetchApi('v1/tokens', { method: 'POST', body })
     const added = (await response.json()) as Secret
     showSecret(added)
@@ -87,21 +85,36 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
           />
         </>
       )}
-      {!isFirst && (
-        <Field label="Validity" as="select" value={days} onText={(days) => change({ days })}>
-          <option value="">forever</option>
-          {LIFETIMES_DAYS.map((each) => (
-            <option key={each} value={each}>
-              {each === 1 ? '1 day' : `${each} days`}
-            </option>
-          ))}
-        </Field>
-      )}
+      {!isFirst && <ValidityField label="Validity" days={days} onChange={(days) => change({ days })} />}
     </FormDialog>
   )
 }
 
+interface ValidityFieldProps {
+  readonly label: string
+  /** Empty if the token never expires. */
+  readonly days: string
+  readonly onChange: (days: string) => void
+}
+
+export function ValidityField({ label, days, onChange }: ValidityFieldProps) {
+  return (
+    <Field label={label} as="select" value={days} onText={onChange}>
+      <option value="">forever</option>
+      {LIFETIMES_DAYS.map((each) => (
+        <option key={each} value={each}>
+          {each === 1 ? '1 day' : `${each} days`}
+        </option>
+      ))}
+    </Field>
+  )
+}
+
+/** Throws if a prefix has a space at either end, which is invisible and rarely intended, unless it is in quotes. */
 function prefixesIn(text: string): readonly string[] {
-  const lines = text.split('\n').filter((line) => line !== '')
-  return lines.map((line) => (line === '*' ? '' : line))
+  const lines = text.split('\n').filter((line) => line.trim() !== '')
+  const spaced = lines.find((line) => line !== line.trim())
+  if (spaced !== undefined)
+    throw new Error(`The prefix "${spaced}" begins or ends with a space. Remove it, or put the prefix in quotes.`)
+  return lines.map((line) => (line === '*' ? '' : (/^"(\s.*|.*\s)"$/.exec(line)?.[1] ?? line)))
 }

@@ -1,5 +1,4 @@
 import { fetchApi } from '../api/ask.ts'
-import { token } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
@@ -26,21 +25,20 @@ export function AdminPage() {
 function Backup() {
   const { isBusy, problem, act } = useAction()
   const name = `decree-${new Date().toISOString().slice(0, 10)}.gz`
-  const download = async () => saveFile(name, await (await fetchApi('v1/backup')).blob(), 'application/gzip')
+  const download = async () => {
+    const file = await (await fetchApi('v1/backup')).blob().catch((cause) => {
+      throw new Error('The backup was interrupted, so no file was saved.', { cause })
+    })
+    saveFile(name, file, 'application/gzip')
+  }
   return (
     <section class="panel">
       <div class="row head">
         <h2>Backup</h2>
-        {token.value === '' ? (
-          <a class="button" href="v1/backup" download={name}>
-            Download a backup
-          </a>
-        ) : (
-          // Use a button that fetches the backup, because a plain link cannot send the access token.
-          <Button disabled={isBusy} onClick={() => act(download)}>
-            {isBusy ? 'Reading all entries' : 'Download a backup'}
-          </Button>
-        )}
+        {/* A plain link could neither send the access token nor show an error. */}
+        <Button disabled={isBusy} onClick={() => act(download)}>
+          {isBusy ? 'Reading all entries' : 'Download a backup'}
+        </Button>
       </div>
       {problem !== null && <ProblemMessage error={problem} />}
       <p class="note muted">

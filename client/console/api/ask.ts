@@ -44,9 +44,11 @@ async function send(
     })
   } catch {
     if (signal?.aborted) throw signal.reason
-    throw new Problem({ code: 'unreachable', detail: 'The node is not responding.' })
+    throw new Problem(UNREACHABLE)
   }
 }
+
+export const UNREACHABLE = { code: 'unreachable', detail: 'The node is not responding.' }
 
 /** An error returned by the node, or a failure to reach the node. */
 export class Problem extends Error {
@@ -80,6 +82,8 @@ export function isProblem(error: unknown, code: string): boolean {
 async function parseProblem(response: Response): Promise<Problem> {
   const isDescribed = response.headers.get('content-type')?.startsWith('application/problem+json') === true
   const described: Partial<Described> = { ...(isDescribed && (await response.json())), status: response.status }
+  // A proxy reports in its own words that it cannot reach the node.
+  if (!isDescribed && response.status >= 502) return new Problem(UNREACHABLE)
   const { code, outcome } = described
   const isWithoutResponse = code === 'timeout' || code === 'unreachable'
   if (!isWithoutResponse || !/\/v1\/(kv|run|console)\b/.test(response.url)) return new Problem(described)

@@ -16,8 +16,8 @@ export interface FollowOptions {
   readonly onEvent: (event: ServerEvent) => void
   /** Called each time a stream opens, including the periodic reconnects. */
   readonly onOpen?: () => void
-  /** Called when the connection is lost, before reconnecting. */
-  readonly onLost: (why: string) => void
+  /** Called when the connection is lost, before reconnecting. `status` is 0 unless the node has sent an error. */
+  readonly onLost: (why: string, status: number) => void
   readonly signal: AbortSignal
 }
 
@@ -34,6 +34,7 @@ export async function follow({ next, onEvent, onOpen, onLost, signal }: FollowOp
     const hidden = hiding.signal
     let isOpen = false
     let why = 'The node has shut down.'
+    let status = 0
     try {
       const either = AbortSignal.any([signal, hidden])
       let hasEvent = false
@@ -61,9 +62,10 @@ export async function follow({ next, onEvent, onOpen, onLost, signal }: FollowOp
         const isOutdated = isOpen && error.status === 401
         if (error.status >= 400 && error.status < 500 && !isOutdated) throw error
         why = error.message
+        status = error.status
       } else why = 'The connection to the node was lost.'
     }
-    onLost(why)
+    onLost(why, status)
     await new Promise((resolve) => setTimeout(resolve, pauseMs))
     pauseMs = Math.min(2 * pauseMs, RETRY_DELAY_MS_MAX)
   }

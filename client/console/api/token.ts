@@ -10,6 +10,22 @@ export function saveToken(secret: string): void {
   token.value = secret
 }
 
+/** Why the last token stopped working, if the user has caused that. */
+export const lossReason = signal('')
+
+export function loseToken(reason: string): void {
+  lossReason.value = reason
+  saveToken('')
+  askForToken()
+}
+
+/** Forgets the token and the draft. The reload discards the data that the token has read. */
+export function signOut(): void {
+  sessionStorage.clear()
+  token.value = ''
+  location.reload()
+}
+
 /** Whether the user is being prompted for an access token. */
 export const isTokenWanted = signal(false)
 
@@ -38,6 +54,7 @@ export function replaceRejectedToken(rejected: string): Promise<boolean> {
 export function respondToTokenRequest(secret: string | null): void {
   isTokenWanted.value = false
   isDeclined = secret === null
+  if (secret) lossReason.value = ''
   if (secret !== null) saveToken(secret)
   for (const resolve of waiting) resolve(secret !== null)
   waiting = []

@@ -106,10 +106,16 @@ function optionsOf(width: number, names: readonly string[], format: ChartProps['
         label,
         stroke: colour(COLOURS[index] ?? ''),
         width: 1.5,
-        points: { show: false },
+        points: { show: false, filter: isolatedSamples, size: 4, fill: colour(COLOURS[index] ?? '') },
       })),
     ],
   }
+}
+
+/** A sample between two gaps has no line, so it gets a point. */
+function isolatedSamples({ data }: uPlot, series: number): number[] {
+  const isSet = (index: number) => typeof data[series]?.[index] === 'number'
+  return Array.from(data[0].keys()).filter((index) => isSet(index) && !isSet(index - 1) && !isSet(index + 1))
 }
 
 function timeText(seconds: number): string {

@@ -1,5 +1,5 @@
 import { computed, effect, signal } from '@preact/signals'
-import { Problem } from '../api/ask.ts'
+import { Problem, UNREACHABLE } from '../api/ask.ts'
 import { follow, type ServerEvent } from '../api/follow.ts'
 import { token } from '../api/token.ts'
 import { type Sample, sampleOf } from './history.ts'
@@ -15,10 +15,13 @@ const SHOWN_MS_MIN = 60_000
  */
 const DUPLICATE_WINDOW_MS = 300
 
+/** A node that hangs keeps its connections open. A sample can take three seconds if another node hangs. */
+const SILENCE_MS_MAX = 5_000
+
 /** The latest sample, or null before the first one. */
 export const top = signal<Top | null>(null)
 /** Why the cluster cannot serve reads or writes, or null if there is no known outage. */
-export const outage = computed(() => (top.value === null ? null : outageIn(top.value)))
+export const outage = computed(() => (top.value === null || feedProblem.value !== null ? null : outageIn(top.value)))
 /** One sample per second for the last few minutes, oldest first. */
 export const samples = signal<readonly Sample[]>([])
 /**
@@ -40,14 +43,24 @@ export function followCluster(): void {
     // token may have more permissions.
     token.value
     const stop = new AbortController()
-    const onLost = (detail: string) => {
-      feedProblem.value = new Problem({ code: 'unreachable', detail })
+    const onLost = (detail: string, status: number) => {
+      feedProblem.value = new Problem({ code: 'unreachable', detail, status })
     }
     follow({ next: async () => 'v1/top', onEvent: handleEvent, onLost, signal: stop.signal }).catch((error) => {
       feedProblem.value = error
     })
     return () => stop.abort()
   })
+  document.addEventListener('visibilitychange', expectSample)
+}
+
+let silence: number | undefined
+
+function expectSample(): void {
+  clearTimeout(silence)
+  // A hidden page receives no samples.
+  if (!document.hidden)
+    silence = window.setTimeout(() => (feedProblem.value ??= new Problem(UNREACHABLE)), SILENCE_MS_MAX)
 }
 
 function handleEvent({ data }: ServerEvent): void {
@@ -59,4 +72,5 @@ function handleEvent({ data }: ServerEvent): void {
   samples.value = [...kept, sampleOf(received, timeMs)]
   top.value = received
   feedProblem.value = null
+  expectSample()
 }

@@ -22,10 +22,11 @@ export function ClusterPage() {
     )
   }
   return (
-    <div class="stack">
-      <h1 class={outage.value !== null ? 'unseen' : now.healthy ? '' : 'bad'}>{sentence(now.summary)}</h1>
-      {problem !== null && <ProblemMessage error={`${problem.message} These are the last figures that it sent.`} />}
-      <Remarks />
+    <div class={problem === null ? 'stack' : 'stack outdated'}>
+      <h1 class={outage.value !== null ? 'unseen' : now.healthy && problem === null ? '' : 'bad'}>
+        {problem === null ? sentence(now.summary) : 'The state of the cluster is unknown'}
+      </h1>
+      {problem === null ? <Remarks /> : problem.status !== 0 && <ProblemMessage error={problem} />}
       <div class="stack charts">
         <Chart
           title="Transactions/s"
@@ -69,7 +70,7 @@ function FailingPrograms() {
             <td class="bad">{code}</td>
             <td class="rest">{line !== undefined && formatLine({ file, line })}</td>
             <td class="number">{countText(count)}</td>
-            <td class="number">{agoMs < 60_000 ? 'just now' : `${Math.floor(agoMs / 60_000)} min ago`}</td>
+            <td class="number">{agoText(agoMs)}</td>
           </tr>
         ))}
       </Table>
@@ -82,12 +83,16 @@ function FailingPrograms() {
 
 const PROGRAMS_MAX = 8
 
-/** Lists the callers, most expensive first. Only an administrator sees them. */
+function agoText(ms: number): string {
+  return ms < 60_000 ? 'just now' : `${Math.floor(ms / 60_000)} min ago`
+}
+
+/** Lists the callers of the last minutes, most expensive first. Only an administrator sees them. */
 function Callers() {
   const callers = top.value?.callers ?? []
   if (callers.length === 0) return null
   const shown = callers.filter(({ rejected }, index) => index < PROGRAMS_MAX || rejected > 0).slice(0, 2 * PROGRAMS_MAX)
-  const numbers = ['Calls/s', 'Cost/s', 'Failed/s', 'Rejected/s', 'Connections'].map(
+  const numbers = ['Calls/s', 'Cost/s', 'Failed/s', 'Rejected/s', 'Connections', 'Last call'].map(
     (name) => [name, 'number'] as const,
   )
   return (
@@ -99,12 +104,15 @@ function Callers() {
             <th scope="row">
               {callerName(caller)} {caller.kind === 'token' && <span class="warn">{caller.problem}</span>}
             </th>
-            <td class="rest">{caller.cost > 0 && <code class="program">{caller.program}</code>}</td>
+            <td class="rest">
+              <code class="program">{caller.program}</code>
+            </td>
             <td class="number">{countText(caller.calls)}</td>
             <td class="number">{countText(caller.cost)}</td>
             <td class={caller.failed > 0 ? 'number bad' : 'number'}>{countText(caller.failed)}</td>
             <td class={caller.rejected > 0 ? 'number bad' : 'number'}>{countText(caller.rejected)}</td>
             <td class="number">{countText(caller.connections)}</td>
+            <td class="number">{caller.calledAgoMs !== undefined && agoText(caller.calledAgoMs)}</td>
           </tr>
         ))}
       </Table>

@@ -17,17 +17,24 @@ export function Remarks() {
           {changeText(change)}
         </p>
       )}
-      {findings.map(({ code, severity, nodes, observed, effect, remedy, commands }) => (
-        <details key={`${code} ${nodes}`} class={`message finding ${severity === 'broken' ? 'bad' : 'warn'}`}>
-          <summary>{observed}</summary>
-          <p>
-            {effect} {remedy}
-          </p>
-          {commands.length > 0 && <pre class="code">{commands.join('\n')}</pre>}
-        </details>
-      ))}
+      {findings.length > 0 && (
+        <div class="findings">
+          {findings.map(({ code, severity, nodes, observed, effect, remedy, commands }) => (
+            <details key={`${code} ${nodes}`} class={`message finding ${severity === 'broken' ? 'bad' : 'warn'}`}>
+              <summary>{withCode(observed)}</summary>
+              <p>{withCode(`${effect} ${remedy}`)}</p>
+              {commands.length > 0 && <pre class="code">{commands.join('\n')}</pre>}
+            </details>
+          ))}
+        </div>
+      )}
     </>
   )
+}
+
+/** Findings put commands and names between backticks. */
+function withCode(text: string) {
+  return text.split(/`([^`]*)`/).map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))
 }
 
 function changeText({ add, remove }: NonNullable<ClusterStatus['change']>): string {

@@ -2,6 +2,7 @@ import type { FindingCode } from '../../admin/doctor/finding.ts'
 import { urlOf } from '../route.ts'
 import { feedProblem, outage, samples, top } from './feed.ts'
 import { leaderOf } from './history.ts'
+import { silenceOf } from './top.ts'
 
 /** A short summary of the cluster's state, shown on every page. Screen readers announce changes. */
 export function ClusterState() {
@@ -16,6 +17,7 @@ export function ClusterState() {
 
 function State() {
   if (feedProblem.value?.status === 0) return <span class="bad">no connection</span>
+  if (feedProblem.value?.status === 401) return <span class="bad">no valid token</span>
   if (feedProblem.value !== null || top.value === null) return <span class="muted">state unknown</span>
   if (outage.value !== null) return <span class="bad">no majority</span>
   const { up, members, healthy, leader, findings = [] } = top.value
@@ -39,10 +41,11 @@ function State() {
 /** The findings with which calls fail although the cluster has a leader. */
 const FAILURES: Partial<Record<FindingCode, string>> = { overloaded: 'overloaded', 'disk-full': 'the store is full' }
 
-/** A banner shown on every page while the cluster cannot run programs. */
+/** A banner shown on every page while the cluster cannot run programs, or the console's node is silent. */
 export function OutageMessage() {
-  if (outage.value === null) return null
-  const { what, remedy } = outage.value
+  const found = feedProblem.value?.status === 0 && top.value !== null ? silenceOf(top.value) : outage.value
+  if (found === null) return null
+  const { what, remedy } = found
   return (
     <p class="message bad" role="alert">
       <strong>{what}</strong>

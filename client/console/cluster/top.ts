@@ -7,6 +7,8 @@ import type { ProgramRate } from '../../admin/top/interval.ts'
 
 /** The sample that `GET /v1/top` sends each second. Unknown values are null. */
 export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 'leader' | 'up' | 'members'> {
+  /** The node that has sent the sample. */
+  readonly servedBy: string
   readonly nodes: readonly TopNode[]
   readonly programs: readonly ProgramRate[] | null
   readonly failures: readonly ProgramFailure[]
@@ -44,5 +46,15 @@ export function outageIn({ up, members, nodes }: Pick<Top, 'up' | 'members' | 'n
   return {
     what: `No majority: ${down} of ${members} nodes ${down === 1 ? 'is' : 'are'} down`,
     remedy: `Nothing can be read or written. Start ${missing === 1 ? 'one' : missing} of these nodes, or repair their network: ${lost.join(', ')}`,
+  }
+}
+
+/** Describes the loss of the console's own node, given its last sample. */
+export function silenceOf({ servedBy, nodes }: Pick<Top, 'servedBy' | 'nodes'>) {
+  const others = nodes.flatMap(({ address, reached }) => (reached && address !== servedBy ? [address] : []))
+  const elsewhere = others.length > 0 ? `, or open the console of another node: ${others.join(', ')}` : ''
+  return {
+    what: `The console’s node, ${servedBy}, is not responding`,
+    remedy: `This page may be out of date. Check that node and your connection${elsewhere}`,
   }
 }

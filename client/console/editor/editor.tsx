@@ -14,6 +14,19 @@ export const code: Extension = [lineNumbers(), bracketMatching(), closeBrackets(
 /** Holds the editor-specific extensions, which can be reconfigured. */
 const featureCompartment = new Compartment()
 
+/** If Chromium replaced the selection itself, it would copy styles into attributes, which the content security policy forbids. */
+const replacing = EditorView.domEventHandlers({
+  beforeinput({ inputType, data, isComposing }, view) {
+    const { state } = view
+    const { from, to } = state.selection.main
+    if (inputType !== 'insertText' || data === null || isComposing || from === to || state.readOnly) return false
+    const insert = () => state.update(state.replaceSelection(data), { userEvent: 'input.type', scrollIntoView: true })
+    if (!state.facet(EditorView.inputHandler).some((handle) => handle(view, from, to, data, insert)))
+      view.dispatch(insert())
+    return true
+  },
+})
+
 interface EditorProps {
   /** The CSS class of the wrapper element. */
   readonly class?: string
@@ -43,7 +56,15 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
       latest.current(now)
     })
     const keys = keymap.of([...closeBracketsKeymap, ...historyKeymap, ...defaultKeymap])
-    const extensions = [featureCompartment.of(features), keys, history(), highlightSpecialChars(), theme, listener]
+    const extensions = [
+      featureCompartment.of(features),
+      keys,
+      history(),
+      highlightSpecialChars(),
+      theme,
+      listener,
+      replacing,
+    ]
     const view = new EditorView({ parent: place.current, doc: text, extensions })
     editor.current = view
     return () => view.destroy()

@@ -5,10 +5,10 @@ import { initialFieldsOf, unsavedFormNames, useForm } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
-import { ProblemMessage } from '../ui/message.tsx'
 import { Conflict } from './conflict.tsx'
 import { type WholeEntry, writeEntry } from './entries.ts'
 import { expiryText, expiryToSave } from './expiry.ts'
+import { rejectMisfit, SaveProblem } from './misfit.tsx'
 import { recordChange } from './undo.tsx'
 import { Conversions, FormatChoice, ValueInput } from './value-input.tsx'
 import { type EditorValue, type Format, toEditorValue, toJson, validateValue, viewsOf } from './value-text.ts'
@@ -61,9 +61,10 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
     setView(null)
     end()
   }
-  const write = () =>
+  const write = (insists = false) =>
     act(async () => {
       if (expiresMs === undefined) return
+      if (!insists) await rejectMisfit(entry.key, toJson(fields))
       const until = { expiresMs, owner: latest.owner }
       const outcome = await writeEntry(entry.key, toJson(fields), stored?.revision ?? null, until, stored)
       await reload()
@@ -90,7 +91,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
           theirs={stored}
           mine={{ ...fields, expiry: expiresMs === undefined ? expiry : expiryText(expiresMs) }}
         >
-          <Button disabled={!canSave} onClick={write}>
+          <Button disabled={!canSave} onClick={() => write()}>
             {isDeleted ? 'Create it again' : 'Replace their version'}
           </Button>
           <Button onClick={discard}>{isDeleted ? 'Leave it deleted' : 'Keep their version'}</Button>
@@ -110,7 +111,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       {fault === null && newType !== oldType && (
         <p class="message warn" role="status">{`Saving changes the type from ${oldType} to ${newType}.`}</p>
       )}
-      {problem !== null && <ProblemMessage error={problem} />}
+      {problem !== null && <SaveProblem error={problem} onInsist={() => canSave && write(true)} />}
       <div class="row ending">
         <Field
           label="Expires"

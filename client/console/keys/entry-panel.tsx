@@ -9,6 +9,7 @@ import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
 import { deleteEntry, deleteWithOwnedKeys, type OwnedKeys, readEntry, type WholeEntry } from './entries.ts'
 import { EntryForm, entryBeforeEdits } from './entry-form.tsx'
+import { Defaults } from './misfit.tsx'
 import { OwnerDialog } from './owner-dialog.tsx'
 import { KeyLink, OwnedKeyLinks } from './ownership.tsx'
 import { urlWith } from './place.ts'
@@ -94,13 +95,16 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
       {problem !== null && <ProblemMessage error={problem} onRetry={load} />}
       {removing.problem !== null && <ProblemMessage error={removing.problem} />}
       {entry && <EntryMetadata entry={entry} />}
+      {entry && <Defaults entry={entry} />}
       {entry?.owner && (
         <p class="key-links">
           Owned by <KeyLink name={entry.owner} />
         </p>
       )}
       {entry?.owner === null && <OwnedKeyLinks owner={name} />}
-      {isLast && <UndoMessage key={change} name={name} change={change} entry={entry} onDone={load} />}
+      {isLast && !entryBeforeEdits(name) && (
+        <UndoMessage key={change} name={name} change={change} entry={entry} onDone={load} />
+      )}
       {entry === null && !edited && !isLast && (
         <Empty title="There is no such key">It may have expired or been deleted.</Empty>
       )}

@@ -7,7 +7,7 @@ import { callLanguageWorker } from '../language/language.ts'
 
 const POLL_INTERVAL_MS = 5_000
 
-const layouts = signal<readonly KeyLayout[]>([])
+export const layouts = signal<readonly KeyLayout[]>([])
 /** The declared keys of each deployed module, by the module's hash. */
 let parsed: ReadonlyMap<string, readonly KeyLayout[]> = new Map()
 
@@ -18,12 +18,12 @@ export function useLayouts(): readonly KeyLayout[] {
     let timer = 0
     const poll = async () => {
       try {
-        if (!document.hidden) await refresh(stop.signal)
+        if (!document.hidden) await fetchLayouts(stop.signal)
       } catch (error) {
         if (stop.signal.aborted) return
-        if (!(error instanceof Problem)) throw error
         // The table works without declarations, so no failure is shown. Only another token can overcome a denial.
-        if (error.status === 401 || error.status === 403) return publish(new Map())
+        if (!(error instanceof Problem)) throw error
+        if (error.status === 401) return publish(new Map())
       }
       if (!stop.signal.aborted) timer = window.setTimeout(poll, POLL_INTERVAL_MS)
     }
@@ -36,13 +36,23 @@ export function useLayouts(): readonly KeyLayout[] {
   return layouts.value
 }
 
-async function refresh(signal: AbortSignal): Promise<void> {
+/** The token that was not allowed to read the modules. */
+let denied: string | undefined
+
+/** Updates `layouts`, and returns them. */
+export async function fetchLayouts(signal = new AbortController().signal): Promise<readonly KeyLayout[]> {
   const get = async (path: string) => (await fetchApi(path, { signal })).json()
   const next = new Map<string, readonly KeyLayout[]>()
-  for (const { name, hash } of (await get('v1/modules')).modules) {
-    next.set(hash, parsed.get(hash) ?? (await parse((await get(`v1/modules/${name}`)).source)))
+  try {
+    if (denied !== token.value)
+      for (const { name, hash } of (await get('v1/modules')).modules)
+        next.set(hash, parsed.get(hash) ?? (await parse((await get(`v1/modules/${name}`)).source)))
+  } catch (error) {
+    if (!(error instanceof Problem && error.status === 403)) throw error
+    denied = token.value
   }
   if (!signal.aborted) publish(next)
+  return layouts.value
 }
 
 async function parse(source: string): Promise<readonly KeyLayout[]> {

@@ -3,6 +3,7 @@ import { useForm } from '../forms.ts'
 import { FormDialog } from '../ui/dialog.tsx'
 import { Field } from '../ui/field.tsx'
 import { writeEntry } from './entries.ts'
+import { rejectMisfit, SaveProblem } from './misfit.tsx'
 import { recordChange } from './undo.tsx'
 import { FormatChoice, ValueInput } from './value-input.tsx'
 import { conversionsOf, convertValue, type EditorValue, guessFormat, toJson, validateValue } from './value-text.ts'
@@ -27,7 +28,8 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
   const { fields, change, isBusy } = form
   const [isTaken, setTaken] = useState(false)
   const fault = validateValue(fields)
-  const create = async () => {
+  const create = async (insists = false) => {
+    if (!insists) await rejectMisfit(fields.key, toJson(fields))
     const outcome = await writeEntry(fields.key, toJson(fields), null)
     if ('theirs' in outcome) return setTaken(true)
     recordChange(fields.key, { done: 'Created', before: null, revision: outcome.revision })
@@ -41,6 +43,7 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
       submit="Create"
       disabled={fault !== null}
       onSubmit={create}
+      problemView={<SaveProblem error={form.problem} onInsist={() => form.act(() => create(true))} />}
       onClose={onClose}
     >
       <Field

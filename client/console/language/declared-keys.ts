@@ -1,16 +1,14 @@
-import type { DeclaredIndex, Field, IndexColumn, Type } from '../../../lang/ast.ts'
+import type { DeclaredIndex, DeclaredKey, Field, IndexColumn } from '../../../lang/ast.ts'
 import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
 import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { formatDefinition, formatIndex, formatKey } from '../../../lang/module/signature.ts'
 
 /** What the Data page needs to know about a declared key. */
-export interface KeyLayout {
+export interface KeyLayout extends DeclaredKey {
   /** The key's name, with its module: `bank.account`. */
   readonly name: string
   /** The name and parts as declared: `bank.account("account", name: string)`. */
   readonly signature: string
-  readonly parts: readonly (string | { readonly name: string; readonly type: Type })[]
-  readonly value: Type
   /** The fields in the declared order. Empty if the value is not a record. */
   readonly fields: readonly Field[]
   readonly indexes: readonly IndexLayout[]
@@ -30,10 +28,9 @@ export function declaredKeys(source: string): readonly KeyLayout[] {
   if (model === undefined) return []
   const { keys, indexes } = model
   return Array.from(keys.values(), (key) => ({
+    ...key,
     name: `${model.name}.${key.name}`,
     signature: `${model.name}.${formatKey(key)}`,
-    parts: key.parts,
-    value: key.value,
     fields: key.value.kind === 'record' ? key.value.fields : [],
     indexes: [...indexes.values()]
       .filter((index) => index.key === key)

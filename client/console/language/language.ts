@@ -1,4 +1,3 @@
-import type { SelectedModule } from '../../../lang/tools/selected-module.ts'
 import type { Actions, Outcome, WorkerRequest } from './worker.ts'
 import script from './worker.ts?worker&url'
 
@@ -10,12 +9,11 @@ let worker: Worker | undefined
  */
 export function callLanguageWorker<Act extends keyof Actions>(
   act: Act,
-  text: string,
-  module?: SelectedModule,
+  ...args: Parameters<Actions[Act]>
 ): Promise<Outcome<ReturnType<Actions[Act]>>> {
   worker ??= new Worker(trusted(script), { type: 'module' })
   const { port1: port, port2: theirs } = new MessageChannel()
-  const question: WorkerRequest = { act, text, module }
+  const question: WorkerRequest = { act, args }
   worker.postMessage(question, [theirs])
   return new Promise((resolve) => {
     port.onmessage = ({ data }) => {

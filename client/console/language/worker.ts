@@ -1,8 +1,8 @@
 import { LanguageError } from '../../../lang/errors.ts'
 import { checkStatements, explainStatements } from '../../../lang/tools/check-statements.ts'
 import { format } from '../../../lang/tools/format.ts'
-import type { SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { declaredKeys } from './declared-keys.ts'
+import { findArgumentProblem, findEntryProblem, parametersOf } from './values.ts'
 
 /** The worker's response: either the result of the requested action, or an error that was found in the program. */
 export type Outcome<T> =
@@ -15,25 +15,33 @@ export interface SourceError {
   readonly position: { readonly line: number; readonly column: number } | undefined
 }
 
-const actions = { check: checkStatements, declaredKeys, explain: explainStatements, format }
+const actions = {
+  check: checkStatements,
+  declaredKeys,
+  explain: explainStatements,
+  findArgumentProblem,
+  findEntryProblem,
+  format,
+  parametersOf,
+}
 export type Actions = typeof actions
 
 /** A request from the page. The page sends a `MessagePort` with each request, and the worker responds on that port. */
 export interface WorkerRequest {
   readonly act: keyof Actions
-  readonly text: string
-  readonly module: SelectedModule | undefined
+  readonly args: readonly unknown[]
 }
 
 // This runs in a worker because compiling a large program takes a third of a second, which would block the page.
-addEventListener('message', ({ data: { act, text, module }, ports: [port] }: MessageEvent<WorkerRequest>) => {
-  port?.postMessage(outcomeOf(() => actions[act](text, module)))
+addEventListener('message', ({ data: { act, args }, ports: [port] }: MessageEvent<WorkerRequest>) => {
+  port?.postMessage(outcomeOf(() => Reflect.apply(actions[act], undefined, args)))
 })
 
 function outcomeOf<T>(act: () => T): Outcome<T> {
   try {
     return { is: 'done', value: act() }
   } catch (error) {
+    if (error instanceof SyntaxError) return { is: 'wrong', error: { message: error.message, position: undefined } }
     if (!(error instanceof LanguageError)) throw error
     // Keep only the first line of the message. The rest is a source excerpt, which is redundant because the editor
     // marks the error.

@@ -1,12 +1,16 @@
 import { computed, signal } from '@preact/signals'
+import type { Field } from '../../../lang/ast.ts'
 import { limits } from '../../../lang/limits.ts'
+import { isModule } from '../../../lang/parse/header.ts'
 import type { Explanation } from '../../../lang/tools/explain.ts'
 import { Problem } from '../api/ask.ts'
 import { askBeforeClosing } from '../forms.ts'
 import { callLanguageWorker } from '../language/language.ts'
 import type { Outcome, SourceError } from '../language/worker.ts'
+import { parseCall } from './arguments.ts'
 import type { ParameterInputs } from './parameters.ts'
-import { addToHistory, programHistory, type Route, run, selectedModule, start } from './run.ts'
+import { addToHistory, programHistory, run, selectedModule, start } from './run.ts'
+import { findParameters } from './signature.ts'
 
 // The draft is the program in the editor, together with its parameter values. It survives navigation within the
 // console. The program text also survives a reload.
@@ -16,6 +20,8 @@ const STORAGE_KEY = 'decree-draft'
 /** The text of the program. */
 export const program = signal(sessionStorage.getItem(STORAGE_KEY) ?? '')
 export const entered = signal<ParameterInputs>({})
+/** The declared parameters, if the draft is a call or a module. */
+export const parameters = signal<readonly Field[] | undefined>(undefined)
 
 /** The draft as it was when the user last opened or ran a program. We compare against it to detect unsaved edits. */
 let baseline = { text: '', entered: entered.peek() }
@@ -28,7 +34,9 @@ function isUnsaved(text: string): boolean {
 askBeforeClosing(() => isUnsaved(program.value) || entered.value !== baseline.entered)
 
 /** The latest analysis and the text that was analysed. The user may have edited the program since. */
-const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
+const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> | undefined } | undefined>(
+  undefined,
+)
 
 /**
  * The result of the editor's latest analysis:
@@ -52,8 +60,19 @@ export const examined = computed(() => {
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(STORAGE_KEY, text)
-  const outcome = await callLanguageWorker('explain', text, selectedModule.value)
-  if (program.value === text) analysis.value = { text, outcome }
+  const call = parseCall(text)
+  const [outcome, found] = await Promise.all([
+    call ? undefined : callLanguageWorker('explain', text, selectedModule.value),
+    findParameters(text).catch((error: Error) => error),
+  ])
+  if (program.value !== text) return
+  const isUnknown = found instanceof Error
+  analysis.value = {
+    text,
+    outcome: isUnknown ? { is: 'wrong', error: { message: found.message, position: undefined } } : outcome,
+  }
+  // The form stays while a module is being edited, and is therefore invalid.
+  if (outcome?.is !== 'wrong' || !isModule(text)) parameters.value = isUnknown ? undefined : found
 }
 
 /** Loads a program into the editor and fills in the given parameters. The previous program is kept in the history. */
@@ -66,13 +85,13 @@ export function open(text: string, given: ParameterInputs = {}): void {
 }
 
 /** Runs the program with the entered parameters. */
-export const runDraft = (): void => sendDraft('v1/run')
-export const dryRunDraft = (): void => sendDraft('v1/dry-run')
+export const runDraft = (): void => sendDraft(false)
+export const dryRunDraft = (): void => sendDraft(true)
 
-function sendDraft(route: Route): void {
+function sendDraft(isDryRun: boolean): void {
   if (program.value.trim() === '') return
   baseline = { text: program.value, entered: entered.value }
-  void start(program.value, entered.value, route)
+  void start(program.value, entered.value, isDryRun)
 }
 
 /** Formats the draft. Silently does nothing if the program has errors, because the editor already shows them. */

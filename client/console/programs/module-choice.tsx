@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import { selectModule, unknownFunctionIn } from '../../../lang/tools/selected-module.ts'
+import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { fetchApi } from '../api/ask.ts'
 import { token } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
@@ -9,17 +10,31 @@ import { selectedModule } from './run.ts'
 
 const get = async (path: string) => (await fetchApi(path)).json()
 
-/** Selects the deployed module whose declarations the draft can use. Hidden if the token cannot read any module. */
-export function ModuleChoice() {
-  const [names, setNames] = useState<readonly string[]>([])
-  const [chosen, setChosen] = useState(selectedModule.peek()?.name ?? '')
-  const { problem, act } = useAction()
+const STORAGE_KEY = 'decree-module'
+
+export type ListedModule = Pick<ModuleSummary, 'name' | 'programs'>
+
+/** Returns the deployed modules, or none if the token may not read them. */
+export function useModules(): readonly ListedModule[] {
+  const [modules, setModules] = useState<readonly ListedModule[]>([])
   useEffect(() => {
     get('v1/modules').then(
-      ({ modules }: { modules: { name: string }[] }) => setNames(modules.map(({ name }) => name)),
-      () => setNames([]),
+      (listed) => setModules(listed.modules),
+      () => setModules([]),
     )
   }, [token.value])
+  return modules
+}
+
+/** Selects the deployed module whose declarations the draft can use. */
+export function ModuleChoice({ names }: { readonly names: readonly string[] }) {
+  const [wanted, setWanted] = useState(sessionStorage.getItem(STORAGE_KEY) ?? '')
+  const chosen = names.includes(wanted) ? wanted : ''
+  const setChosen = (name: string) => {
+    sessionStorage.setItem(STORAGE_KEY, name)
+    setWanted(name)
+  }
+  const { problem, act } = useAction()
   useEffect(() => {
     let isCurrent = true
     selectedModule.value = undefined

@@ -24,7 +24,7 @@ export function runBody(
   return `{"program":${JSON.stringify(sent.text)},"parameters":{${parameters.join()}}}`
 }
 
-function isJson(text: string): boolean {
+export function isJson(text: string): boolean {
   try {
     JSON.parse(text)
     return true

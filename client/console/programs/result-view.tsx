@@ -61,6 +61,8 @@ function Failure({ error, repeat }: Extract<Run, { readonly is: 'failed' }>) {
   }
   // Do not offer to retry a rejected request, which the node would reject again.
   const isRejected = error instanceof Problem && error.status >= 400 && error.status < 500
+  // The text keeps the position of an error in a deployed program.
+  if (isRejected && error.status !== 401 && error.status !== 403) return <ProblemMessage error={error.message} />
   return <ProblemMessage error={error} {...(!isRejected && repeat && { onRetry: repeat })} />
 }
 

@@ -2,9 +2,11 @@ import { signal } from '@preact/signals'
 import { type PreparedProgram, prepareProgram, type SelectedModule } from '../../../lang/tools/selected-module.ts'
 import { fetchApi, Problem } from '../api/ask.ts'
 import { callLanguageWorker } from '../language/language.ts'
+import { argumentsOf, parseCall } from './arguments.ts'
 import { type ParameterInputs, runBody } from './parameters.ts'
 import { withProgram } from './past.ts'
 import { parseResult, type Result } from './result.ts'
+import { findParameters } from './signature.ts'
 
 const STORAGE_KEY = 'decree-programs'
 
@@ -45,50 +47,68 @@ export const run = signal<Run>({ is: 'none' })
 
 export const selectedModule = signal<SelectedModule | undefined>(undefined)
 
-export type Route = 'v1/run' | 'v1/dry-run'
+/** A request that runs a program. */
+interface Request {
+  readonly path: string
+  readonly body: string
+  readonly locate: PreparedProgram['locate']
+}
 
 /** Runs a program, and publishes its outcome in the `run` signal. */
-export async function start(program: string, entered: ParameterInputs, route: Route): Promise<void> {
+export async function start(program: string, entered: ParameterInputs, isDryRun: boolean): Promise<void> {
   if (run.value.is === 'running') return
   addToHistory(program)
-  const prepared = prepareProgram(program, selectedModule.value)
-  if (prepared.verbatim === undefined || (await passesCheck(program)))
-    await send(route, program, prepared, runBody(program, entered, prepared), newIdempotencyKey())
-}
-
-/** Checks a program against the selected module, and publishes a rejection. Also false if the user stops waiting. */
-async function passesCheck(program: string): Promise<boolean> {
   const checking: Run = { is: 'running', stop: () => (run.value = { is: 'none' }) }
   run.value = checking
-  const found = await callLanguageWorker('check', program, selectedModule.value)
-  if (run.value !== checking) return false
-  const error = found.is === 'done' ? found.value.rejection : found.error.message
-  if (error !== undefined) run.value = { is: 'failed', program, error }
-  return error === undefined
+  try {
+    const request = await prepare(program, entered, isDryRun)
+    if (run.value === checking) await send(request, program, newIdempotencyKey())
+  } catch (error) {
+    if (run.value === checking) run.value = { is: 'failed', program, error }
+  }
 }
 
-async function send(
-  route: Route,
-  program: string,
-  prepared: PreparedProgram,
-  body: string,
-  key: string,
-): Promise<void> {
+/** Throws if the program or its arguments are wrong. The cluster would report a failed call for an hour. */
+async function prepare(program: string, entered: ParameterInputs, isDryRun: boolean): Promise<Request> {
+  const call = parseCall(program)
+  const prepared = prepareProgram(program, call ? undefined : selectedModule.value)
+  const { locate } = prepared
+  const path = isDryRun ? 'v1/dry-run' : 'v1/run'
+  const parameters = await findParameters(program)
+  if (parameters === undefined && call === undefined) {
+    const found = prepared.verbatim && (await callLanguageWorker('check', program, selectedModule.value))
+    const rejection = found && (found.is === 'done' ? found.value.rejection : found.error.message)
+    if (rejection) throw new Error(rejection)
+    return { path, body: runBody(program, entered, prepared), locate }
+  }
+  const { inputs, json } = argumentsOf(parameters ?? [], entered, call?.given)
+  const missing = inputs.filter(({ isMissing }) => isMissing).map((input) => input.path)
+  if (missing.length > 0) throw new Error(`Nothing was sent. Enter ${missing.join(', ')}.`)
+  const found = parameters && (await callLanguageWorker('findArgumentProblem', parameters, json))
+  if (found?.is === 'done' && found.value) throw new Error(`Nothing was sent: ${found.value}.`)
+  if (call === undefined) return { path, body: `{"program":${JSON.stringify(program)},"parameters":${json}}`, locate }
+  // A position in the deployed module means nothing in the editor.
+  const unlocated: Request['locate'] = ({ message }) => ({ message, position: undefined })
+  return { path: `${isDryRun ? path : 'v1/call'}/${call.name}`, body: json, locate: unlocated }
+}
+
+async function send(request: Request, program: string, key: string): Promise<void> {
+  const { path, body, locate } = request
   const stopping = new AbortController()
   run.value = { is: 'running', stop: () => stopping.abort() }
   const startedMs = performance.now()
   try {
     const headers = { 'idempotency-key': key }
-    const response = await fetchApi(route, { method: 'POST', body, headers, signal: stopping.signal })
+    const response = await fetchApi(path, { method: 'POST', body, headers, signal: stopping.signal })
     const result = parseResult(await response.text())
     run.value = { is: 'done', program, result, startedMs, tookMs: performance.now() - startedMs }
   } catch (error) {
-    if (error instanceof Problem) Object.assign(error, prepared.locate(error))
+    if (error instanceof Problem) Object.assign(error, locate(error))
     const shown = stopping.signal.aborted
       ? new Error('You stopped waiting for the result. The program may have run.')
       : error
     // A retry reuses the idempotency key, so the program takes effect only once even if the first request did arrive.
-    run.value = { is: 'failed', program, error: shown, repeat: () => void send(route, program, prepared, body, key) }
+    run.value = { is: 'failed', program, error: shown, repeat: () => void send(request, program, key) }
   }
 }
 

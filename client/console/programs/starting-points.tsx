@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { Button } from '../ui/button.tsx'
 import type { Example } from './examples.ts'
+import type { ListedModule } from './module-choice.tsx'
 import type { ParameterInputs } from './parameters.ts'
 import { PROGRAMS_MAX, searchHistory } from './past.ts'
 import { programHistory, saveHistory } from './run.ts'
@@ -14,11 +15,28 @@ interface StartingPointsProps {
   readonly onOpen: (program: string, entered?: ParameterInputs) => void
 }
 
-/** Lists starting points: programs previously run in this browser, and the recipes from the documentation. */
-export function StartingPoints({ onOpen }: StartingPointsProps) {
+/** Lists starting points: deployed programs, those previously run in this browser, and the recipes from the documentation. */
+export function StartingPoints({
+  modules,
+  onOpen,
+}: StartingPointsProps & { readonly modules: readonly ListedModule[] }) {
   return (
     <aside class="stack" aria-label="Examples and history">
       <h2 class="unseen">Starting points</h2>
+      {modules.map(({ name: module, programs }) => (
+        <details key={module} class="panel" open={modules.length === 1}>
+          <summary>Module {module}</summary>
+          <ul class="programs scrolling">
+            {programs.map(({ name }) => (
+              <li key={name}>
+                <button type="button" class="code" onClick={() => onOpen(`call ${module}.${name}`)}>
+                  {name}
+                </button>
+              </li>
+            ))}
+          </ul>
+        </details>
+      ))}
       <History onOpen={onOpen} />
       <details class="panel" open>
         <summary>Examples</summary>

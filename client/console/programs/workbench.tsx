@@ -1,13 +1,15 @@
 import { useEffect, useRef } from 'preact/hooks'
 import { isModule } from '../../../lang/parse/header.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
+import { token } from '../api/token.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
-import { analyse, dryRunDraft, entered, formatDraft, open, program, runDraft } from './draft.ts'
+import { argumentsOf, parseCall } from './arguments.ts'
+import { analyse, dryRunDraft, entered, formatDraft, open, parameters, program, runDraft } from './draft.ts'
 import { ProgramEditor } from './editor/editor.tsx'
 import { ExplanationView } from './explanation-view.tsx'
-import { ModuleChoice } from './module-choice.tsx'
+import { ModuleChoice, useModules } from './module-choice.tsx'
 import { kindOf, type ParameterInputs } from './parameters.ts'
 import { ResultView } from './result-view.tsx'
 import { run, selectedModule } from './run.ts'
@@ -23,7 +25,8 @@ export function Workbench() {
   useEffect(() => {
     const timer = setTimeout(() => analyse(text), DEBOUNCE_MS)
     return () => clearTimeout(timer)
-  }, [text, selectedModule.value])
+  }, [text, selectedModule.value, token.value])
+  const modules = useModules()
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
@@ -61,14 +64,14 @@ export function Workbench() {
           <Button onClick={formatDraft} disabled={text.trim() === ''} aria-keyshortcuts="Shift+Alt+F">
             Format
           </Button>
-          <ModuleChoice />
+          <ModuleChoice names={modules.map(({ name }) => name)} />
           <span class="muted keys">
             <kbd>{isApple ? '⌘' : 'Ctrl'}</kbd> <kbd>Enter</kbd> runs, <kbd>Tab</kbd> leaves the editor
           </span>
         </div>
         <ResultView />
       </div>
-      <StartingPoints onOpen={openHere} />
+      <StartingPoints modules={modules} onOpen={openHere} />
     </div>
   )
 }
@@ -77,25 +80,37 @@ const isApple = /Mac|iP(hone|ad)/.test(navigator.userAgent)
 
 /** Renders an input field for each of the program's parameters. */
 function ParameterFields() {
-  const names = parametersIn(program.value)
-  if (names.length === 0) return null
+  const text = program.value
+  const call = parseCall(text)
+  const declared = call || isModule(text) ? (parameters.value ?? []) : undefined
+  const inputs = declared
+    ? argumentsOf(declared, entered.value, call?.given).inputs
+    : parametersIn(text).map((path) => ({ path, hint: hintOf(entered.value[path] ?? ''), options: undefined }))
+  if (call && parameters.value === undefined)
+    return <p class="hint">Write the arguments after the name, as in cents=5 id="1001". Administrators get a form.</p>
+  if (inputs.length === 0) return null
   return (
     <form class="parameters" aria-label="Parameters" onSubmit={onSubmitted(runDraft)}>
-      {names.map((name) => {
-        const text = entered.value[name] ?? ''
-        return (
-          <Field
-            key={name}
-            label={isModule(program.value) ? name : `$${name}`}
-            hint={hintOf(text)}
-            isCode
-            value={text}
-            onText={(value) => {
-              entered.value = { ...entered.value, [name]: value }
-            }}
-          />
-        )
-      })}
+      {inputs.map(({ path, hint, options }) => (
+        <Field
+          key={path}
+          label={declared ? path : `$${path}`}
+          hint={hint}
+          as={options ? 'select' : 'input'}
+          isCode
+          value={entered.value[path] ?? ''}
+          onText={(value) => {
+            entered.value = { ...entered.value, [path]: value }
+          }}
+        >
+          {options &&
+            ['', ...options].map((option) => (
+              <option key={option} value={option}>
+                {option}
+              </option>
+            ))}
+        </Field>
+      ))}
       {/* Without a button, Enter submits only forms that have one field. */}
       <button type="submit" hidden />
     </form>

@@ -6,6 +6,8 @@ export interface Action {
   /** The error if the action failed, otherwise null. */
   readonly problem: unknown
   readonly act: (work: () => Promise<void>) => Promise<void>
+  /** Forgets the error. */
+  readonly dismiss: () => void
 }
 
 export function useAction(): Action {
@@ -22,7 +24,7 @@ export function useAction(): Action {
       setBusy(false)
     }
   }
-  return { isBusy, problem, act }
+  return { isBusy, problem, act, dismiss: () => setProblem(null) }
 }
 
 /** Returns a submit handler that calls `act` instead of letting the browser load another page. */

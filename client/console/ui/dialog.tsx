@@ -53,11 +53,22 @@ interface FormDialogProps extends DialogProps {
   readonly submit: string
   readonly disabled?: boolean
   readonly onSubmit: () => Promise<void>
+  /** Replaces the usual display of the form's error. */
+  readonly problemView?: ComponentChildren
   /** Called when the user dismisses the dialog. Unsaved input is kept as a draft, unless the user clicked “Cancel”. */
   readonly onClose: () => void
 }
 
-export function FormDialog({ title, form, submit, disabled = false, onSubmit, onClose, children }: FormDialogProps) {
+export function FormDialog({
+  title,
+  form,
+  submit,
+  disabled = false,
+  onSubmit,
+  problemView,
+  onClose,
+  children,
+}: FormDialogProps) {
   const { isBusy, problem, act, end } = form
   const cancel = () => {
     end()
@@ -67,7 +78,7 @@ export function FormDialog({ title, form, submit, disabled = false, onSubmit, on
     <Dialog title={title} onClose={onClose}>
       <form class="stack" onSubmit={onSubmitted(() => act(onSubmit))}>
         {children}
-        {problem !== null && <ProblemMessage error={problem} />}
+        {problem !== null && (problemView ?? <ProblemMessage error={problem} />)}
         <div class="row actions">
           <Button onClick={cancel}>Cancel</Button>
           <Button kind="main" type="submit" disabled={isBusy || disabled}>

@@ -17,15 +17,19 @@ export function WatchPage() {
   useEffect(() => {
     // The watch pauses when the user leaves this page, and catches up when the user returns. If a key changed several
     // times in between, the watch might report only the last change.
-    const { path } = route.peek()
-    if (path !== '' && path !== watched.peek()) begin(path, undefined)
-    else if (shouldResume) resume()
+    if (shouldResume) resume()
     shouldResume = false
     return () => {
       shouldResume = ['connecting', 'following', 'waiting'].includes(state.peek().is)
       if (shouldResume) pause()
     }
   }, [])
+  const { path } = route.value
+  useEffect(() => {
+    if (path === '' || path === watched.peek()) return
+    setPrefix(path)
+    begin(path, undefined)
+  }, [path])
   const [filter, setFilter] = useState('')
   const shown = filterLines(lines.value, filter)
   const { is } = state.value

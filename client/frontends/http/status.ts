@@ -122,6 +122,7 @@ export const TOP = {
   ...object(
     {
       ...CLUSTER,
+      servedBy: ADDRESS,
       nodes: {
         type: 'array',
         items: object(NODE, {
@@ -142,18 +143,22 @@ export const TOP = {
       },
       callers: {
         type: ['array', 'null'],
-        description: 'Empty unless the access token is an administrator. All numbers but `connections` are per second.',
-        items: object({
-          kind: text('`token`, or `address` for a client without a token.'),
-          name: TEXT,
-          calls: NUMBER,
-          cost: NUMBER,
-          failed: NUMBER,
-          rejected: NUMBER,
-          connections: INTEGER,
-          program: text('The program with most of the recent cost.'),
-          problem: text('Empty, `expiring`, `expired`, `suspended`, `revoked`, `unknown` or `missing`.'),
-        }),
+        description:
+          'Empty unless the access token is an administrator. Covers five minutes. `calls`, `cost`, `failed` and `rejected` are per second.',
+        items: object(
+          {
+            kind: text('`token`, or `address` for a client without a token.'),
+            name: TEXT,
+            calls: NUMBER,
+            cost: NUMBER,
+            failed: NUMBER,
+            rejected: NUMBER,
+            connections: INTEGER,
+            program: text('The program with most of the recent cost.'),
+            problem: text('Empty, `expiring`, `expired`, `suspended`, `revoked`, `unknown` or `missing`.'),
+          },
+          { calledAgoMs: NUMBER },
+        ),
       },
       findings: {
         type: 'array',

@@ -1,3 +1,4 @@
+import { hashOfSecret } from '../../../proto/util/secret.ts'
 import { addToken, listTokens, parseValidity, revokeToken, setTokenValidity, updateToken } from '../../admin/tokens.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
@@ -25,6 +26,7 @@ const TOKEN = object({
   created: { type: 'string', format: 'date-time' },
   suspended: BOOLEAN,
   id: text('Identifies the token in the metrics.'),
+  own: { ...BOOLEAN, description: 'Whether this request has used the token.' },
 })
 
 const EXPIRES = {
@@ -54,7 +56,9 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
     response: responses({ 200: jsonResponse('The tokens.', object({ tokens: { type: 'array', items: TOKEN } })) }),
   }
   app.get('/v1/tokens', { schema: listing }, async (request) => {
-    return { tokens: await listTokens(await sessions.accessOf(tokenOf(request)), request.query.timeoutMs) }
+    const tokens = await listTokens(await sessions.accessOf(tokenOf(request)), request.query.timeoutMs)
+    const hash = hashOfSecret(tokenOf(request)).toString('hex')
+    return { tokens: tokens.map((token) => ({ ...token, own: hash.startsWith(token.id) })) }
   })
 
   const adding = {

@@ -78,6 +78,7 @@ function createSharedPoller(sessions: SessionPool, token: string, access: Cluste
   /** The result of the next poll, shared by all waiting clients. Null until a client asks for the next result. */
   let next: Promise<string> | null = null
   let latest: string | null = null
+  let wasRejected = false
   let ending: NodeJS.Timeout | undefined
 
   const ask = async (): Promise<string> => {
@@ -92,7 +93,13 @@ function createSharedPoller(sessions: SessionPool, token: string, access: Cluste
     await poll.round()
     // A node that rejects our token also shows up as unreachable, so make sure that the token is still valid.
     if (poll.nodes.some(({ server }) => !server.reached)) await sessions.admission.check(token)
-    latest = topJson(poll.nodes)
+    // This node may be the last to learn of a suspension.
+    if (poll.nodes.some(({ server }) => !server.reached && server.isUnauthenticated) && !wasRejected) {
+      wasRejected = true
+      return ask()
+    }
+    wasRejected = false
+    latest = topJson(poll.nodes, access.servers[0])
     return latest
   }
 

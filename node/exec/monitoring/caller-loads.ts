@@ -61,6 +61,7 @@ interface Tally extends Counts, Pick<CallerLoad, 'id' | 'kind' | 'name' | 'rejec
   program: Program | null | undefined
   programLead: number
   usedAtMs: number
+  calledAtMs: number | undefined
   rejectedAtMs: number | undefined
   loggedAtMs: number
   loggedRejected: number
@@ -114,6 +115,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     if (response.type === 'redirect') return
     const tally = this.#tallyOf(caller)
     count(tally, 'calls', 1)
+    tally.calledAtMs = this.#tickedAtMs
     const totals = kind.type === 'call' ? (this.programs.get(kind.name) ?? this.programs.get(OTHER_LABEL)) : undefined
     if (totals !== undefined) totals.calls += 1
     if (response.type !== 'failed') return
@@ -203,7 +205,12 @@ export class CallerLoads implements LoadObserver, ClientObserver {
 
   #add(key: string, kind: string, name: string, hash = ''): Tally {
     const counts = { ...noCounts(), recentCost: 0, programLead: 0, loggedRejected: 0 }
-    const times = { usedAtMs: this.#tickedAtMs, rejectedAtMs: undefined, loggedAtMs: Number.NEGATIVE_INFINITY }
+    const times = {
+      usedAtMs: this.#tickedAtMs,
+      calledAtMs: undefined,
+      rejectedAtMs: undefined,
+      loggedAtMs: Number.NEGATIVE_INFINITY,
+    }
     const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, rejectedRecently: 0, ...counts, ...times }
     const among = hash === '' ? this.#others : this.#tokens
     among.add(key, tally, 1)
@@ -221,7 +228,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   #describe(tally: Tally, connections = 0): CallerLoad {
-    const { id, kind, name, hash, calls, cost, failed, rejected, program, rejectedAtMs } = tally
+    const { id, kind, name, hash, calls, cost, failed, rejected, program, calledAtMs, rejectedAtMs } = tally
     const token = this.#host.tokens()?.of({ hash })
     const credential = tally.certificate ?? token
     const isUsed = token ? this.#host.nowMs() - tally.usedAtMs < UNUSED_MS : connections > 0
@@ -238,6 +245,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       label: hash && idOfToken({ hash }),
       program: program ? reportedText(program) : program === null ? '(range reads)' : '',
       expiresMs: credential?.expiresMs ?? undefined,
+      calledAgoMs: calledAtMs === undefined ? undefined : this.#host.nowMs() - calledAtMs,
       rejectedAgoMs: rejectedAtMs === undefined ? undefined : this.#host.nowMs() - rejectedAtMs,
     }
   }
