@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
+import { hostOf } from '../../proto/transport/address.ts'
 import { waitFor } from '../support/wait.ts'
 import { accessibilityViolations } from './accessibility.ts'
 import { ConsoleFixture } from './stage.ts'
@@ -75,7 +76,7 @@ describe('the web console', () => {
     await page.getByText('no connection').waitFor()
     const shown = await page.getByRole('main').textContent()
     expect(shown).toContain(`node, ${first}, is not responding`)
-    expect(shown).toContain(`open the console of another node: ${others.join(', ')}`)
+    expect(shown).toContain(`open the console of another node: ${others.map(hostOf).join(', ')}`)
     expect(shown).not.toContain('3 of 3')
     if (fault === 'hangs') stage.cluster.signal(first, 'SIGCONT')
     else stage.cluster.start(first)

@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { clientCommand } from '../../client/cli/command.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
@@ -94,6 +95,20 @@ test('put sets an expiry or an owner', async () => {
   expect((await client('put owned 1 --owner lease')).status).toBe(0)
   await client('--json', 'delete "lease"')
   expect((await client('get owned')).status).toBe(4)
+})
+
+test('put rejects a value that a deployed module cannot read, unless the user insists', async () => {
+  const source = 'module bank; key account("account", id: string): {cents: int}; export program f() {}'
+  await administer({ servers: [node.address], token: admin }).modules.deploy(source)
+  expect(await client('put account/a {"cents":12}')).toMatchObject({ status: 0 })
+  const problem = 'bank cannot read this entry: the value.cents must be int, not string'
+  expect(await client('put account/a {"cents":"12"}')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(problem),
+  })
+  expect(await output('get account/a')).toBe('{"cents":12}\n')
+  await client('put account/a {"cents":"12"} --allow-unreadable')
+  expect(await output('get account/a')).toBe('{"cents":"12"}\n')
 })
 
 test('scan prints one line per entry, across pages', async () => {

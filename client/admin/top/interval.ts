@@ -34,9 +34,7 @@ export function activityBetween(before: LoadStatus, now: LoadStatus): Interval |
     ),
     callers: now.callers.flatMap(({ id, ...caller }) => {
       for (const field of RATES) caller[field] = rate(caller[field] - (knownCallers.get(id)?.[field] ?? 0))
-      const isRecent = [caller.calledAgoMs, caller.rejectedAgoMs].some(
-        (agoMs) => agoMs !== undefined && agoMs < RECENT_MS,
-      )
+      const isRecent = (caller.calledAgoMs ?? RECENT_MS) < RECENT_MS
       const isActive = isRecent || caller.connections > 0 || RATES.some((field) => caller[field] > 0)
       return isActive && caller.kind !== 'certificate' ? caller : []
     }),

@@ -51,7 +51,10 @@ export function outageIn({ up, members, nodes }: Pick<Top, 'up' | 'members' | 'n
 
 /** Describes the loss of the console's own node, given its last sample. */
 export function silenceOf({ servedBy, nodes }: Pick<Top, 'servedBy' | 'nodes'>) {
-  const others = nodes.flatMap(({ address, reached }) => (reached && address !== servedBy ? [address] : []))
+  // The ports of the other consoles are not known.
+  const others = nodes.flatMap(({ address, reached }) =>
+    reached && address !== servedBy ? [address.replace(/:\d+$/, '')] : [],
+  )
   const elsewhere = others.length > 0 ? `, or open the console of another node: ${others.join(', ')}` : ''
   return {
     what: `The console’s node, ${servedBy}, is not responding`,

@@ -9,7 +9,7 @@ const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans',
 export function ExplanationView() {
   const { text, mistake, explanation } = examined.value
   return (
-    <div class="explanation" hidden={text.trim() === ''}>
+    <div class="explanation" hidden={text.trim() === '' || (mistake ?? explanation) === undefined}>
       <div id={ERROR_ELEMENT_ID}>
         {mistake !== undefined && (
           <p class="bad">
