@@ -385,6 +385,26 @@ test('a schema from before the first batch finds its archive by the layout, and 
   expect(postgres.query('SELECT count(*) FROM early.entry')).toBe('3')
 })
 
+test.each([
+  ['entry', '3|0'],
+  ['line', '0|3'],
+])('a schema from before a migration to the archived key %s keeps its last copies', async (key, viewedAndSetAside) => {
+  const { postgres, db, mirrors, deploy } = site
+  const name = `before_${key}`
+  await deploy(name, entryOf(name))
+  await book(name, 0, 3)
+  await mirrors.once(name)
+  const dump = postgres.dump('--schema', name)
+  await deploy(name, entryOf(`after_${key}`, key))
+  await db.run('delete scan $prefix;', { prefix: `${name}/` })
+  await book(`after_${key}`, 0, 3)
+  await mirrors.once(name, ...ruleFor(key))
+  postgres.query(`DROP SCHEMA ${name} CASCADE; ${dump}`)
+  expect(await mirrors.once(name, ...ruleFor(key), '--accept-layout', '--accept-loss')).toMatchObject({ status: 5 })
+  const counts = `SELECT count(*), (SELECT count(*) FROM ${name}._set_aside) FROM ${name}.${key}`
+  expect(postgres.query(counts)).toBe(viewedAndSetAside)
+})
+
 test('a dump continues its archive although the key has another name and another layout since', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('far', entryOf('far'))

@@ -39,10 +39,13 @@ export function claimArchives(
     const free = relations.filter(
       (each) => !isClaimed(each) && mayContain({ ...archive, parts }, identity.module, each),
     )
+    const isMigrated = ({ isArchived, key }: Relation) =>
+      !isArchived && key.name === name && !declared.some((each) => hasSameLayout(each, key))
     const old =
       relations.find((each) => isClaimed(each) && each.key.name === name) ??
       free.find(({ isArchived, isRetired }) => isArchived || !isRetired) ??
-      free[0]
+      free[0] ??
+      relations.find(isMigrated)
     const view = claimName(name.replace(/^_+/, ''), new Set(relations.map(({ name }) => name)))
     const key = { ...(old?.key ?? layoutOf({ parts })), name }
     const heir = hasSameLayout(key, { parts }) ? undefined : declared.find((each) => hasSameLayout(each, { parts }))

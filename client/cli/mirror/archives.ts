@@ -256,6 +256,12 @@ export class Archives {
     for (const { text } of doubts) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)
     if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)
+    // A restored schema may have the last copies under an earlier declaration, whose rows are about to be removed.
+    for (const other of this.#layout.relations.values()) {
+      const isEmptied = other.isRetired || this.#layout.unloaded.some(({ name }) => name === other.name)
+      if (doubts.length > 0 && isEmptied && other.name !== relation.name)
+        await copies.keepLiveRows(true, arriving, other)
+    }
     await table.markCounted(basis)
     if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name)
     this.#counted.add(relation.name)

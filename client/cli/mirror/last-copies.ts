@@ -40,24 +40,32 @@ export class LastCopies {
     const { raw, archive } = tablesOf(this.#relation)
     const insert = `INSERT INTO ${archive} SELECT key, parts, value, $3, ${CURRENT_HASH} FROM ${raw}
       WHERE key = ANY($1) AND key <> ALL($2) ON CONFLICT DO NOTHING`
-    for await (const { keys, live } of this.#pages(isDue))
+    for await (const { keys, live } of this.#pages(raw, isDue))
       await this.#target.query(insert, [keys, live.map(({ key }) => key), batch])
   }
 
   /** Keeps the copied records that neither Decree nor the archive has with their value, except for those `arriving` there. */
-  async keepLiveRows(isInDoubt: boolean, arriving: readonly { readonly key: string }[]): Promise<void> {
-    const { raw, archive } = tablesOf(this.#relation)
+  async keepLiveRows(
+    isInDoubt: boolean,
+    arriving: readonly { readonly key: string }[],
+    from = this.#relation,
+  ): Promise<void> {
+    const { raw } = tablesOf(from)
+    const { archive } = tablesOf(this.#relation)
     const rows = `SELECT key, parts, value FROM ${raw} r WHERE key = ANY($1) AND key <> ALL($3) AND value IS DISTINCT FROM $2::jsonb -> key
       AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key AND value = r.value OFFSET 0)`
-    for await (const { keys, live } of this.#pages('true')) {
+    for await (const { keys, live } of this.#pages(raw, 'true')) {
       const values = live.map(({ key, value }) => `${JSON.stringify(key)}:${jsonOfValue(value)}`)
       await this.#setAside(isInDoubt, rows, [keys, `{${values.join()}}`, arriving.map(({ key }) => key)])
     }
   }
 
-  /** Yields the copied keys that meet an SQL condition, with the records that Decree has of them. */
-  async *#pages(condition: string): AsyncGenerator<{ keys: readonly string[]; live: readonly StoredRecord[] }> {
-    const query = `SELECT key FROM ${tablesOf(this.#relation).raw} WHERE key > $1 AND ${condition} ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`
+  /** Yields the keys of a raw table that meet an SQL condition, with the records that Decree has of them. */
+  async *#pages(
+    raw: string,
+    condition: string,
+  ): AsyncGenerator<{ keys: readonly string[]; live: readonly StoredRecord[] }> {
+    const query = `SELECT key FROM ${raw} WHERE key > $1 AND ${condition} ORDER BY key LIMIT ${LIMITS.pageEntriesMax}`
     for (let after = ''; ; ) {
       const keys = (await this.#target.query<{ key: string }>(query, [after], WHOLE_TABLE_MS_MAX)).map(({ key }) => key)
       if (keys.length === 0) return
