@@ -20,6 +20,23 @@ test('the schema remembers which keys are selected, and a copy uses no subtransa
   expect(postgres.query(sameWriter)).toBe('3')
 })
 
+test('a command fails instead of ignoring some of its options', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('whole', 'key entry("whole", at: int): int;')
+  const erase = ['--erase', 'entry', '--where', 'true']
+  for (const repeated of ['--erase', '--where', '--keys'])
+    expect(await mirrors.once('whole', ...erase, '--keys', 'entry', repeated, 'other')).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining(`${repeated} can be given only once`),
+    })
+
+  await mirrors.once('whole')
+  await using running = await connectSql(postgres)
+  await running.query(`SELECT pg_advisory_lock(hashtextextended('decree mirror whole', 0))`)
+  const rule = ['--archive', 'entry', '--by', 'at', '--older-than', '1h']
+  expect((await mirrors.once('whole', '--reload', ...rule)).stderr).toContain('another mirror is using')
+})
+
 test('a rejected row is named, and stops the copy only until its record is corrected', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('names', 'key name("name", id: string): string;')

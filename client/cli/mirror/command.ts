@@ -28,6 +28,10 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
   const description =
     "keeps a copy of a module's records current in a PostgreSQL schema, and archives old records there"
   const collect = (value: string, earlier: readonly string[] = []) => [...earlier, value]
+  const single = (flag: string) => (value: string, earlier: string | undefined) => {
+    if (earlier !== undefined) throw new UsageError(`${flag} can be given only once.`)
+    return value
+  }
   define<Options>('mirror', description, async (given, [module = '', url = '']) => {
     // A later error would print the URL, with its password.
     if (module.includes('://')) throw new UsageError('mirror takes the module first, and then the URL.')
@@ -73,7 +77,11 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .argument('<module>', "the name of a deployed module, or the path of a module's file or directory")
     .argument('<url>', 'postgres://user@host:port/database; the password can be in PGPASSWORD')
     .option('--schema <name>', "the schema to use, which must be new or empty at first (default: the module's name)")
-    .option('--keys <names>', 'copy only these keys from now on, separated by commas; * selects all keys again')
+    .option(
+      '--keys <names>',
+      'copy only these keys from now on, separated by commas; * selects all keys again',
+      single('--keys'),
+    )
     .option('--timeout <time>', 'how long Decree may take to respond (default: 10s)')
     .option('--once', 'exit when the copy is current, and all old records are archived')
     .option('--verify', `compare the copy with the store; exit with ${INCOMPLETE_STATUS} if they differ`)
@@ -89,8 +97,12 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
     .option('--accept-changes', "with --once: accept an archive's rows that SQL has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
-    .option('--erase <key>', "delete this key's archived records that meet the condition of --where, and exit")
-    .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value')
+    .option(
+      '--erase <key>',
+      "delete this key's archived records that meet the condition of --where, and exit",
+      single('--erase'),
+    )
+    .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value', single('--where'))
     .option('--yes', 'do not ask before a reload removes rows, or before an erasure')
 }
 

@@ -152,9 +152,10 @@ async function claimAndFollow(
   const history = new History(source, target, options.confirm)
   if (!isLocked) {
     if (format > 0) await history.load(reload !== undefined)
-    // The running mirror can reload, but it must not act on this user's consent.
+    // The running mirror can reload, but it must not act on this user's consent, and does not know this user's rules.
     const needsConsent = history.isReplaced || accepted.length > 0 || keys !== undefined
-    if (reload === undefined || needsConsent || format !== FORMAT) throw target.inUse()
+    if (reload === undefined || needsConsent || options.archive.rules.length > 0 || format !== FORMAT)
+      throw target.inUse()
     await requestReload(target, reload === 'rebuild')
     for (await target.commit(); !(await target.lock()); await pause(RETRY_MS)) {
       const status = await readStatus(target)
