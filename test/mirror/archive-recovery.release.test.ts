@@ -46,6 +46,20 @@ test('rows that the operator inserts again repair a restored archive, and an acc
   expect(postgres.query('SELECT count(*) FROM again.entry')).toBe('0')
 })
 
+test("a restore that has duplicated rows, because a user's view kept their table, stops the mirror", async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('twice', entryOf('twice'))
+  await book('twice', 0, 3)
+  await mirrors.once('twice')
+  const dump = postgres.dump('--schema', 'twice', '--clean', '--if-exists')
+  postgres.query(`CREATE VIEW report AS TABLE twice.entry;\n\\set ON_ERROR_STOP 0\n${dump}`)
+  expect(postgres.query('SELECT count(*) FROM twice.entry')).toBe('6')
+  for (const options of [[], ['--verify']])
+    expect(await mirrors.once('twice', ...options)).toMatchObject(failure('restore the dump again'))
+  postgres.query(`ALTER SCHEMA twice RENAME TO failed; ${dump}`)
+  expect(await mirrors.once('twice', '--verify')).toMatchObject({ status: 0 })
+})
+
 test('a new column does not take values from rows that were changed behind the triggers', async () => {
   const { postgres, mirrors, deploy } = site
   await deploy('quiet', entryOf('quiet'))

@@ -2,7 +2,7 @@
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { CONVERSIONS, identifier, literal, type Relation } from './relations.ts'
-import { STRAY } from './statements.ts'
+import { STRAY, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 export const FORMAT = 3
@@ -140,6 +140,18 @@ export async function readSchema(target: Target) {
     ...each,
     declared: each.declared ?? each.key.name,
   }))
+  // A restore adds the primary keys last. It duplicates the rows of a table that it could not drop.
+  const [unkeyed] = await target.query<{ name: string }>(
+    `SELECT name FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL
+      AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = to_regclass(name) AND indisprimary)`,
+    [named.flatMap((relation) => Object.values(tablesOf(relation)))],
+  )
+  if (unkeyed !== undefined) {
+    const advice = 'if a restore has failed, rename the schema, and restore the dump again'
+    throw invalid(
+      `the table ${unkeyed.name} of ${target.subject} has no primary key, so its rows may be wrong; ${advice}`,
+    )
+  }
   return { identity: { id, module }, relations: named, selected: keys }
 }
 
