@@ -460,6 +460,15 @@ test('a key that takes over a part of an archived layout is not complete', async
   expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
 })
 
+test('a second mirror is not complete while the archive has yet to accept a new layout', async () => {
+  const { mirrors, deploy } = site
+  await deploy('ahead', entryOf('ahead'))
+  await book('ahead', 0, 2)
+  await mirrors.once('ahead', ...RULE)
+  await deploy('ahead', entryOf('renamed'))
+  expect((await mirrors.once('ahead', '--schema', 'second')).stdout).toContain('so this view lacks them')
+})
+
 test('a reload keeps the rows of a pending batch, and the live rows that the other history lacks', async () => {
   const { postgres } = site
   await using store = await Store.create('later', undefined)

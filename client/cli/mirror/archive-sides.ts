@@ -75,7 +75,12 @@ export async function readSides(
     const progress = archives.find(
       (archive) => relation.isArchived && isOwnedBy(identity, archive) && archive.name === relation.key.name,
     )
-    const others = archives.filter((each) => each !== progress && mayContain(each, identity.module, relation))
+    // Another schema's mirror may not have accepted a deployed layout yet.
+    const isNew = (each: ArchiveRecord) =>
+      !isOwnedBy(identity, each) && each.newLayouts?.some((layout) => canBeSameKey(layout, relation.key))
+    const others = archives.filter(
+      (each) => each !== progress && (mayContain(each, identity.module, relation) || isNew(each)),
+    )
     const foreign = others.find(({ records }) => records > 0) ?? others[0]
     // Version 0.9.0 has numbered its batches consecutively.
     const batch = pending ? { to: { batch: pending.from.batch + 1, skipped: [] }, ...pending } : undefined
