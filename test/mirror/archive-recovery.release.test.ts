@@ -218,6 +218,35 @@ test('an erasure is incomplete if the key is not copied, because Decree may stil
   })
 })
 
+test('an erasure does not succeed while the view or _set_aside keeps the record', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('traces', entryOf('traces'))
+  await book('traces', 0, 3)
+  await mirrors.once('traces', ...RULE)
+  const erase = (where: string) => mirrors.once('traces', '--erase', 'entry', '--where', where, '--yes')
+  postgres.query(`INSERT INTO traces._set_aside SELECT 'entry', key, parts, value, 0 FROM traces._archive_entry;
+    UPDATE traces._archive_entry SET value = value || jsonb_build_object('key', parts ->> 'id')`)
+  await mirrors.once('traces', '--accept-changes')
+  expect(await erase(`value ->> 'key' = '0'`)).toMatchObject({
+    status: 5,
+    stdout: expect.stringContaining('_set_aside still has 1 row'),
+  })
+  postgres.query(`SET session_replication_role = replica; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
+  expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
+})
+
+test('an erasure survives a crash of a PostgreSQL that commits asynchronously', async () => {
+  await using postgres = await PostgresServer.start('synchronous_commit = off\nwal_writer_delay = 10s')
+  await using mirrors = new Mirrors(site.cluster.addresses, postgres)
+  await site.deploy('crash', entryOf('crash'))
+  await book('crash', 0, 3)
+  await mirrors.once('crash', ...RULE)
+  expect(await mirrors.once('crash', '--erase', 'entry', '--where', 'true', '--yes')).toMatchObject({ status: 0 })
+  await postgres.kill('SIGQUIT')
+  await postgres.start()
+  expect(postgres.query('SELECT count(*) FROM crash.entry')).toBe('0')
+})
+
 test('nothing is archived to a PostgreSQL without fsync', async () => {
   await using postgres = await PostgresServer.start('fsync = off')
   await using mirrors = new Mirrors(site.cluster.addresses, postgres)

@@ -32,9 +32,13 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
       erasure.live === null
         ? 'Decree may still have matching records, because this key is not copied'
         : `Decree still has ${countText(erasure.live, 'matching record')}`
-    const live = erasure.live === 0 ? [] : [left]
+    const others = [...status.others, ...(erasure.live === 0 ? [] : [left])]
+    if (erasure.setAside > 0)
+      others.push(
+        `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key but other values; erase such rows with another condition`,
+      )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
-    return withProblems(erased, schema, { ...status, others: [...status.others, ...live] }, erasure)
+    return withProblems(erased, schema, { ...status, others }, erasure)
   }
   if (options.archive.rules.length === 0) return withProblems(text, schema, status, {})
   return withProblems(`${countText(archived, 'record')} archived; ${text}`, schema, status, { archived })

@@ -8,6 +8,14 @@ import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
 export type DueRecord = Pick<Batch['records'][number], 'key' | 'revision' | 'row'>
 type Rows = readonly { readonly row: string }[]
 
+export interface Erasure {
+  readonly erased: number
+  /** The live records that meet the condition, or null if their key is not copied. */
+  readonly live: number | null
+  /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
+  readonly setAside: number
+}
+
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
 
 /** Returns the condition for the rows of a history's batches. */
@@ -172,12 +180,12 @@ export class ArchiveTable {
 
   /**
    * Deletes the rows for which the SQL `condition` is true, including those that are set aside, and their typed rows.
-   * Returns their number, and that of the live records for which it is true. No batch may be pending.
+   * No batch may be pending.
    */
-  async erase(condition: string, own: Totals): Promise<{ erased: number; live: number }> {
+  async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
     const matches = `(${condition}\n)`
-    const [counts] = await this.#run<{ erased: number; live: number }>(
+    const [counts] = await this.#run<Erasure>(
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches} RETURNING key, batch, hash),
         hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${matches} RETURNING key, batch, hash),
         typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
@@ -185,10 +193,11 @@ export class ArchiveTable {
           FROM (SELECT count(*) FROM shown) erased (n) WHERE relation = $1),
         amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
-      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches})::float8 AS live
+      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches})::float8 AS live,
+          (SELECT count(*) FROM _set_aside WHERE relation = $1 AND ${matches} IS NOT TRUE AND key IN (SELECT key FROM shown))::float8 AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )
-    return counts ?? { erased: 0, live: 0 }
+    return counts as Erasure
   }
 }

@@ -10,7 +10,7 @@ import { key } from '../../key.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
-import { ArchiveTable, type DueRecord } from './archive-table.ts'
+import { ArchiveTable, type DueRecord, type Erasure } from './archive-table.ts'
 import type { History } from './history.ts'
 import { LastCopies } from './last-copies.ts'
 import type { Layout } from './layout.ts'
@@ -161,8 +161,12 @@ export class Archives {
     return BigInt(Math.max(0, ...this.#sides.map(({ progress }) => progress?.revision ?? 0)))
   }
 
-  /** Counts the archives whose totals cannot be trusted. Changes nothing, and throws unless all faults are `accepted`. */
-  async #inspectAll(accepted: readonly Acceptance[], isReplaced: boolean): Promise<readonly Inspection[]> {
+  /** Counts the `needed` archive, and those whose totals cannot be trusted. Changes nothing, and throws unless all faults are `accepted`. */
+  async #inspectAll(
+    accepted: readonly Acceptance[],
+    isReplaced: boolean,
+    needed?: Relation,
+  ): Promise<readonly Inspection[]> {
     // Where Decree knows of no archive, the only loss to accept is that of its keys.
     const mayTakeOver = isReplaced && this.#sides.every(({ progress }) => progress === undefined)
     const follows = isReplaced && !(mayTakeOver && accepted.includes('loss'))
@@ -177,7 +181,7 @@ export class Archives {
       }
     }
     const layouts = [...this.#layout.changes.splice(0), ...all.flatMap((sides) => this.#check(sides))]
-    const suspects = all.filter((sides) => this.#mustCount(sides))
+    const suspects = all.filter((sides) => this.#mustCount(sides) || sides.relation.name === needed?.name)
     await count(suspects)
     // An option applies to all archives, so a message must name all their faults.
     if (accepted.length + layouts.length > 0 || inspections.some(({ faults }) => faults.length > 0))
@@ -268,10 +272,12 @@ export class Archives {
   }
 
   /** Erases the archived rows of a view or key for which the SQL `condition` is true. Call this just after a commit. */
-  async erase(name: string, condition: string): Promise<{ erased: number; live: number | null }> {
+  async erase(name: string, condition: string): Promise<Erasure> {
     await this.reconcile()
     const relation = this.#layout.relations.get(this.#layout.names.get(name) ?? name)
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
+    // The view keeps a record whose archived row was changed or deleted without the trigger.
+    await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
     await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM ${tablesOf(relation).raw})`)
     return relation.isRetired ? { ...counts, live: null } : counts

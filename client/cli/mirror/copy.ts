@@ -152,11 +152,11 @@ export class Copy {
     this.position = position
   }
 
-  async commit(): Promise<void> {
+  async commit({ isDurable = false } = {}): Promise<void> {
     await this.layout.complete()
     const complete = this.layout.isComplete ? 'NOT EXISTS (SELECT FROM _problems)' : 'false'
     await this.#target.query(`UPDATE _status SET complete = NOT complete WHERE complete <> (${complete})`)
-    await this.#target.commit()
+    await (isDurable ? this.#target.commitDurably() : this.#target.commit())
     await this.layout.alterTables()
   }
 }

@@ -7,6 +7,7 @@ import { DecreeError } from '../../errors.ts'
 import { snakeCase } from '../transfer/snake-case.ts'
 import { UsageError } from '../usage.ts'
 import { type ArchiveOptions, selectRules } from './archive-rules.ts'
+import type { Erasure } from './archive-table.ts'
 import { Archiver } from './archiver.ts'
 import { Archives } from './archives.ts'
 import { Copy, SavepointsNeeded } from './copy.ts'
@@ -50,8 +51,7 @@ export interface MirrorResult extends Status {
   readonly schema: string
   /** The number of records that this run has archived. */
   readonly archived: number
-  /** After an erasure, the number of erased records, and of the live ones that meet its condition, or null if their key is not copied. */
-  readonly erasure?: { readonly erased: number; readonly live: number | null } | undefined
+  readonly erasure?: Erasure | undefined
 }
 
 /**
@@ -211,7 +211,7 @@ async function followVersions(
         const erasure = erase && (await archives.erase(erase.key, erase.where))
         if (erasure?.erased)
           await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
-        if (erasure) await copy.commit()
+        if (erasure) await copy.commit({ isDurable: true })
         return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
       }
     }
