@@ -72,6 +72,20 @@ test('an archive whose part was renamed under 0.9.0 opens whole', async () => {
   expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
 })
 
+test('an archive that has followed its name to another layout under 0.9.0 is in doubt', async () => {
+  const { postgres, mirrors, deploy } = site
+  await loadArchive()
+  await deploy('old', KEYS.replace('("entry"', '("journal"'))
+  postgres.query(`UPDATE old._decree_mirror SET relations = replace(relations, '["entry",', '["journal",');
+    DELETE FROM old._set_aside`)
+  expect(await mirrors.once('old', '--accept-layout')).toMatchObject({
+    status: 5,
+    stdout: expect.stringContaining('may have records of another key'),
+  })
+  postgres.query('UPDATE old._archives SET doubt = NULL')
+  expect(await mirrors.once('old')).toMatchObject({ status: 0 })
+})
+
 test("a copy is not complete while another module's archive has a layout that 0.9.0 did not store", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('reader', 'key line("entry", id: int): {cents: int, at: int};')

@@ -1,5 +1,7 @@
 // Carries over what the schemas of earlier releases contain.
-import { identifier, literal, type Relation } from './relations.ts'
+import { parseExactKey } from '../../../lang/key-parts.ts'
+import { canBuild } from '../../../lang/module/stored-records.ts'
+import { declarationOf, identifier, literal, type Relation } from './relations.ts'
 import { granteesOf } from './schema.ts'
 import { columnName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
@@ -34,6 +36,18 @@ export async function inheritFromRaw(target: Target, relation: Relation, log: (l
 function asPrinted(json: string): string {
   const [, column, name] = /^(\w+) -> E('.*')$/s.exec(json) ?? []
   return name === undefined ? json : `(${column} -> ${name.replaceAll('\\\\', '\\')}::text)`
+}
+
+/** Version 0.9.0 has let an archive follow its declaration's name to any layout, even to that of another key. */
+export async function inheritOldKeys(target: Target, relation: Relation): Promise<Relation> {
+  const samples = ['batch', 'key', 'key DESC'].map(
+    (order) => `(SELECT key FROM ${tablesOf(relation).archive} ORDER BY ${order} LIMIT 1)`,
+  )
+  const rows = await target.query<{ key: string }>(samples.join(' UNION '))
+  const hasOldKeys = rows.some(({ key }) => !canBuild(declarationOf(relation), parseExactKey(key) ?? []))
+  const doubt = `the layout of ${relation.name} was changed under version 0.9.0, so its archive may have records of another key`
+  if (hasOldKeys) await target.query('UPDATE _archives SET doubt = $2 WHERE relation = $1', [relation.name, doubt])
+  return { ...relation, hasOldKeys }
 }
 
 /**

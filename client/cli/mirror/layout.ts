@@ -1,7 +1,7 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
 import { claimArchives } from './archive-sides.ts'
-import { describeReordering, inheritFromRaw, inheritPartNames, isReordering } from './inherit.ts'
+import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
   claimName,
@@ -135,7 +135,12 @@ export class Layout {
     )
     this.#problems = state?.problems ?? null
     if (state?.rebuild) await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
-    return stored.map(inheritPartNames).map(({ relation, names }) => {
+    const checked: Relation[] = []
+    for (const relation of stored) {
+      const isUnchecked = relation.hasOldKeys === undefined && this.#has('archive', relation)
+      checked.push(isUnchecked ? await inheritOldKeys(this.#target, relation) : relation)
+    }
+    return checked.map(inheritPartNames).map(({ relation, names }) => {
       if (names.size > 0) this.formerParts.set(relation.name, names)
       if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
       return state?.rebuild ? { ...relation, filled: '' } : relation
@@ -183,8 +188,10 @@ export class Layout {
       const change = before.name === column.name ? 'is no longer declared' : `has a new type, and is now ${column.name}`
       this.#log(`${name}.${before.name} ${change}; it becomes NULL, and _problems lists the views that still read it`)
     }
-    const hasOldKeys = old !== undefined && relation.isArchived && !hasSameLayout(old.key, declared)
-    const wanted = { ...old, ...relation, isRetired: false, columns, ...(hasOldKeys && { hasOldKeys }) }
+    const hasOldKeys =
+      old !== undefined &&
+      (old.hasOldKeys === true || (relation.isArchived === true && !hasSameLayout(old.key, declared)))
+    const wanted = { ...old, ...relation, isRetired: false, columns, hasOldKeys }
     this.keys.push(declarationOf(wanted, declared.value))
     if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#has('raw', old))
       this.unloaded.push(declarationOf(wanted))
