@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
@@ -206,6 +206,24 @@ test("an archive can begin again after it was emptied and Decree's key was delet
   expect(postgres.query('SELECT count(*) FROM anew._archive_entry')).toBe('2')
 })
 
+test("the manual's query for moving records back omits a row whose key has a newer record", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('newer', entryOf('newer'))
+  await book('newer', 0, 3)
+  await mirrors.once('newer', ...RULE)
+  await book('newer', 0, 1)
+  await db.run('put key("newer", "EUR", 1) {at: now()};')
+  await mirrors.once('newer')
+  const page = readFileSync(new URL('../../docs/archive.md', import.meta.url), 'utf8')
+  const query = /-o back.jsonl -c "(.*)"/.exec(page)![1]!.replaceAll('ledger.', 'newer.')
+  expect(
+    postgres
+      .query(query)
+      .match(/\d{13}(?=})/g)
+      ?.toSorted(),
+  ).toEqual(['1700000000000', '1700000000002'])
+})
+
 test('an erasure is incomplete if the key is not copied, because Decree may still have matching records', async () => {
   const { mirrors, deploy } = site
   await deploy('unseen', `${entryOf('unseen')} key other("unseen-other"): int;`)
@@ -308,7 +326,9 @@ test('a reload shows the records of each restored backup, and keeps those of a s
     expect(await db.count('archive-progress/'), 'the keys that an unconfirmed reload has written').toBe(0)
   }
   const { stdout, stderr } = await mirrors.once('back', ...RULE, '--reload', '--yes')
-  expect(stderr + stdout).toMatch(/would remove 3 rows.*add --accept-loss.*5 records archived/s)
+  expect(stderr + stdout).toMatch(
+    /would remove 3 rows.*add --accept-loss to this reload.*_set_aside.*5 records archived/s,
+  )
   expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|8')
 
   await restore(`${backup} later`)

@@ -102,7 +102,7 @@ export class History {
       await this.#run('DROP TABLE _before')
       const effect = `would remove ${countText(removed, 'row')} from the views of ${this.#target.subject}`
       const hint = this.hidesArchives
-        ? ' This store knows of no archive. If it has only lost that record, add --accept-loss.'
+        ? ' This store knows of no archive. If it has only lost that record, add --accept-loss to this reload; afterwards, you would have to import the rows from _set_aside.'
         : ''
       await this.#confirm(`The reload ${effect}, and give the other rows this store's values.${hint}`, 'reload')
     }
