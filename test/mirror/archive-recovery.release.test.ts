@@ -253,6 +253,19 @@ test('an erasure does not succeed while the view or _set_aside keeps the record'
   expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
 })
 
+test('an erasure does not guess which archive a reused name means', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('which', entryOf('which'))
+  await Promise.all([book('which', 0, 2), book('another', 0, 3)])
+  await mirrors.once('which', ...RULE)
+  await deploy('which', entryOf('which', 'transfer') + entryOf('another'))
+  await mirrors.once('which', ...RULE, '--accept-layout')
+  const erase = (name: string) => mirrors.once('which', '--erase', name, '--where', 'true', '--yes')
+  expect(await erase('entry')).toMatchObject(failure('such as _archive_entry'))
+  expect(await erase('_archive_entry')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*), (SELECT count(*) FROM which.entry_2) FROM which.entry')).toBe('0|3')
+})
+
 test('an erasure survives a crash of a PostgreSQL that commits asynchronously', async () => {
   await using postgres = await PostgresServer.start('synchronous_commit = off\nwal_writer_delay = 10s')
   await using mirrors = new Mirrors(site.cluster.addresses, postgres)

@@ -17,7 +17,7 @@ import type { Layout } from './layout.ts'
 import { type Acceptance, adviseOptions, type Fault, Refusal } from './refusal.ts'
 import { declarationOf, describeLayoutChange, type Relation } from './relations.ts'
 import type { Source } from './source.ts'
-import { GIVEN_KEYS, tablesOf } from './statements.ts'
+import { GIVEN_KEYS, tableName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
 import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
@@ -271,10 +271,18 @@ export class Archives {
     this.#counted.add(relation.name)
   }
 
-  /** Erases the archived rows of a view or key for which the SQL `condition` is true. Call this just after a commit. */
+  /** Erases the archived rows of a key, view or table for which the SQL `condition` is true. Call this just after a commit. */
   async erase(name: string, condition: string): Promise<Erasure> {
     await this.reconcile()
-    const relation = this.#layout.relations.get(this.#layout.names.get(name) ?? name)
+    const [relation, other] = [...this.#layout.relations.values()].filter(
+      (each) =>
+        (each.isArchived || !each.isRetired) &&
+        [each.declared, each.name, tableName('archive', each.name)].includes(name),
+    )
+    if (other !== undefined)
+      throw new Refusal(
+        `${name} names both a key and another key's view; name the archive's table instead, such as ${tableName('archive', name)}`,
+      )
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
