@@ -379,6 +379,20 @@ test('a running archive stops at reordered parts, even if its file of the module
   expect(await mirrors.once(path, '--accept-layout')).toMatchObject(failure("update the module's file"))
 })
 
+test("the advice after another module has reordered an archived key's parts keeps them apart", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('shared', 'key entry("shared", payer: string, payee: string): {at: int};')
+  await mirrors.once('shared', ...RULE)
+  const reordered = 'key entry("shared", payee: string, payer: string): {at: int};'
+  await deploy('writer', reordered)
+  await db.put('shared/shop/ann', { at: 1_700_000_000_000 })
+  expect(await mirrors.once('shared', ...RULE)).toMatchObject(failure('deploy it in this one first'))
+  await deploy('shared', reordered)
+  expect(await mirrors.once('shared', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT payer FROM shared.entry')).toBe('ann')
+  expect(await mirrors.once('writer', ...RULE)).toMatchObject(failure('follow "Move records back"'))
+})
+
 test('parts that were reordered under 0.9.0 need consent, and stay in doubt until the user has checked them', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('swap', 'key entry("swap", payer: string, payee: string): {at: int};')

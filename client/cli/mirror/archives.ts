@@ -208,7 +208,9 @@ export class Archives {
   #check(sides: RelationSides): readonly Fault[] {
     const { relation, progress, foreign } = sides
     if (foreign !== undefined && (this.#ruleOf(relation) || judge(sides).isAhead))
-      throw new Refusal(`${describeForeign(foreign, relation)}, and a key can have only one archive`)
+      throw new Refusal(
+        `${describeForeign(foreign, relation)}, and a key can have only one archive; to archive here instead, follow "Move records back" in docs/archive.md for that schema`,
+      )
     if (progress === undefined || relation.isRetired) return []
     const text = `a deployment has changed the layout of the archived key ${relation.declared}`
     const isOutdated = lacksLayout(progress, relation.key)
@@ -217,7 +219,8 @@ export class Archives {
     if (this.#acceptsLayout) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
-    return isOutdated ? [{ acceptance: 'layout', text }] : []
+    const advice = 'if another module has the new layout, deploy it in this one first, or parts may be exchanged'
+    return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {
