@@ -97,6 +97,20 @@ test('an archive passes to another layout only with consent, and finds its recor
   expect(postgres.query('SELECT count(*), (SELECT count(*) FROM names.entry) FROM names._archive_entry')).toBe('8|0')
 })
 
+test('a record that is archived under two layouts is reported until one row is erased', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('twins', 'key entry("twins", id: int): {at: int};')
+  await db.run('put key("twins", 0) {at: 1700000000000};')
+  await mirrors.once('twins', ...RULE)
+  await deploy('twins', entryOf('twins'))
+  await book('twins', 0, 1)
+  await mirrors.once('twins', ...RULE, '--accept-layout')
+  postgres.query(`UPDATE twins._archive_entry SET parts = parts || '{"cur": "EUR"}'`)
+  expect((await mirrors.once('twins', '--accept-changes')).stdout).toContain('except for 2 records')
+  const erased = await mirrors.once('twins', '--erase', 'entry', '--where', `key LIKE '%EUR%'`, '--yes')
+  expect([erased.status, postgres.query('SELECT count(*) FROM twins.entry')]).toEqual([0, '1'])
+})
+
 test('a running archive reports a rule whose key was renamed, and stops if the name returns for another key', async () => {
   const { mirrors, deploy } = site
   await deploy('moved', entryOf('moved'))

@@ -290,7 +290,9 @@ export class Archives {
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
-    await this.#layout.refill(relation, (column) => `${column} IN (SELECT key FROM ${tablesOf(relation).raw})`)
+    const { raw, typed } = tablesOf(relation)
+    const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
+    await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)
     return relation.isRetired ? { ...counts, live: null } : counts
   }
 

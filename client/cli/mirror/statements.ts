@@ -6,7 +6,7 @@ import { type Column, identifier, literal, type Relation } from './relations.ts'
 /** A view may use these names, but the typed table cannot. */
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
-const REUSED = 'Decree has another record with the key or the parts of an archived one'
+const REUSED = 'another record has the key or the parts of an archived one'
 const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
 const RETIRED = 'the view lacks the archived records, because their key is no longer declared or selected'
@@ -75,8 +75,9 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
     `SELECT key, parts, value #> '{}' AS value, ${isReused} AS is_reused FROM ${table} own WHERE ${filter('key')}${relation.isRetired ? ' AND false' : ''}`
   const has = (table: string, condition = '') =>
     `EXISTS (SELECT FROM ${table} WHERE key = own.key ${condition} OFFSET 0)`
+  const isReplaced = has(raw, 'AND (parts, value) <> (own.parts, own.value)')
   const records = relation.isArchived
-    ? `${select(archive, has(raw, 'AND (parts, value) <> (own.parts, own.value)'))} UNION ALL ${select(raw, hasOldKey(relation))} AND NOT ${has(archive)}`
+    ? `${select(archive, `${isReplaced} OR ${hasOldKey(relation)}`)} UNION ALL ${select(raw, hasOldKey(relation))} AND NOT ${has(archive)}`
     : select(raw, 'false')
   const misfits = relation.columns.flatMap(({ name, fits }) =>
     fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
