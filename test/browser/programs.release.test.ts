@@ -94,13 +94,18 @@ it('explains and runs a module, with a field for each parameter', async () => {
 })
 
 it.each([
-  ['warning', 'export program f(a: int, b: int): bool { return a; }'],
-  ['error', 'type T = {"x-y": int}; export program f(a: "x" | "y", b: T): T { return a; }'],
-])('marks a type mistake in a module with the severity %s', async (severity, text) => {
+  ['warning', 'export program f(a: int, b: int) { put "k" a ttl now() + b; }', 'a ttl is a duration', 'b'],
+  [
+    'error',
+    'type T = {"x-y": int}; export program f(a: "x" | "y", b: T): T { return a; }',
+    'the result must be',
+    'b.x-y',
+  ],
+])('marks a mistake in a module with the severity %s', async (severity, text, message, input) => {
   const page = await openWithProgram(`module m; ${text}`)
   await page.locator(`.cm-lintRange-${severity}`).waitFor()
-  await page.getByText('the result must be').waitFor()
-  await page.getByLabel('b', { exact: true }).waitFor()
+  await page.getByText(message).waitFor()
+  await page.getByLabel(input, { exact: true }).waitFor()
 })
 
 it('highlights the location of a runtime error', async () => {

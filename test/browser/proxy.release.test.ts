@@ -1,18 +1,20 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type HttpNode, startHttpNode } from '../support/http-node.ts'
+import type { ProcessCluster } from '../support/cluster.ts'
+import { startHttpCluster } from '../support/http-cluster.ts'
 import { Chromium } from './chromium.ts'
 import { proxyTo } from './proxy.ts'
 
-let node: HttpNode
+let node: ProcessCluster
 let browser: Chromium
 /** The URL that reaches the node without going through the proxy. */
 let url: string
 
 beforeAll(async () => {
-  node = await startHttpNode()
-  url = await node.app.listen({ host: '127.0.0.1', port: 0 })
+  const { cluster, http } = await startHttpCluster(1)
+  node = cluster
+  url = `http://${http[0]}`
   browser = await Chromium.start()
 }, 120_000)
 
@@ -20,6 +22,9 @@ afterAll(async () => {
   await browser?.close()
   await node?.stop()
 })
+
+const listEntries = async () =>
+  ((await (await fetch(`${url}/v1/kv`)).json()) as { entries: { key: string; value: string }[] }).entries
 
 /** Starts a reverse proxy that serves the console under `/decree/`, and calls `act` with the proxied URL. */
 async function behindProxy(options: Parameters<typeof proxyTo>[1], act: (url: string) => Promise<void>): Promise<void> {
@@ -47,14 +52,14 @@ it('writes and deletes the correct key through a proxy that normalizes paths', a
       await page.reload()
       await page.getByLabel('Value', { exact: true }).getByText(`first ${key}`).waitFor()
     }
-    const { entries } = (await node.app.inject('/v1/kv')).json()
+    const entries = await listEntries()
     const values = keys.map((key) => ({ key, value: `first ${key}` }))
     expect(entries).toHaveLength(keys.length)
     expect(entries).toEqual(expect.arrayContaining(values.map((entry) => expect.objectContaining(entry))))
 
     await page.getByRole('button', { name: 'Delete' }).click()
     await page.getByText('Deleted.').waitFor()
-    expect((await node.app.inject('/v1/kv')).json().entries).toHaveLength(keys.length - 1)
+    expect(await listEntries()).toHaveLength(keys.length - 1)
     await browser.leave(page)
   })
 })

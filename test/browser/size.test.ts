@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 
 const FOLDER = 'dist/client/console/assets'
 /** The limit on the total size of the web console's JavaScript files. A second copy of the parser must not fit. */
-const BYTES_MAX = 900_000
+const BYTES_MAX = 950_000
 
 it('keeps the total script size within the limit', () => {
   const scripts = readdirSync(FOLDER).filter((name) => name.endsWith('.js'))

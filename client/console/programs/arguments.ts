@@ -50,7 +50,8 @@ function formOf(fields: readonly Field[], entered: ReadonlyMap<string, string>, 
     const { name, defaultText, doc } = field
     const path = [...outer, name].join('.')
     const type = field.type.kind === 'optional' ? field.type.of : field.type
-    if (type.kind === 'record' && outer.length < DEPTH_MAX) {
+    // An example fills in a whole record.
+    if (type.kind === 'record' && outer.length < DEPTH_MAX && !entered.get(path)) {
       const tag = entered.get(`${path}.${type.variants?.tag}`) || null
       const { inputs, members } = formOf(chosenFields(type, tag), entered, [...outer, name])
       if (isOmittable(field) && inputs.every((input) => !entered.get(input.path)))

@@ -79,6 +79,7 @@ export async function analyse(text: string): Promise<void> {
 export function open(text: string, given: ParameterInputs = {}): void {
   if (isUnsaved(program.value)) addToHistory(program.value)
   program.value = text
+  parameters.value = undefined
   entered.value = { ...entered.value, ...given }
   baseline = { text, entered: entered.value }
   void analyse(text)

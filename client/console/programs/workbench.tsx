@@ -82,7 +82,7 @@ const isApple = /Mac|iP(hone|ad)/.test(navigator.userAgent)
 function ParameterFields() {
   const text = program.value
   const call = parseCall(text)
-  const declared = call || isModule(text) ? (parameters.value ?? []) : undefined
+  const declared = call || isModule(text) ? parameters.value : undefined
   const inputs = declared
     ? argumentsOf(declared, entered.value, call?.given).inputs
     : parametersIn(text).map((path) => ({ path, hint: hintOf(entered.value[path] ?? ''), options: undefined }))
@@ -94,7 +94,7 @@ function ParameterFields() {
       {inputs.map(({ path, hint, options }) => (
         <Field
           key={path}
-          label={declared ? path : `$${path}`}
+          label={call || isModule(text) ? path : `$${path}`}
           hint={hint}
           as={options ? 'select' : 'input'}
           isCode
