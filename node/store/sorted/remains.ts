@@ -1,4 +1,4 @@
-import { StoreError } from '../errors.ts'
+import { isBadSector, StoreError } from '../errors.ts'
 import { BlockReader, keyText, TOMBSTONE } from '../format/block.ts'
 import type { Table } from '../tables.ts'
 import { FileReader } from './file-reader.ts'
@@ -126,6 +126,9 @@ export class Remains {
     const opened = files.open(name)
     try {
       readAll(opened, footer, Math.max(0, size - footer.length))
+    } catch (thrown) {
+      if (isBadSector(thrown)) return []
+      throw thrown
     } finally {
       opened.close()
     }
