@@ -18,6 +18,8 @@ export class Damage {
   readonly #damaged = new Map<Inode, Buffer>()
   /** The earlier contents of files, including deleted ones. */
   readonly #earlier: { readonly name: string; readonly bytes: Buffer }[] = []
+  /** The files that were deleted while they were damaged. Their restored copies are damaged too. */
+  readonly #deletedDamaged = new Set<string>()
   #damagedLists = 0
   #rewrittenLists = -1
 
@@ -66,7 +68,7 @@ export class Damage {
   revertLists(): boolean {
     const earlier = this.#random.pick(this.#earlier.filter(({ name }) => LIST_FILES.includes(name)))
     if (earlier === undefined) return false
-    for (const name of LIST_FILES) this.#directory.replace(name, inodeWith(earlier.bytes))
+    for (const name of LIST_FILES) this.#directory.replace(name, Inode.of(earlier.bytes))
     this.mayLose = true
     return true
   }
@@ -76,7 +78,8 @@ export class Damage {
     const random = this.#random
     const { pageBytes, chunkBytes } = this.#settings
     const inode = this.#directory.names.get(name)
-    if (inode === undefined || (this.#damaged.has(inode) && !isSevere)) return undefined
+    if (inode === undefined || ((this.#damaged.has(inode) || this.#deletedDamaged.has(name)) && !isSevere))
+      return undefined
     this.mayLose ||= isSevere
     const start = pageBytes * random.below(inode.cached.length / pageBytes)
     const pages = 1 + random.below(((isSevere ? 4 : 1) * chunkBytes) / pageBytes)
@@ -88,6 +91,14 @@ export class Damage {
     )
     this.#apply(fault, name, inode, start, length)
     return fault
+  }
+
+  /** Deletes each file with the probability `share`. The files stay readable through their open descriptors. */
+  deleteFiles(share: number): void {
+    for (const [name, inode] of [...this.#directory.names].filter(() => this.#random.chance(share))) {
+      if (this.#damaged.has(inode)) this.#deletedDamaged.add(name)
+      this.#directory.replace(name, undefined)
+    }
   }
 
   #apply(fault: Fault, name: string, inode: Inode, start: number, length: number): void {
@@ -134,10 +145,4 @@ export class Damage {
     if (inode.badRanges.length > 0 || !inode.cached.equals(original)) this.#damaged.set(inode, original)
     else this.#damaged.delete(inode)
   }
-}
-
-function inodeWith(bytes: Buffer): Inode {
-  const inode = new Inode()
-  inode.damage(() => bytes)
-  return inode
 }

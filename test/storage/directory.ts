@@ -13,6 +13,9 @@ export interface DiskAccess {
   later(finish: () => void): void
 }
 
+/** For reading a directory outside any simulated process. Asynchronous operations never finish. */
+export const FAULTLESS: DiskAccess = { fault: () => undefined, shorten: (length) => length, later: () => undefined }
+
 /** The unit that a power cut keeps or loses. */
 const SECTOR_BYTES = 16
 
@@ -72,6 +75,10 @@ export class SimDirectory {
     return [...this.names.values()].reduce((total, { cached }) => total + cached.length, 0)
   }
 
+  get freeBytes(): number {
+    return this.capacityBytes - this.usedBytes
+  }
+
   /** Gives a new process access to the directory. */
   open(access: DiskAccess): Files {
     this.descriptors = 0
@@ -128,7 +135,8 @@ export class SimDirectory {
           this.#unsyncedNames = this.#unsyncedNames.filter((change) => !covered.has(change))
         })
       },
-      spareBytes: () => this.capacityBytes - this.usedBytes - this.reserveBytes,
+      spareBytes: () => this.freeBytes - this.reserveBytes,
+      freeBytes: () => this.freeBytes,
     }
   }
 
@@ -225,7 +233,7 @@ export class SimDirectory {
       write: (bytes) => {
         check()
         attempt('write')
-        const length = Math.min(access.shorten(bytes.length), this.capacityBytes - this.usedBytes)
+        const length = Math.min(access.shorten(bytes.length), this.freeBytes)
         if (length <= 0) throw systemError('ENOSPC', 'write')
         inode.cached = Buffer.concat([inode.cached, bytes.subarray(0, length)])
         return length

@@ -1,5 +1,6 @@
 // Checks that look at the files instead of the engine's answers.
-import { decodeList, garbageBytes, LIST_FILES, type List, sum } from '../../node/store/sorted/list.ts'
+import { decodeList, garbageBytes, LIST_FILES, type List, sizeOf, sum } from '../../node/store/sorted/list.ts'
+import type { MergeStep } from '../../node/store/sorted/merge.ts'
 import type { Settings } from '../../node/store/sorted/settings.ts'
 import type { Inode, SimDirectory } from './directory.ts'
 import { expectEqual, type Model } from './model.ts'
@@ -71,6 +72,12 @@ export function checkSettled(directory: SimDirectory, settings: Settings): void 
     throw new Error(`${garbage} bytes of garbage remain beside ${list.liveBytes} live bytes`)
   const runsMax = settings.mergedRunsMin + Math.log2(1 + sum(list.runs.flat(), ({ rowBytes }) => rowBytes) / 10)
   if (list.runs.length > runsMax) throw new Error(`${list.runs.length} runs remain`)
+}
+
+/** Throws if a step begins although its output is likely to fill the disk. */
+export function checkSpace({ freeBytes }: SimDirectory, { runs }: MergeStep, { fileBytes }: Settings): void {
+  if (freeBytes < Math.min(fileBytes, sum(runs.flat(), sizeOf)))
+    throw new Error(`a merge begins with only ${freeBytes} free bytes`)
 }
 
 /** Throws if a list refers to a file whose content a power cut would change. */

@@ -1,11 +1,19 @@
-import { type Row, type RowChange, type Snapshot, TABLES, type Table, type Tables } from '../../node/store/tables.ts'
+import {
+  type Row,
+  type RowChange,
+  type Snapshot,
+  TABLES,
+  type Table,
+  type TableRow,
+  type Tables,
+} from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 
 /** The key of the row that names the checkpoint, like the node's state record. */
 const STATE_KEY = Buffer.from('checkpoint')
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 
 /** The content of the tables after one checkpoint, as a sorted map. Keys and values have one character for each byte. */
 export class Model {
@@ -22,8 +30,17 @@ export class Model {
     return { table: 'state', key: STATE_KEY, value: bytesOf(String(id)) }
   }
 
+  /** Like `stateChange`, for a bulk load on top of the checkpoint `baseId`. A load cannot replace a row. */
+  static loadedState(baseId: number, id: number): TableRow {
+    return { table: 'state', key: bytesOf(`after ${baseId}`), value: bytesOf(String(id)) }
+  }
+
   static idIn(tables: Pick<Tables, 'get'>): number {
-    return Number(textOf(tables.get('state', STATE_KEY) ?? bytesOf('0')))
+    const follow = (id: string): number => {
+      const next = tables.get('state', bytesOf(`after ${id}`))
+      return next === undefined ? Number(id) : follow(textOf(next))
+    }
+    return follow(textOf(tables.get('state', STATE_KEY) ?? bytesOf('0')))
   }
 
   after(id: number, changes: readonly RowChange[]): Model {
@@ -33,6 +50,10 @@ export class Model {
       else next.#table(table).set(textOf(key), textOf(value))
     }
     return next
+  }
+
+  get(table: Table, key: string): string | undefined {
+    return this.#table(table).get(key)
   }
 
   keys(table: Table): readonly string[] {
@@ -93,8 +114,7 @@ export class Model {
   }
 
   checkAll(tables: Tables): void {
-    const { used, slack = 0 } = tables.bytes()
-    expectEqual('the live bytes', used - slack, this.liveBytes)
+    expectEqual('the live bytes', tables.bytes().used, this.liveBytes)
     for (const table of TABLES) {
       const keys = this.keys(table)
       expectEqual(`the count of ${table}`, tables.count(table), keys.length)

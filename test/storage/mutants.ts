@@ -127,6 +127,57 @@ const MERGES = [
   inEngine('runs move during a sweep', 'merger', ' || at < rank || !isFinished', ''),
   inEngine('garbage stays', 'merger', 'garbage > garbageShareMax * list.liveBytes', 'false'),
   inEngine('a compaction ignores snapshots', 'tables', 'list.sequence <= sequence', 'false'),
+  inEngine('a step begins on a full disk', 'merger', 'this.#files.freeBytes() <', 'Infinity <'),
+  inEngine('a step needs too much space', 'merger', 'STEP_SPACE_FACTOR * Math.min', '100 * Math.min'),
+  inEngine(
+    'a postponed step waits for a commit',
+    'merger',
+    'undefined\n      this.wake()\n    })\n    this.#f',
+    'undefined\n    })\n    this.#f',
+  ),
+]
+
+const LOADS = [
+  inEngine('the last file is not finished', 'loader', 'await this.#output.finishFile()', ''),
+  inEngine('a gap hides the rows', 'loader', 'gaps: [],', ''),
+  inEngine('the rows are not counted', 'loader', 'counts[table] + this.#counts[table]', 'counts[table]'),
+  inEngine('the runs of a commit meanwhile are dropped', 'loader', '[...runs, run]', '[...this.#job.list.runs, run]'),
+  inEngine(
+    'the job ends early',
+    'loader',
+    'const output = this.#output',
+    'const output = this.#output; this.#job.end()',
+  ),
+  inEngine('a discarded file stays open', 'loader', 'this.#output.close()', ''),
+]
+
+const RESCUES = [
+  inEngine('a copy is not synced', 'rescue', 'await output.sync()', ''),
+  inEngine('the list is not written', 'rescue', 'await saveList(files, this.#list)', ''),
+  inEngine('a lost file is not reported', 'rescue', 'if (lost !== undefined)', 'if (false)'),
+  inEngine('the files are not kept open', 'rescue', 'reader.open(file)', ';'),
+  inEngine('lists are still saved', 'versions', 'this.#isDetached ? undefined : ', ''),
+  inEngine('files are still closed', 'versions', 'this.#hasBegun = !this.#isDetached', 'this.#hasBegun = true'),
+  inEngine('a gap hides the rows in memory', 'tables', '        gaps: [],\n        ...staging', '        ...staging'),
+]
+
+const SALVAGES = [
+  inEngine('no key is suspect', 'remains', 'if (hole === undefined || key < hole.from) return false', 'return false'),
+  inEngine('a damaged filter clears a key', 'remains', 'filter === undefined || may', 'filter !== undefined && may'),
+  inEngine('a hole lacks its last key', 'remains', 'key < hole.from)', 'key < hole.from || key === hole.to)'),
+  inEngine('a hole ends after one block', 'remains', 'hole.to = to', ';'),
+  inEngine('a damaged index leaves no hole', 'remains', 'if (index === undefined) holes', 'if (false) holes'),
+  inEngine('the older run wins', 'remains', 'list?.runs.toReversed()', 'list?.runs'),
+  inEngine('trimmed rows are read', 'remains', 'key >= file.first && ', ''),
+  inEngine(
+    'tombstones are ignored',
+    'remains',
+    'if (source.next?.key !== key) continue\n        found',
+    'if (source.next?.key !== key) continue\n        if (source.next.value) found',
+  ),
+  inEngine('without a list, one version is chosen', 'remains', 'this.hasList ? 1 : undefined', '1'),
+  inEngine('without a list, overlapping files share a run', 'remains', '.last < file.first', '.first < file.first'),
+  inEngine('an unreadable footer is fatal', 'remains', 'if (isBadSector(thrown)) return []', ''),
 ]
 
 /** Deliberate bugs that the simulation must detect. */
@@ -136,4 +187,7 @@ export const MUTANTS: readonly Mutant[] = Object.entries({
   tombstones: TOMBSTONES,
   files: FILES,
   merges: MERGES,
+  load: LOADS,
+  rescue: RESCUES,
+  salvage: SALVAGES,
 }).flatMap(([group, mutants]) => mutants.map(({ name, changes }) => ({ name: `${group}: ${name}`, changes })))

@@ -1,6 +1,7 @@
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import type { Files } from '../../node/store/sorted/files.ts'
 import { LocalJobs } from '../../node/store/sorted/jobs.ts'
+import type { MergeStep } from '../../node/store/sorted/merge.ts'
 import type { Settings } from '../../node/store/sorted/settings.ts'
 import { SortedTables } from '../../node/store/sorted/tables.ts'
 import type { Schedule } from '../sim/schedule.ts'
@@ -25,6 +26,7 @@ export interface ProcessHost {
   trace(line: string): void
   /** Called when the process dies in the middle of an operation. */
   onCrash(): void
+  onMerge(step: MergeStep): void
   failed(failure: unknown): void
   warn(message: string): void
 }
@@ -40,9 +42,11 @@ export class Process {
   readonly errors = new Set<string>()
   /** The number of timers and disk operations in progress. */
   pending = 0
-  readonly #host: ProcessHost
-  readonly #files: Files
+  /** Whether files were deleted behind the process's back. Any later operation may then find a file missing. */
+  hasLostFiles = false
+  readonly files: Files
   readonly loop: EventLoop
+  readonly #host: ProcessHost
 
   constructor(directory: SimDirectory, host: ProcessHost) {
     const { random, schedule } = host
@@ -55,22 +59,32 @@ export class Process {
       nowMs: () => schedule.now,
       workClock: () => schedule.now,
     }
-    this.#files = directory.open({
+    this.files = directory.open({
       fault: (operation) => this.#fault(operation),
       shorten: (length) => (random.chance(shortShare) ? 1 + random.below(length) : length),
       later: (finish) => void this.#later(diskMs * random.fraction() * (random.chance(0.05) ? 30 : 1), finish),
     })
   }
 
-  open(settings: Settings): Promise<SortedTables> {
-    return SortedTables.open({
-      files: this.#files,
+  async open(settings: Settings): Promise<SortedTables> {
+    const tables: SortedTables = await SortedTables.open({
+      files: this.files,
       settings,
       loop: this.loop,
-      startJobs: (onCorrected) => new LocalJobs(this.#files, settings, this.loop, onCorrected),
+      startJobs: (onCorrected) => {
+        const jobs = new LocalJobs(this.files, settings, this.loop, onCorrected)
+        const merge = jobs.merge.bind(jobs)
+        jobs.merge = (job, step, isUrgent) => {
+          this.#host.onMerge(step)
+          return merge(job, step, isUrgent)
+        }
+        return jobs
+      },
       failed: (failure) => this.isAlive && this.#host.failed(failure),
       warn: (message) => this.isAlive && this.#host.warn(message),
+      onCommitFailure: () => this.hasLostFiles && tables.detach(),
     })
+    return tables
   }
 
   #later(ms: number, run: () => void): () => void {

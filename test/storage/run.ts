@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { after } from '../../node/shared/event-loop.ts'
 import { StoreError } from '../../node/store/errors.ts'
+import { keyOf } from '../../node/store/sorted/key.ts'
 import type { List } from '../../node/store/sorted/list.ts'
+import type { Rescue } from '../../node/store/sorted/rescue.ts'
 import { SETTINGS, type Settings } from '../../node/store/sorted/settings.ts'
 import type { SortedTables } from '../../node/store/sorted/tables.ts'
 import type { RowChange, Snapshot } from '../../node/store/tables.ts'
@@ -10,9 +12,19 @@ import { Random } from '../support/random.ts'
 import type { Outcome } from '../support/seed-worker.ts'
 import { Damage } from './damage.ts'
 import { type Operation, SimDirectory } from './directory.ts'
-import { checkErased, checkSettled, checkSynced, checkUnlisted, isNew, listIn, witnessesOf } from './inspect.ts'
+import {
+  checkErased,
+  checkSettled,
+  checkSpace,
+  checkSynced,
+  checkUnlisted,
+  isNew,
+  listIn,
+  witnessesOf,
+} from './inspect.ts'
 import { expectEqual, Model } from './model.ts'
 import { Process } from './process.ts'
+import { Salvage } from './salvage.ts'
 import type { Witness } from './witnesses.ts'
 import { tinySettings, Workload } from './workload.ts'
 
@@ -31,6 +43,8 @@ const OPERATIONS: readonly Operation[] = [
 const RUN_MS_MAX = 3_600_000
 /** Nor this many changes of one directory, unless the engine merges forever. */
 const CHANGES_MAX = 300_000
+/** No run needs this many descriptors to keep all its files open. */
+const ALL_FILES = 1_000
 
 /** Runs the engine on a simulated disk through a series of processes, and compares every answer with a model. */
 export async function run(seed: number, print?: (line: string) => void): Promise<Outcome> {
@@ -45,7 +59,11 @@ interface Life {
   readonly tables: SortedTables
   readonly snapshots: { readonly snapshot: Snapshot; readonly model: Model; readonly list: List | undefined }[]
   isCompacting: boolean
+  /** Whether a load or a restore is in progress, which its caller must finish before it closes the tables. */
+  isBusy: boolean
   isStopping: boolean
+  /** Whether `#loseFiles` has closed the tables, and will end the process. */
+  isClosed?: true
 }
 
 class Simulation {
@@ -56,8 +74,9 @@ class Simulation {
   readonly #schedule = new Schedule()
   readonly #settings: Settings
   readonly #workload: Workload
+  readonly #salvage: Salvage
   /** The kinds of fault that this seed uses. */
-  readonly #uses: Readonly<Record<'failures' | 'fullDisk' | 'damage' | 'severeDamage', boolean>>
+  readonly #uses: Readonly<Record<'failures' | 'fullDisk' | 'damage' | 'severeDamage' | 'deletion', boolean>>
   #directory!: SimDirectory
   #damage!: Damage
   /** Every checkpoint since the directory was new. */
@@ -65,6 +84,8 @@ class Simulation {
   /** The checkpoints that a restart may find: the last that was acknowledged, and those that were attempted since. */
   #possible = new Set<number>()
   #isLost = false
+  /** Whether some deleted files exist only as open descriptors. */
+  #isDeleted = false
   #lastId = 0
   #checkpointsLeft: number
   #onEnd = (): void => undefined
@@ -78,14 +99,16 @@ class Simulation {
     this.#print = print
     this.#settings = isReal ? { ...SETTINGS, fileBytes: 2 ** 20, retryMs: 50 } : tinySettings(random)
     this.#workload = new Workload(random.stream('workload'), isReal ? 3 * 2 ** 20 : 3_000)
+    this.#salvage = new Salvage(random.stream('salvage'), this.#settings, this.witnesses)
     // Most runs are short, because the cost of a run grows faster than its length.
     this.#checkpointsLeft = isReal ? 12 : random.chance(0.03) ? 60 : random.pick([6, 10, 10, 20])
     const damage = random.chance(0.5)
     this.#uses = {
       failures: random.chance(0.4),
-      fullDisk: random.chance(0.2),
+      fullDisk: random.chance(0.25),
       damage,
       severeDamage: damage && random.chance(0.35),
+      deletion: random.chance(0.35),
     }
     this.#trace(JSON.stringify({ ...this.#uses, ...this.#settings }))
     this.#wipe()
@@ -131,6 +154,8 @@ class Simulation {
   #excuse(thrown: unknown, process: Process): void {
     if (!process.isAlive) return
     this.#trace(`error: ${thrown}`)
+    if (process.hasLostFiles && /is missing|ENOENT/.test(String(thrown))) return
+    if (String(thrown).endsWith('the disk is full') && this.#uses.fullDisk) return
     if (thrown instanceof StoreError && thrown.code === 'corrupt') {
       if (!this.#damage.mayLose && !process.errors.has('read EIO')) throw thrown
       this.#isLost ||= this.#damage.mayLose
@@ -160,6 +185,9 @@ class Simulation {
     this.#trace(how)
     this.witnesses.add(how)
     if (how === 'power cut') this.#directory.cutPower()
+    this.#damage.mayLose ||= this.#isDeleted
+    this.#isLost ||= this.#isDeleted
+    this.#isDeleted = false
     this.#onEnd()
   }
 
@@ -179,11 +207,12 @@ class Simulation {
         if (isRecovering) this.witnesses.add('power cut during recovery')
         this.#end(process)
       },
+      onMerge: (step) => this.#spawn(async () => checkSpace(this.#directory, step, this.#settings)),
       failed: (failure) =>
         this.#spawn(async () => {
           this.#excuse(failure, process)
           // A node whose files were deleted keeps running after a failure.
-          if (isLast || random.chance(0.7)) this.#end(process)
+          if (isLast || (!process.hasLostFiles && random.chance(0.7))) this.#end(process)
         }),
       warn: (message) => this.#onWarning(message, process),
     })
@@ -196,7 +225,7 @@ class Simulation {
       const tables = await this.#recover(process, isLast).catch((thrown) => this.#excuse(thrown, process))
       if (tables === undefined || !process.isAlive) return this.#end(process)
       isRecovering = false
-      const life: Life = { process, tables, snapshots: [], isCompacting: false, isStopping: false }
+      const life: Life = { process, tables, snapshots: [], isCompacting: false, isBusy: false, isStopping: false }
       if (isLast) return (await this.#settle(life)) ? onSettled() : this.#end(process)
       this.#spawn(() => this.#write(life))
       await this.#use(life)
@@ -219,7 +248,12 @@ class Simulation {
     const isDamage = message.includes('is damaged')
     if (isDamage) this.witnesses.add(message.includes('copy') ? 'copy of the list rewritten' : 'damage corrected')
     else if (message.includes('a merge')) this.witnesses.add('merge failed')
-    const hasReason = process.errors.size > 0 || (isDamage ? this.#uses.damage : this.#uses.fullDisk)
+    const isPostponed = message.endsWith('the disk is full')
+    if (isPostponed) this.witnesses.add('merge postponed for lack of space')
+    const isExpected = isDamage ? this.#uses.damage || this.#damage.mayLose : this.#uses.fullDisk
+    const hasReason = isPostponed
+      ? this.#directory.freeBytes < 2 * this.#settings.fileBytes
+      : process.errors.size > 0 || process.hasLostFiles || isExpected
     if (!hasReason) this.#fail(new Error(`a warning without a fault: ${message}`))
   }
 
@@ -269,9 +303,98 @@ class Simulation {
     while (this.#checkpointsLeft > 0 && !life.isStopping) {
       await after(this.#random.between(0, pauseMs), life.process.loop)
       this.#checkpointsLeft -= 1
-      await this.#checkpoint(life)
+      if (life.isStopping) break
+      const drawn = this.#random.fraction()
+      life.isBusy = drawn < (this.#uses.deletion ? 0.3 : 0.1)
+      await (!life.isBusy ? this.#checkpoint(life) : drawn < 0.1 ? this.#load(life) : this.#loseFiles(life))
+      life.isBusy = false
     }
     life.isStopping = true
+  }
+
+  /** Loads new rows in two parts. As in a restore, a commit may come between them. */
+  async #load(life: Life): Promise<void> {
+    const random = this.#random
+    const hasCommit = random.chance(0.3)
+    const baseId = hasCommit ? this.#lastId + 1 : Math.min(...this.#possible)
+    const id = this.#lastId + (hasCommit ? 2 : 1)
+    const rows = [Model.loadedState(baseId, id), ...this.#workload.newRows(id)]
+      .map((row) => ({ ...row, name: keyOf(row.table, row.key).text }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+    const half = random.below(rows.length)
+    this.#salvage.record(rows)
+    this.#trace(`load ${id} has ${rows.length} rows`)
+    const loader = life.tables.load()
+    try {
+      await loader.add(rows.slice(0, half))
+      if (hasCommit) await this.#checkpoint(life)
+      await loader.add(rows.slice(half))
+      if (random.chance(0.2)) return void this.witnesses.add('load discarded')
+      const gaps = listIn(this.#directory)?.gaps ?? []
+      this.#lastId = id
+      this.#models.set(id, this.#models.get(baseId)!.after(id, rows))
+      this.#possible.add(id)
+      await loader.finish()
+      this.#trace(`load ${id} is durable`)
+      this.#possible = new Set([id])
+      this.witnesses.add(hasCommit ? 'rows loaded around a commit' : 'rows loaded')
+      if (rows.some(({ name }) => gaps.some(({ from, to }) => from <= name && name < to)))
+        this.witnesses.add('rows loaded into a gap')
+    } catch (thrown) {
+      this.#excuse(thrown, life.process)
+    } finally {
+      loader.close()
+    }
+  }
+
+  /** Deletes files during a checkpoint, saves them as a node does, and ends the process. They may be deleted twice. */
+  async #loseFiles(life: Life): Promise<void> {
+    const random = this.#random
+    const { process, tables } = life
+    const deleteFiles = (): void => {
+      this.#trace('files are deleted')
+      this.#damage.deleteFiles(random.pick([0.2, 1]))
+      this.#isDeleted = process.hasLostFiles = true
+      // An unreadable page would be restored as zeros, which is damage.
+      process.failureShares.read = 0
+    }
+    const writing = this.#checkpoint(life)
+    await after(random.between(0, 10), process.loop)
+    deleteFiles()
+    await after(random.between(0, 10), process.loop)
+    tables.detach()
+    await writing
+    for (let count = random.below(3); count > 0; count -= 1) await this.#checkpoint(life)
+    const rescue = await tables.rescue()
+    await this.#restore(process, rescue)
+    this.witnesses.add('deleted files restored')
+    const kept = random.chance(0.5) ? undefined : this.#attempt(process, () => rescue.reopen(process.files))
+    if (kept === undefined) return this.#end(process)
+    life.isClosed = life.isStopping = true
+    await tables.close()
+    deleteFiles()
+    await this.#restore(process, kept)
+    kept.close()
+    expectEqual('the number of descriptors after a rescue', this.#directory.descriptors, 0)
+    this.witnesses.add('deleted files restored after closing')
+    this.#end(process)
+  }
+
+  /** Repeats the restore until it succeeds. If a file is gone for good, ends the process, and never resolves. */
+  async #restore(process: Process, rescue: Rescue): Promise<void> {
+    for (; this.#isDeleted; await after(10, process.loop)) {
+      try {
+        await rescue.restore(process.files)
+        this.#isDeleted = false
+      } catch (thrown) {
+        if (!(thrown instanceof StoreError && thrown.code === 'corrupt')) this.#excuse(thrown, process)
+        else if (this.#settings.openFilesMax >= ALL_FILES) throw thrown
+        else {
+          if (process.isAlive) this.witnesses.add('deleted file was not open')
+          this.#end(process)
+        }
+      }
+    }
   }
 
   /** Commits some slices, which may overlap in time, and then the checkpoint's last part. */
@@ -281,6 +404,7 @@ class Simulation {
     const before = this.#models.get(Math.min(...this.#possible))!
     const changes = [...this.#workload.changes(before), Model.stateChange(id)]
     this.#models.set(id, before.after(id, changes))
+    this.#salvage.record(changes)
     this.#trace(`checkpoint ${id} has ${changes.length} changes`)
     const saved = this.#damage.watchSave()
     let start = 0
@@ -289,7 +413,8 @@ class Simulation {
       slices.push(this.#commit(life, changes.slice(start, end), true))
       start = end
       // A slice that is repeated after a failure must not overtake a later change of the same key.
-      if (this.#uses.failures || this.#uses.severeDamage || random.chance(0.5)) await Promise.all(slices)
+      const { failures, severeDamage, deletion } = this.#uses
+      if (failures || severeDamage || deletion || random.chance(0.5)) await Promise.all(slices)
     }
     await Promise.all(slices)
     this.#possible.add(id)
@@ -309,7 +434,7 @@ class Simulation {
         if (failure === null) return resolve()
         if (life.isStopping) return
         this.#excuse(failure, process)
-        if (this.#random.chance(0.3)) return this.#end(process)
+        if (!process.hasLostFiles && this.#random.chance(0.3)) return this.#end(process)
         this.witnesses.add('commit repeated after a failure')
         process.loop.later(10, () => tables.commit(changes, done, isPartial))
       }
@@ -337,7 +462,8 @@ class Simulation {
       await after(random.between(0, pauseMs), process.loop)
     }
     life.isStopping = true
-    if (random.chance(0.5)) return this.#end(process)
+    if (life.isClosed) return
+    if (life.isBusy || random.chance(0.5)) return this.#end(process)
     if (process.pending > 0) this.witnesses.add('closed during work')
     await this.#close(life)
     this.#end(process)
@@ -352,6 +478,8 @@ class Simulation {
       if (random.chance(0.2)) model.checkGet(tables, ...this.#workload.key())
     }
     if (random.chance(0.02)) model.checkAll(tables)
+    const isIntact = !this.#uses.damage && !this.#damage.mayLose && !this.#isDeleted
+    if (isIntact && this.#possible.size === 1 && random.chance(0.03)) this.#salvage.check(this.#directory, model)
     model.checkRead(tables, ...this.#workload.key(), random, readOther)
     if (random.chance(0.05)) snapshots.push({ snapshot: tables.snapshot(), model, list })
     if (snapshots.length === 0) return
@@ -394,12 +522,13 @@ class Simulation {
     this.#trace('a compaction begins')
     try {
       await tables.compact(controller.signal)
-      if (!process.isAlive) return
+      if (!process.isAlive || process.hasLostFiles) return
       // Stale pages put old values into files.
       if (!this.#uses.damage) checkErased(this.#directory, earlier, current)
       this.witnesses.add('compaction finished')
     } catch (thrown) {
-      if (thrown !== controller.signal.reason && !life.isStopping) this.#excuse(thrown, process)
+      if (thrown !== controller.signal.reason && !life.isStopping && !process.hasLostFiles)
+        this.#excuse(thrown, process)
     }
     life.isCompacting = false
   }
@@ -421,6 +550,12 @@ class Simulation {
       while (process.pending > 0)
     }
     await this.#checkpoint(life)
+    if (this.#uses.fullDisk) {
+      // The merges must continue without a further commit.
+      this.#resizeDisk()
+      await after(100, process.loop)
+      this.#directory.capacityBytes = Number.POSITIVE_INFINITY
+    }
     await rest()
     for (let faults = this.#random.below(4); faults > 0; faults -= 1) this.#injectDamage()
     for (

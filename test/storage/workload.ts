@@ -1,5 +1,5 @@
 import { SETTINGS, type Settings } from '../../node/store/sorted/settings.ts'
-import { type RowChange, TABLES, type Table } from '../../node/store/tables.ts'
+import { type RowChange, TABLES, type Table, type TableRow } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 import type { Model } from './model.ts'
 
@@ -64,6 +64,14 @@ export class Workload {
   /** Returns the changes of one checkpoint. A key may occur several times. */
   changes(model: Model): readonly RowChange[] {
     return Array.from({ length: this.#random.below(4) }, () => this.#batch(model)).flat()
+  }
+
+  /** Returns rows for a bulk load. `id` makes their keys new, and they lie between the usual ones. */
+  newRows(id: number): readonly TableRow[] {
+    return Array.from({ length: this.#random.below(this.#random.pick([3, 60])) }, (_, index) => {
+      const [table, key] = this.key()
+      return { table, key: Buffer.from(`${key}+${id}.${index}`, 'latin1'), value: this.#value() }
+    })
   }
 
   #batch(model: Model): readonly RowChange[] {
